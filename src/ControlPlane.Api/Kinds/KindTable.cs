@@ -90,7 +90,9 @@ public static class KindTable
         new("networking.k8s.io/v1/networkpolicies", null, new NetworkPolicyRules()),
         new("policy/v1/poddisruptionbudgets", typeof(PodDisruptionBudget), new PodDisruptionBudgetRules(), "status"),
         new("scheduling.k8s.io/v1/priorityclasses", typeof(PriorityClass), new PriorityClassRules()),
-        new("scheduling.k8s.io/v1beta1/podgroups", typeof(PodGroup), new PodGroupRules(), "status"),
+        new("scheduling.k8s.io/v1beta1/compositepodgroups",
+            typeof(CompositePodGroup), new PodGroupRules(GroupForm.OfGroups), "status"),
+        new("scheduling.k8s.io/v1beta1/podgroups", typeof(PodGroup), new PodGroupRules(GroupForm.OfPods), "status"),
         new("scheduling.k8s.io/v1beta1/workloads", typeof(Workload), new WorkloadRules()),
         new("storage.k8s.io/v1/storageclasses", typeof(StorageClass), new StorageClassRules()),
 

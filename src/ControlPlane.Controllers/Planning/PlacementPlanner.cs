@@ -28,7 +28,7 @@ public static class PlacementPlanner
     public static ImmutableArray<ResourceDescriptor> Kinds =>
     [
         Queue.Resource, Namespace.Resource, Node.Resource, .. ClaimPlaces.Kinds, PodDisruptionBudget.Resource,
-        PodGroup.Resource, Pod.Resource,
+        CompositePodGroup.Resource, PodGroup.Resource, Pod.Resource,
     ];
 
     /// <param name="cluster">All objects of <see cref="Kinds"/>, in that order.</param>

@@ -77,7 +77,7 @@ internal sealed class ClusterState
         else if (kind == Pod.Resource.Kind) ApplyPod(change);
         else if (kind == Queue.Resource.Kind) Queues.Apply(change);
         else if (kind == PodDisruptionBudget.Resource.Kind) Budgets.Apply(change);
-        else if (kind == PodGroup.Resource.Kind) ApplyGroup(change);
+        else if (kind == PodGroup.Resource.Kind || kind == CompositePodGroup.Resource.Kind) ApplyGroup(change);
         else if (kind == Namespace.Resource.Kind)
         {
             Queues.Apply(change);
@@ -110,7 +110,7 @@ internal sealed class ClusterState
         foreach (var queue in Queues.All)
         {
             if (queue.Node is not { } node) continue;
-            var gangs = new Dictionary<int, int>();
+            var gangs = new Dictionary<int, GangShape>();
             var pods = CandidatesOf(queue, placementsMax, gangs);
             if (pods.Count == 0) continue;
             candidates.Add(pods);
@@ -138,7 +138,7 @@ internal sealed class ClusterState
 
         for (var line = 0; line < lines.Count; line++)
         {
-            foreach (var index in lines[line].RefusedGangs) candidates[line][index].Gang!.Refuse(this);
+            foreach (var index in lines[line].RefusedGangs) candidates[line][index].Gang!.StartsWith!.Refuse(this);
         }
 
         return placed;
@@ -147,22 +147,21 @@ internal sealed class ClusterState
     /// <summary>The pods of a queue that may find room, in the order of choosing. A gang stands where its first pod
     /// does.</summary>
     /// <param name="gangs">Out: see <see cref="QueueLine.Gangs"/>.</param>
-    private List<ScheduledPod> CandidatesOf(PodQueue queue, int countMax, Dictionary<int, int> gangs)
+    private List<ScheduledPod> CandidatesOf(PodQueue queue, int countMax, Dictionary<int, GangShape> gangs)
     {
         var pods = new List<ScheduledPod>();
         foreach (var pod in queue.Waiting)
         {
             if (pods.Count >= countMax) break;
-            if (pod.Gang is not { HasStarted: false } gang)
+            if (pod.Gang?.StartsWith is not { } gang)
             {
                 if (CanTry(pod)) pods.Add(pod);
                 continue;
             }
 
-            if (!gang.IsReady || gang.First != pod || gang.IsRefused(this)) continue;
-            var together = gang.Starters;
-            if (!together.TrueForAll(CanTry)) continue;
-            gangs.Add(pods.Count, together.Count);
+            if (gang.First != pod || gang.IsRefused(this) || !gang.IsReady) continue;
+            if (gang.Starters(CanTry) is not var (together, shape)) continue;
+            gangs.Add(pods.Count, shape);
             pods.AddRange(together);
         }
 
@@ -190,14 +189,17 @@ internal sealed class ClusterState
     public void Keep(ScheduledPod pod, int row)
     {
         Nominate(pod, row);
-        pod.Gang!.Kept.Add(pod);
+        pod.Gang!.StartsWith!.Kept.Add(pod);
     }
 
     /// <summary>Keeps no more room for a gang. Its pods wait again.</summary>
     public void Release(Gang gang)
     {
-        foreach (var pod in gang.Kept.ToList()) Move(pod, SchedulingPhase.Waiting, null);
+        foreach (var pod in gang.Kept.ToList()) Release(pod);
     }
+
+    /// <summary>Keeps no more room for a pod. It waits again.</summary>
+    public void Release(ScheduledPod pod) => Move(pod, SchedulingPhase.Waiting, null);
 
     /// <summary>Lets gangs go on for which enough room has come free; their pods are to be bound.</summary>
     public List<ScheduledPod> TakeKept()
@@ -211,10 +213,10 @@ internal sealed class ClusterState
             var places = gang.Kept.ConvertAll(pod => (Pod: pod, Row: Nodes.RowOf(pod.NodeName!)));
             Release(gang);
             if (!gang.IsReady || gang.First!.Queue.Node is not { } queue) continue;
-            var pods = gang.Starters;
+            if (gang.Starters(pod => pod.Class.IsPossible(Nodes)) is not var (pods, shape)) continue;
             var line = new QueueLine(queue, [.. pods.Select(pod => pod.Class)])
             {
-                Gangs = new Dictionary<int, int> { [0] = pods.Count },
+                Gangs = new Dictionary<int, GangShape> { [0] = shape },
             };
             ready.AddRange(Place([line], [pods], pods.Count));
             if (gang.HasStarted || places.Exists(place => place.Row == BestFit.None)) continue;
@@ -233,7 +235,7 @@ internal sealed class ClusterState
         var ready = new List<ScheduledPod>();
         foreach (var pod in Unsettled(SchedulingPhase.Nominated))
         {
-            if (pod.Gang is { Kept.Count: > 0 }) continue;
+            if (pod.Gang?.Upwards.Any(gang => gang.Kept.Count > 0) == true) continue;
             var row = Nodes.RowOf(pod.NodeName!);
             var isPossible = row != BestFit.None && pod.Class.IsAdmittedBy(Nodes, row);
             // The others may have left other GPUs than it counted on.
@@ -273,18 +275,27 @@ internal sealed class ClusterState
         else Take(current, isProof: true);
     }
 
-    private PodClass ClassOf(Pod pod) => _classes.Of(pod, Gangs.Of(pod)?.Together);
+    private PodClass ClassOf(Pod pod) => _classes.Of(pod, Gangs.Of(pod));
 
     private void ApplyGroup(CacheChange change)
     {
-        Gangs.Apply(change);
-        var isNew = change.New is not null && change.New.Uid != change.Old?.Uid;
-        if (!isNew || change.New!.As<PodGroup>().TopologyKey is null) return;
-        // Pods may have come before their group.
-        foreach (var pod in _pods.Values)
+        if (change.New?.Uid == change.Old?.Uid)
         {
-            if (pod.Gang?.Group == change.New) Reclassify(pod);
+            Gangs.Apply(change);
+            return;
         }
+
+        // The tree changes. Pods may have come before their group, or stay after it.
+        var gang = Gangs.Of(change.Latest.Key);
+        var top = gang.Upwards.Last();
+        foreach (var pod in Unsettled(SchedulingPhase.Nominated))
+        {
+            if (pod.Gang?.Upwards.Last() == top) Release(pod);
+        }
+
+        var concerned = (top.IsInCircle ? top : gang).Pods.ToList();
+        Gangs.Apply(change);
+        foreach (var pod in concerned) Reclassify(pod);
     }
 
     private void RefreshNeighbours()
@@ -431,7 +442,7 @@ internal sealed class ClusterState
     {
         if (!_pods.TryGetValue(uid, out var pod)) return;
         Move(pod, SchedulingPhase.Uncounted, null);
-        Gangs.Trim(pod);
+        Gangs.Trim(pod.Gang);
     }
 
     /// <summary>The one place where a pod changes its phase: keeps the indexes, and the room of its node and its queue,

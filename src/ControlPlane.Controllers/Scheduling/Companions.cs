@@ -2,7 +2,7 @@ using ControlPlane.Scheduler.Preemption;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>Finds the pods that must be stopped together with another one, because their PodGroup ends as a
+/// <summary>Finds the pods that must be stopped together with another one, because their group ends as a
 /// whole.</summary>
 /// <param name="seeker">The pod that needs room.</param>
 /// <param name="holderOf">A pod as the search sees it.</param>
@@ -16,11 +16,11 @@ internal sealed class Companions(
     private readonly Dictionary<Gang, (bool MayEnd, bool HasBudget)> _known = [];
 
     /// <summary>Whether others must be stopped with the pod.</summary>
-    public bool Has(ScheduledPod pod) => pod.Gang is { EndsTogether: true } && pod.Queue.Node == seeker.Queue;
+    public bool Has(ScheduledPod pod) => pod.Gang?.EndsWith is not null && pod.Queue.Node == seeker.Queue;
 
     /// <summary>The pod, and those that must be stopped with it.</summary>
     public IEnumerable<ScheduledPod> With(ScheduledPod pod) =>
-        Has(pod) ? pod.Gang!.Holders.Where(other => !other.IsLeaving) : [pod];
+        Has(pod) ? pod.Gang!.EndsWith!.Holders.Where(other => !other.IsLeaving) : [pod];
 
     /// <summary>Whether all that must be stopped with the pod may be.</summary>
     public bool MayEnd(ScheduledPod pod) => !Has(pod) || KnownOf(pod).MayEnd;
@@ -30,10 +30,10 @@ internal sealed class Companions(
 
     private (bool MayEnd, bool HasBudget) KnownOf(ScheduledPod pod)
     {
-        if (_known.TryGetValue(pod.Gang!, out var known)) return known;
+        if (_known.TryGetValue(pod.Gang!.EndsWith!, out var known)) return known;
         known = (With(pod).All(other => other.Phase == SchedulingPhase.Bound && seeker.MayStop(holderOf(other))),
             With(pod).Any(hasBudget));
-        _known.Add(pod.Gang!, known);
+        _known.Add(pod.Gang!.EndsWith!, known);
         return known;
     }
 }

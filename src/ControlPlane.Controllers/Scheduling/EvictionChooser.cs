@@ -83,36 +83,47 @@ internal sealed class EvictionChooser(TimeProvider time)
     /// <param name="evictions">Out: empty before.</param>
     public bool TryMakeRoom(ClusterState state, Gang gang, List<FreedRoom> evictions)
     {
-        if (gang.MinCount > GangSizeMax || !_failedGangs.Add(gang)) return false;
-        var before = state.Nodes.RoomVersion;
-        var shares = new QueueShares(state);
-        var explanations = new Dictionary<PodClass, Explanation>();
-        foreach (var pod in gang.Starters)
+        if (!_failedGangs.Add(gang)
+            || gang.Starters(pod => pod.Pod.As<Pod>().Spec.PreemptionPolicy != "Never") is not var (pods, shape)
+            || pods.Count > GangSizeMax)
         {
-            var seeker = shares.Of(pod.Queue)!.SeekerOf(pod.Class, pod.Priority);
-            if (pod.Pod.As<Pod>().Spec.PreemptionPolicy != "Never" && Search(state, shares, seeker, out _) is { } found)
-            {
-                evictions.Add(new(pod, PendingReason.Of(state, pod, explanations).Text, found.Victims));
-                SetVictims(state, found.Victims);
-                state.Keep(pod, found.Row);
-                shares.Replace(found.Victims, pod);
-                continue;
-            }
-
-            foreach (var victim in evictions.SelectMany(eviction => eviction.Victims))
-            {
-                state.SetVictim(victim, false);
-                _victims.Remove(victim);
-            }
-
-            evictions.Clear();
-            state.Release(gang);
-            state.Nodes.RoomVersion = before;
             return false;
         }
 
-        _failedGangs.Remove(gang);
-        return true;
+        var before = state.Nodes.RoomVersion;
+        var explanations = new Dictionary<PodClass, Explanation>();
+        QueueShares? shares = null;
+        // A search in every domain would take too long.
+        if (shape.TryPlace(index => MakeRoom(pods[index]), UndoLast, triesDomains: false))
+        {
+            _failedGangs.Remove(gang);
+            return true;
+        }
+
+        state.Nodes.RoomVersion = before;
+        return false;
+
+        bool MakeRoom(ScheduledPod pod)
+        {
+            shares ??= new(state);
+            var seeker = shares.Of(pod.Queue)!.SeekerOf(pod.Class, pod.Priority);
+            if (Search(state, shares, seeker, out _) is not { } found) return false;
+            evictions.Add(new(pod, PendingReason.Of(state, pod, explanations).Text, found.Victims));
+            SetVictims(state, found.Victims);
+            state.Keep(pod, found.Row);
+            shares.Replace(found.Victims, pod);
+            return true;
+        }
+
+        void UndoLast()
+        {
+            var (pod, _, victims) = evictions[^1];
+            evictions.RemoveAt(evictions.Count - 1);
+            foreach (var victim in victims) state.SetVictim(victim, false);
+            _victims.ExceptWith(victims);
+            state.Release(pod);
+            shares = null;
+        }
     }
 
     private void SetVictims(ClusterState state, IReadOnlyList<ScheduledPod> victims)
@@ -142,7 +153,7 @@ internal sealed class EvictionChooser(TimeProvider time)
         {
             // Those that wait stand in the order of their priority.
             if (!haveBorrowers && pod.Priority <= queue.LowestPriority) return null;
-            if (pod.Gang is { HasStarted: false } || pod.Pod.As<Pod>().Spec.PreemptionPolicy == "Never"
+            if (pod.Gang?.StartsWith is not null || pod.Pod.As<Pod>().Spec.PreemptionPolicy == "Never"
                 || _failures.Contains((queue, pod.Class, pod.Priority)))
             {
                 continue;
@@ -177,7 +188,8 @@ internal sealed class EvictionChooser(TimeProvider time)
         IEnumerable<RoomHolder<ScheduledPod>> HoldersOn(int row) =>
             from other in state.PodsOn(state.Nodes.FactsOf(row)!.Name)
             where other.Phase == SchedulingPhase.Bound && (other.IsLeaving || companions.MayEnd(other))
-            select HolderOf(other) with { CompanionCount = companions.Has(other) ? other.Gang!.HolderCount - 1 : 0 };
+            let companionCount = companions.Has(other) ? other.Gang!.EndsWith!.HolderCount - 1 : 0
+            select HolderOf(other) with { CompanionCount = companionCount };
 
         RoomHolder<ScheduledPod> HolderOf(ScheduledPod pod) => new(pod, pod.Class, pod.Queue.Node, pod.Priority,
             -pod.HeldSince, shares.Of(pod.Queue)?.IsBorrowing(pod) == true, pod.IsLeaving)

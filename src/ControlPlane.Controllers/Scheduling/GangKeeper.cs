@@ -42,15 +42,15 @@ internal sealed class GangKeeper(TimeProvider time)
 
     private static bool TryKeep(ClusterState state, Gang gang)
     {
-        var pods = gang.Starters;
+        if (gang.Starters(pod => pod.Class.IsPossible(state.Nodes)) is not var (pods, shape)) return false;
+        var places = GangRoom.Choose(state.Nodes, pods.ConvertAll(pod => pod.Class), shape, TakenBy);
+        if (places.IsEmpty) return false;
         var (queue, tree) = (gang.First!.Queue.Node!, state.Queues.Tree);
-        var asked = pods.SelectMany(pod => pod.Class.Requests).GroupBy(request => request.Resource)
+        var asked = places.SelectMany(place => pods[place.Pod].Class.Requests).GroupBy(request => request.Resource)
             .Select(requests => requests.First() with { Amount = requests.Sum(request => request.Amount) });
         // Below a limit, pods of its own queue must end first; to keep room would help none of them.
         if (tree.LimitAgainst(queue, [.. asked]) is not null) return false;
-        var rows = GangRoom.Choose(state.Nodes, pods.ConvertAll(pod => pod.Class), TakenBy);
-        if (rows.IsDefault) return false;
-        for (var index = 0; index < pods.Count; index++) state.Keep(pods[index], rows[index]);
+        foreach (var (pod, row) in places) state.Keep(pods[pod], row);
         gang.Refuse(state);
         return true;
 
@@ -72,7 +72,7 @@ internal sealed class GangKeeper(TimeProvider time)
             foreach (var pod in queue.Waiting)
             {
                 if (queue == first.Queue && pod.Priority <= first.Priority) break;
-                if (pod.Gang is not { HasStarted: false } && pod.Class.IsPossible(state.Nodes)
+                if (pod.Gang?.StartsWith is null && pod.Class.IsPossible(state.Nodes)
                     && state.Queues.Tree.LimitAgainst(node, pod.Class.Requests) is null)
                 {
                     return true;

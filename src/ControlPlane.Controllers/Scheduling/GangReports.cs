@@ -7,7 +7,7 @@ using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>Writes into each PodGroup that enough of its pods have had a node.</summary>
+/// <summary>Writes into each group that enough of its members have had a node.</summary>
 internal sealed class GangReports(ControllerContext context)
 {
     public async Task WriteAsync(ClusterState state, CancellationToken cancellationToken)
@@ -18,10 +18,10 @@ internal sealed class GangReports(ControllerContext context)
             gang.IsReported = true;
             var condition = new JsonObject
             {
-                ["type"] = PodGroup.InitiallyScheduled,
+                ["type"] = PodGroupStatus.InitiallyScheduledOf(group.Resource),
                 ["status"] = "True",
                 ["reason"] = "Scheduled",
-                ["message"] = $"{gang.MinCount} pods had room at once",
+                ["message"] = $"{gang.MinCount} {gang.Members} had room at once",
                 ["lastTransitionTime"] = Timestamps.Format(context.Time.GetUtcNow()),
             };
             var status = new JsonObject { ["conditions"] = new JsonArray(condition) };

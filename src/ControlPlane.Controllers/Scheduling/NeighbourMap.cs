@@ -62,18 +62,18 @@ internal sealed class NeighbourMap(NodeTable nodes)
 
     /// <summary>The relations of a pod to others.</summary>
     /// <param name="constraints">Those of the pod.</param>
-    /// <param name="together">Keeps the pod near its group. Null: it may be anywhere.</param>
+    /// <param name="gang">The pod's group. Null: it has none.</param>
     /// <param name="key">Out: equal for pods of which the answer is the same.</param>
-    public Neighbourhood Of(
-        Pod pod, PlacementConstraints constraints, TogetherRule? together, out string key)
+    public Neighbourhood Of(Pod pod, PlacementConstraints constraints, Gang? gang, out string key)
     {
         var text = new StringBuilder();
         var sets = ImmutableArray.CreateBuilder<PodSet>();
         var rules = ImmutableArray.CreateBuilder<NeighbourRule>();
         var wishes = ImmutableArray.CreateBuilder<NeighbourWish>();
         var spreads = ImmutableArray.CreateBuilder<SpreadWish>();
-        if (together is not null)
+        for (; gang is not null; gang = gang.Parent)
         {
+            if (gang.Together is not { } together) continue;
             sets.Add(together.Pods);
             rules.Add(together);
             text.Append("\ntogether ").Append(together.Name);

@@ -1,4 +1,5 @@
 using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Api.Kinds.Workloads;
 using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling;
@@ -21,7 +22,7 @@ internal sealed record PendingReason(string Text, string Advice)
                 $"Create the queue, or change the namespace's label {Queue.NamespaceLabel}.");
         }
 
-        if (pod.Gang is { HasStarted: false } gang && pod.Class.IsPossible(state.Nodes)) return Of(gang);
+        if (pod.Gang?.StartsWith is { } gang && pod.Class.IsPossible(state.Nodes)) return Of(pod.Gang, gang);
         if (state.Queues.Tree.LimitAgainst(queue, pod.Class.Requests) is var (limited, resource))
         {
             var name = state.Nodes.ResourceName(resource);
@@ -43,16 +44,30 @@ internal sealed record PendingReason(string Text, string Advice)
         return new(explanation + others, AdviceOf(explanation.Nearest));
     }
 
-    private static PendingReason Of(Gang gang)
+    /// <param name="own">The pod's own group.</param>
+    /// <param name="whole">The gang with which it starts.</param>
+    private static PendingReason Of(Gang own, Gang whole)
     {
-        if (gang.Group is null) return new($"PodGroup \"{gang.Name}\" does not exist.", "Create it.");
-        var thereCount = gang.HolderCount + gang.Waiting.Count + gang.Kept.Count;
-        var start = $"PodGroup \"{gang.Name}\" starts with {gang.MinCount} pods at once, and ";
-        var place = gang.Together is { } together ? $" in one {together.Label}" : "";
-        return thereCount < gang.MinCount
-            ? new($"{start}has {thereCount}.", "")
-            : new($"{start}there is not enough room{place}.",
-                gang.Kept.Count > 0 ? "Room that comes free is kept for it." : "");
+        if (whole.Group is null) return new($"{whole} does not exist.", "Create it.");
+        if (whole.IsInCircle) return new($"{whole} is a part of itself.", "Create it again without a parent.");
+        if (own.IsTooDeep)
+        {
+            return new($"{own} lies deeper than {Workload.LevelsMax} levels of groups.", "Create it again higher up.");
+        }
+
+        var lacking = own.Upwards.FirstOrDefault(gang => !gang.HasStarted && gang.WaitingMemberCount < gang.MinCount);
+        if (whole.Kept.Count == 0 && lacking is not null)
+        {
+            var state = lacking.IsComposite ? " with enough pods" : "";
+            return new($"{Start(lacking)} has {lacking.WaitingMemberCount}{state}.", "");
+        }
+
+        var places = own.Upwards.Where(gang => gang.Together is not null)
+            .Select(gang => $" in one {gang.Together!.Label}");
+        return new($"{Start(whole)} there is not enough room{string.Concat(places)}.",
+            whole.Kept.Count > 0 ? "Room that comes free is kept for it." : "");
+
+        static string Start(Gang gang) => $"{gang} starts with {gang.MinCount} {gang.Members} at once, and";
     }
 
     public override string ToString() => Advice.Length == 0 ? Text : $"{Text} {Advice}";

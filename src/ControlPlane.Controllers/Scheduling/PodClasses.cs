@@ -4,7 +4,6 @@ using System.Text.Json;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Constraints;
-using ControlPlane.Scheduler.Neighbours;
 using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling;
@@ -30,8 +29,8 @@ internal sealed class PodClasses(NodeTable table, ClaimPlaces? claims = null)
         Neighbours.Clear();
     }
 
-    /// <param name="together">Keeps the pod near its group. Null: it may be anywhere.</param>
-    public PodClass Of(Pod pod, TogetherRule? together = null)
+    /// <param name="gang">The pod's group. Null: it has none.</param>
+    public PodClass Of(Pod pod, Gang? gang = null)
     {
         var demand = PodDemand.Of(pod.Spec);
         var asked = ClaimPlaces.HasClaims(pod) ? claims?.AddTo(PlacementConstraints.None, pod) : null;
@@ -39,7 +38,7 @@ internal sealed class PodClasses(NodeTable table, ClaimPlaces? claims = null)
         var nominated = pod.IsBound || string.IsNullOrEmpty(pod.Status.NominatedNodeName)
             ? null : pod.Status.NominatedNodeName;
         var constraints = PodConstraints.Of(pod.Spec) with { NominatedNode = nominated };
-        var neighbours = Neighbours.Of(pod, constraints, together, out var relations);
+        var neighbours = Neighbours.Of(pod, constraints, gang, out var relations);
         var key = KeyOf(pod.Spec, demand, asked) + relations + (nominated is null ? "" : $"\nnominated {nominated}");
         if (_classes.TryGetValue(key, out var known)) return known;
         if (_classes.Count >= ClassCountMax) _classes.Clear();

@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Kernels;
-using ControlPlane.Scheduler.Neighbours;
 using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Scheduler.Gangs;
@@ -13,38 +12,46 @@ public static class GangRoom
     /// <summary>Chooses for each pod the node that lacks the least.</summary>
     /// <param name="takenBy">By row, the amounts of a resource that will not come free: those of pods for which room is
     /// kept already.</param>
-    /// <returns>One row for each pod. Default: not all would fit, even if no pod ran.</returns>
-    public static ImmutableArray<int> Choose(
-        NodeTable table, IReadOnlyList<PodClass> pods, Func<int, int, long> takenBy)
-    {
-        ImmutableArray<int> rows = default;
-        TogetherRule.TryDomains(
-            pods[0].Neighbours.Together, () => !(rows = ChooseOnce(table, pods, takenBy)).IsDefault);
-        return rows;
-    }
-
-    private static ImmutableArray<int> ChooseOnce(
-        NodeTable table, IReadOnlyList<PodClass> pods, Func<int, int, long> takenBy)
+    /// <returns>The pods that are needed, by index, with their rows. Empty: they would not fit, even if no pod
+    /// ran.</returns>
+    public static ImmutableArray<(int Pod, int Row)> Choose(
+        NodeTable table, IReadOnlyList<PodClass> pods, GangShape gang, Func<int, int, long> takenBy)
     {
         var version = table.RoomVersion;
-        var rows = new List<(int Row, GpuSet Gpus)>();
+        var places = new Stack<(int Pod, int Row, GpuSet Gpus)>();
         var taken = new Dictionary<(int Row, int Resource), long>();
-        foreach (var wanted in pods)
+        gang.TryPlace(Take, UndoLast);
+        ImmutableArray<(int Pod, int Row)> chosen = [.. places.Reverse().Select(place => (place.Pod, place.Row))];
+        while (places.Count > 0) UndoLast();
+        table.RoomVersion = version;
+        return chosen;
+
+        bool Take(int pod)
         {
+            var wanted = pods[pod];
             // Like pods go side by side as long as there is free room; only then all nodes are looked at.
-            var row = rows.Count > 0 && ReferenceEquals(wanted, pods[rows.Count - 1]) && wanted.Neighbours.Rules.IsEmpty
-                && LackOf(wanted, rows[^1].Row) == 0 ? rows[^1].Row : Least(wanted);
-            if (row == BestFit.None) break;
-            rows.Add((row, wanted.Enter(table, row)));
-            foreach (var (resource, amount) in wanted.Dimensions)
-            {
-                taken[(row, resource)] = taken.GetValueOrDefault((row, resource)) + amount;
-            }
+            var row = places.TryPeek(out var last) && ReferenceEquals(wanted, pods[last.Pod])
+                && wanted.Neighbours.Rules.IsEmpty && LackOf(wanted, last.Row) == 0 ? last.Row : Least(wanted);
+            if (row == BestFit.None) return false;
+            places.Push((pod, row, wanted.Enter(table, row)));
+            Count(wanted, row, 1);
+            return true;
         }
 
-        for (var pod = 0; pod < rows.Count; pod++) pods[pod].Leave(table, rows[pod].Row, rows[pod].Gpus);
-        table.RoomVersion = version;
-        return rows.Count == pods.Count ? [.. rows.Select(row => row.Row)] : default;
+        void UndoLast()
+        {
+            var (pod, row, gpus) = places.Pop();
+            pods[pod].Leave(table, row, gpus);
+            Count(pods[pod], row, -1);
+        }
+
+        void Count(PodClass wanted, int row, int sign)
+        {
+            foreach (var (resource, amount) in wanted.Dimensions)
+            {
+                taken[(row, resource)] = taken.GetValueOrDefault((row, resource)) + (sign * amount);
+            }
+        }
 
         int Least(PodClass wanted)
         {

@@ -14,9 +14,6 @@ public sealed record Neighbourhood
     /// <summary>Every one must leave a node open. The first that closes it is given as the reason.</summary>
     public ImmutableArray<NeighbourRule> Rules { get; init; } = [];
 
-    /// <summary>Keeps the pods of a group in one domain. Null: they may be anywhere.</summary>
-    internal TogetherRule? Together => Rules.OfType<TogetherRule>().FirstOrDefault();
-
     public ImmutableArray<NodeWish> NodeWishes { get; init; } = [];
 
     public ImmutableArray<NeighbourWish> NeighbourWishes { get; init; } = [];

@@ -9,9 +9,8 @@ namespace ControlPlane.Scheduler.Rounds;
 /// <param name="Pods">In the order in which they may choose.</param>
 public sealed record QueueLine(QueueNode Queue, ImmutableArray<PodClass> Pods)
 {
-    /// <summary>Pods that start together or not at all: their number, by the index of the first. They stand side by
-    /// side.</summary>
-    public IReadOnlyDictionary<int, int> Gangs { get; init; } = ImmutableDictionary<int, int>.Empty;
+    /// <summary>Pods that start together or not at all, by the index of the first. They stand side by side.</summary>
+    public IReadOnlyDictionary<int, GangShape> Gangs { get; init; } = ImmutableDictionary<int, GangShape>.Empty;
 
     /// <summary>Out: the gangs that were tried and did not find room for all, by the index of the first pod.</summary>
     public List<int> RefusedGangs { get; } = [];
@@ -25,7 +24,7 @@ public sealed record QueueLine(QueueNode Queue, ImmutableArray<PodClass> Pods)
     internal bool HasNext => Position < Pods.Length;
 
     /// <summary>Goes on behind the pod that chooses next, or behind its whole gang.</summary>
-    internal void MoveOn() => Position += Gangs.Count == 0 ? 1 : Gangs.GetValueOrDefault(Position, 1);
+    internal void MoveOn() => Position += Gangs.Count == 0 ? 1 : Gangs.GetValueOrDefault(Position)?.PodCount ?? 1;
 
     internal void Begin(int index)
     {

@@ -1,6 +1,5 @@
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Kernels;
-using ControlPlane.Scheduler.Neighbours;
 using ControlPlane.Scheduler.Packing;
 using ControlPlane.Scheduler.Queues;
 
@@ -31,9 +30,9 @@ public static class Round
         while (placementsMax > 0 && tree.Next() is { } queue)
         {
             var line = lines[queue.LineIndex];
-            if (line.Gangs.Count > 0 && line.Gangs.TryGetValue(line.Position, out var podCount))
+            if (line.Gangs.Count > 0 && line.Gangs.TryGetValue(line.Position, out var gang))
             {
-                if (PlaceGang(table, tree, line, podCount, packing)) placementsMax -= podCount;
+                if (PlaceGang(table, tree, line, gang, packing)) placementsMax -= gang.PodCount;
                 else line.RefusedGangs.Add(line.Position);
                 chooser = new(table, packing);
                 MoveOn(line);
@@ -76,44 +75,41 @@ public static class Round
             !wanted.IsHopeless(table) && tree.LimitAgainst(line.Queue, wanted.Requests) is null;
     }
 
-    /// <summary>Places the next pods of a line, all or none; in one domain, if they must be.</summary>
-    private static bool PlaceGang(
-        NodeTable table, QueueTree tree, QueueLine line, int podCount, NodePacking? packing) =>
-        TogetherRule.TryDomains(line.Pods[line.Position].Neighbours.Together,
-            () => PlaceAll(table, tree, line, podCount, packing));
-
-    private static bool PlaceAll(
-        NodeTable table, QueueTree tree, QueueLine line, int podCount, NodePacking? packing)
+    /// <summary>Places the gang that comes next in a line, or none of its pods.</summary>
+    private static bool PlaceGang(NodeTable table, QueueTree tree, QueueLine line, GangShape gang, NodePacking? packing)
     {
-        // A chooser of its own: what it remembers of rows would be wrong when the pods do not start.
         var chooser = new RowChooser(table, packing);
         var before = table.RoomVersion;
-        var placedCount = line.Placed.Count;
-        for (var pod = line.Position; pod < line.Position + podCount; pod++)
+        var isPlaced = gang.TryPlace(Take, UndoLast);
+        // There is no more room than before: no other pod needs to look again.
+        table.RoomVersion = before;
+        return isPlaced;
+
+        bool Take(int number)
         {
-            var wanted = line.Pods[pod];
+            var wanted = line.Pods[line.Position + number];
             if (tree.LimitAgainst(line.Queue, wanted.Requests) is null
                 && chooser.Take(wanted) is var row and not BestFit.None)
             {
                 tree.Take(line.Queue, wanted.Requests);
-                line.Placed.Add((pod, row, chooser.LastGpus));
-                continue;
+                line.Placed.Add((line.Position + number, row, chooser.LastGpus));
+                return true;
             }
 
-            foreach (var (other, place, gpus) in line.Placed.Skip(placedCount))
-            {
-                line.Pods[other].Leave(table, place, gpus);
-                tree.Give(line.Queue, line.Pods[other].Requests);
-            }
-
-            line.Placed.RemoveRange(placedCount, line.Placed.Count - placedCount);
-            // There is as much room as before: no other pod needs to look again, but one of this class alone may fit.
-            table.RoomVersion = before;
+            // A pod of this class may fit alone, or in another domain.
             wanted.Hope();
             return false;
         }
 
-        return true;
+        void UndoLast()
+        {
+            var (pod, row, gpus) = line.Placed[^1];
+            line.Placed.RemoveAt(line.Placed.Count - 1);
+            line.Pods[pod].Leave(table, row, gpus);
+            tree.Give(line.Queue, line.Pods[pod].Requests);
+            // The row that the chooser remembers may not be the best any more.
+            chooser = new(table, packing);
+        }
     }
 
     /// <summary>Places the pods of the last queue that has any. No limit and no other queue can come between them, so

@@ -69,7 +69,8 @@ internal static class PlanCommand
         {
             // The server fills in what the file leaves out.
             var applied = (await applier.ApplyAsync(manifest, cancellationToken)).Object;
-            if (applied.Resource.Kind == PodGroup.Resource.Kind)
+            if (applied.Resource.Kind == PodGroup.Resource.Kind
+                || applied.Resource.Kind == CompositePodGroup.Resource.Kind)
             {
                 there.RemoveAll(item => item.Key == applied.Key);
                 there.Insert(0, applied);

@@ -4,49 +4,59 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.PriorityClasses;
 using ControlPlane.Api.Kinds.Workloads;
+using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.PodGroups;
 
-internal sealed class PodGroupRules() : KindRules(hasStatus: true, hasGeneration: true)
+/// <summary>The rules of PodGroups and of CompositePodGroups.</summary>
+internal sealed class PodGroupRules(GroupForm form) : KindRules(hasStatus: true, hasGeneration: true)
 {
+    private const string ParentField = "parentCompositePodGroupName";
+
+    private ResourceDescriptor Resource => form == GroupForm.OfPods ? PodGroup.Resource : CompositePodGroup.Resource;
+
     public override void Admit(JsonObject document, bool isNew, Surroundings others)
     {
         if (!isNew) return;
-        PriorityAdmission.Admit(document, PodGroup.Resource, others);
+        PriorityAdmission.Inherit(
+            document, Resource, CompositePodGroup.Resource, document.Text("spec", ParentField), others);
+        PriorityAdmission.Admit(document, Resource, others);
         if (document.Object("spec", "workloadRef") is not { } source) return;
         var (workload, template) = (source.Text("workloadName"), source.Text("templateName"));
         var found = others.Find(Workload.Resource, document.Text("metadata", "namespace"), workload);
-        if (found?.Items("spec", "podGroupTemplates").Any(one => one.Text("name") == template) == true) return;
-        throw ApiErrors.Forbidden(PodGroup.Resource, document.Text("metadata", "name"), found is null
+        if (GroupTemplate.AllOf(found ?? []).Any(one => one.Name == template && one.Form == form)) return;
+        throw ApiErrors.Forbidden(Resource, document.Text("metadata", "name"), found is null
             ? $"spec.workloadRef: there is no Workload \"{workload}\" in its namespace; create it first"
-            : $"spec.workloadRef: Workload \"{workload}\" has no template \"{template}\"");
+            : $"spec.workloadRef: Workload \"{workload}\" has no template \"{template}\" in {form.TemplatesField}");
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors) =>
-        GroupChecks.Validate(document.Object("spec") ?? [], "spec", errors);
-
-    public override void ValidateUpdate(
-        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
+    public override void Validate(JsonObject document, FieldErrors errors)
     {
-        GroupChecks.ValidateUpdate(
-            updated.Object("spec") ?? [], existing.Object("spec") ?? [], "spec", "PodGroup", errors);
-        if (!JsonNode.DeepEquals(updated.At("spec", "workloadRef"), existing.At("spec", "workloadRef")))
+        GroupChecks.Validate(document.Object("spec") ?? [], form, "spec", errors);
+        if (document.TryGetText(out var parent, "spec", ParentField)
+            && ObjectNames.Dns1123SubdomainProblem(parent) is { } problem)
         {
-            errors.Forbidden("spec.workloadRef", "may not be changed in an update; make another PodGroup.");
+            errors.Invalid($"spec.{ParentField}", $"\"{parent}\"", problem);
         }
     }
+
+    public override void ValidateUpdate(
+        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors) =>
+        GroupChecks.ValidateUpdate(
+            updated.Object("spec") ?? [], existing.Object("spec") ?? [], "spec", Resource.Kind.Kind, errors);
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
     {
         var scheduled = document.Items("status", "conditions")
-            .FirstOrDefault(condition => condition.Text("type") == PodGroup.InitiallyScheduled);
+            .FirstOrDefault(condition => condition.Text("type") == PodGroupStatus.InitiallyScheduledOf(Resource));
         return
         [
             Cell.Name(document),
             IsGang(document) ? "gang" : "basic",
-            Cell.OrNone(document.At("spec", "schedulingPolicy", "gang", "minCount")?.ToString() ?? ""),
+            Cell.OrNone(document.At("spec", "schedulingPolicy", "gang", form.CountField)?.ToString() ?? ""),
             scheduled?.Text("status") ?? "False",
             Cell.Age(document, now),
         ];

@@ -10,6 +10,28 @@ namespace ControlPlane.Api.Kinds.PriorityClasses;
 /// others.</summary>
 internal static class PriorityAdmission
 {
+    /// <summary>Gives a new pod or group the priority class of the group that it joins, if that exists.</summary>
+    /// <param name="groupName">Empty: it joins none.</param>
+    /// <exception cref="ApiException">403 if it names another class.</exception>
+    public static void Inherit(JsonObject document, ResourceDescriptor resource,
+        ResourceDescriptor groupResource, string groupName, Surroundings others)
+    {
+        if (groupName.Length == 0) return;
+        var group = others.Find(groupResource, document.Text("metadata", "namespace"), groupName);
+        if (group?.Text("spec", "priorityClassName") is not { Length: > 0 } wanted) return;
+        var spec = document.ObjectOrNew("spec");
+        if (spec.Text("priorityClassName") is { Length: > 0 } given && given != wanted)
+        {
+            var member = resource.Kind.Kind.ToLowerInvariant();
+            throw ApiErrors.Forbidden(resource, document.Text("metadata", "name"),
+                $"its {groupResource.Kind.Kind} \"{groupName}\" has priorityClassName {wanted}, and the {member}"
+                    + $" {given}; leave the {member}'s out");
+        }
+
+        spec["priorityClassName"] = wanted;
+        if (!spec.Has("preemptionPolicy")) spec["preemptionPolicy"] = group.Text("spec", "preemptionPolicy");
+    }
+
     /// <exception cref="ApiException">403 for a priority that does not exist or contradicts its class.</exception>
     public static void Admit(JsonObject document, ResourceDescriptor resource, Surroundings others)
     {

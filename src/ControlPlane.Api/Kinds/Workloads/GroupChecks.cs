@@ -5,26 +5,30 @@ using ControlPlane.Api.Rules;
 
 namespace ControlPlane.Api.Kinds.Workloads;
 
-/// <summary>The checks that a PodGroup and the templates of a Workload have in common.</summary>
+/// <summary>The checks that groups and the templates of a Workload have in common.</summary>
 internal static class GroupChecks
 {
     private static readonly string[] Fixed =
-        ["schedulingConstraints", "disruptionMode", "priorityClassName", "priority", "preemptionPolicy"];
+    [
+        "schedulingConstraints", "disruptionMode", "priorityClassName", "priority", "preemptionPolicy", "workloadRef",
+        "parentCompositePodGroupName",
+    ];
 
-    /// <param name="group">The spec of a PodGroup, or a template.</param>
+    /// <param name="group">The spec of a group, or a template.</param>
     /// <param name="path">Where it stands in its document.</param>
-    public static void Validate(JsonObject group, string path, FieldErrors errors)
+    public static void Validate(JsonObject group, GroupForm form, string path, FieldErrors errors)
     {
         var policy = group.Object("schedulingPolicy") ?? [];
         if (policy.Has("basic") == policy.Has("gang"))
         {
             errors.Invalid($"{path}.schedulingPolicy", Fields.Show(policy),
-                "must have exactly one of basic: {} (each pod by itself) and gang: {minCount: N}");
+                $"must have exactly one of basic: {{}} (each {form.Member} by itself)"
+                    + $" and gang: {{{form.CountField}: N}}");
         }
 
         if (policy.Object("gang") is { } gang)
         {
-            Checks.Between(gang, "minCount", $"{path}.schedulingPolicy.gang", 1, int.MaxValue, errors);
+            Checks.Between(gang, form.CountField, $"{path}.schedulingPolicy.gang", 1, int.MaxValue, errors);
         }
 
         var topologyPath = $"{path}.schedulingConstraints.topology";
@@ -51,7 +55,7 @@ internal static class GroupChecks
         }
     }
 
-    /// <summary>Only the number of pods of a gang may change, when a workload grows.</summary>
+    /// <summary>Only the number of members of a gang may change, when a workload grows.</summary>
     /// <param name="kind">The kind to make anew for other changes.</param>
     public static void ValidateUpdate(
         JsonObject updated, JsonObject existing, string path, string kind, FieldErrors errors)

@@ -8,6 +8,9 @@ namespace ControlPlane.Api.Kinds.Workloads;
 /// <summary>Templates of PodGroups, for the programs that make the groups.</summary>
 public sealed record Workload : IResource<Workload>
 {
+    /// <summary>The most levels of a tree of groups, that of the PodGroups included; as in Kubernetes.</summary>
+    public const int LevelsMax = 4;
+
     public static ResourceDescriptor Resource { get; } =
         ResourceFacts.Of("scheduling.k8s.io", "v1beta1", "workloads");
 

@@ -11,26 +11,33 @@ namespace ControlPlane.Api.Kinds.Workloads;
 internal sealed class WorkloadRules() : KindRules(hasGeneration: true)
 {
     private const int TemplatesMax = 8;
-    private const string TemplatesPath = "spec.podGroupTemplates";
 
     public override void Validate(JsonObject document, FieldErrors errors)
     {
-        var count = document.Count("spec", "podGroupTemplates");
-        if (count == 0) errors.Required(TemplatesPath, "name at least one kind of group");
-        if (count > TemplatesMax) errors.TooMany(TemplatesPath, count, TemplatesMax);
-        var names = new HashSet<string>();
-        var index = 0;
-        foreach (var template in document.Items("spec", "podGroupTemplates"))
+        var spec = document.Object("spec") ?? [];
+        ValidateCounts(spec, "spec", errors);
+        if (spec.Count(GroupForm.OfPods.TemplatesField) > 0 && spec.Count(GroupForm.OfGroups.TemplatesField) > 0)
         {
-            var path = $"{TemplatesPath}[{index++}]";
-            var name = template.Text("name");
+            errors.Forbidden("spec.compositePodGroupTemplates",
+                "may not stand beside spec.podGroupTemplates; move those into one of these.");
+        }
+
+        var names = new HashSet<string>();
+        foreach (var template in GroupTemplate.AllOf(document))
+        {
+            var (path, name) = (template.Path, template.Name);
             if (ObjectNames.Dns1123LabelProblem(name) is { } problem)
             {
                 errors.Invalid($"{path}.name", $"\"{name}\"", problem);
             }
             else if (!names.Add(name)) errors.Duplicate($"{path}.name", $"\"{name}\"");
 
-            GroupChecks.Validate(template, path, errors);
+            GroupChecks.Validate(template.Fields, template.Form, path, errors);
+            if (template.Form == GroupForm.OfGroups) ValidateCounts(template.Fields, path, errors);
+            if (template.Level == Workload.LevelsMax + 1)
+            {
+                errors.Forbidden(path, $"a tree of groups has {Workload.LevelsMax} levels at most; move it up.");
+            }
         }
     }
 
@@ -45,25 +52,38 @@ internal sealed class WorkloadRules() : KindRules(hasGeneration: true)
         // Groups were made from them. Only the number of pods may follow the workload.
         if (!Names(updated).SequenceEqual(Names(existing)))
         {
-            errors.Forbidden(TemplatesPath, "templates may not be added or removed; make another Workload.");
+            errors.Forbidden(
+                "spec.podGroupTemplates", "templates may not be added or removed; make another Workload.");
             return;
         }
 
-        foreach (var (index, (template, before)) in updated.Items("spec", "podGroupTemplates")
-            .Zip(existing.Items("spec", "podGroupTemplates")).Index())
+        foreach (var (template, before) in GroupTemplate.AllOf(updated).Zip(GroupTemplate.AllOf(existing)))
         {
-            GroupChecks.ValidateUpdate(template, before, $"{TemplatesPath}[{index}]", "Workload", errors);
+            GroupChecks.ValidateUpdate(template.Fields, before.Fields, template.Path, "Workload", errors);
         }
 
-        static IEnumerable<string> Names(JsonObject document) =>
-            document.Items("spec", "podGroupTemplates").Select(template => template.Text("name"));
+        static IEnumerable<(string Path, string Name)> Names(JsonObject document) =>
+            GroupTemplate.AllOf(document).Select(template => (template.Path, template.Name));
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
     [
         Cell.Name(document),
-        Cell.OrNone(string.Join(
-            ',', document.Items("spec", "podGroupTemplates").Select(template => template.Text("name")))),
+        Cell.OrNone(string.Join(',', GroupTemplate.AllOf(document).Select(template => template.Name))),
         Cell.Age(document, now),
     ];
+
+    private static void ValidateCounts(JsonObject parent, string path, FieldErrors errors)
+    {
+        string[] fields = [GroupForm.OfPods.TemplatesField, GroupForm.OfGroups.TemplatesField];
+        if (fields.All(field => parent.Count(field) == 0))
+        {
+            errors.Required($"{path}.{fields[0]}", "name at least one kind of group");
+        }
+
+        foreach (var field in fields.Where(field => parent.Count(field) > TemplatesMax))
+        {
+            errors.TooMany($"{path}.{field}", parent.Count(field), TemplatesMax);
+        }
+    }
 }

@@ -180,6 +180,105 @@ public sealed class GangTests
         }
     }
 
+    [Fact]
+    public void Groups_of_a_group_find_one_zone_and_a_rack_each_in_whatever_order_they_are_made()
+    {
+        // Zone a has the room in all, but not rack by rack.
+        (string Rack, int Cpu)[] racks = [("a1", 3), ("a2", 1), ("a3", 1), ("b1", 3), ("b2", 2)];
+        ResourceObject[] items =
+        [
+            .. racks.Select(one =>
+                Given.Node(one.Rack, one.Cpu, labels: $"{{'zone':'{one.Rack[0]}','rack':'{one.Rack}'}}")),
+            Given.Composite("run", 2, "zone"),
+            Given.PodGroup("g", 2, "rack", parent: "run"), Member("g", 0, 1), Member("g", 1, 1),
+            Given.Composite("inner", 1, parent: "run"),
+            Given.PodGroup("h", 3, "rack", parent: "inner"), Member("h", 0, 1), Member("h", 1, 1), Member("h", 2, 1),
+        ];
+        for (var seed = 0; seed < 200; seed++)
+        {
+            new Random(seed).Shuffle(items);
+            var (state, keeper, running) = (new ClusterState(), new GangKeeper(_time), new List<ScheduledPod>());
+            foreach (var item in items.Prepend(Given.Namespace("ns")))
+            {
+                state.Apply(Given.Added(item));
+                state.Refresh();
+                running.AddRange(state.TakeKept());
+                while (state.Place(1000) is { } placed) running.AddRange(placed);
+                keeper.Keep(state, _ => false);
+                Assert.True(running.Count is 0 or 5, $"seed {seed}: {running.Count} of 5 pods run");
+            }
+
+            Assert.Equal(
+                ["b2", "b2", "b1", "b1", "b1"], running.OrderBy(pod => pod.Pod.Name).Select(pod => pod.NodeName));
+        }
+    }
+
+    [Fact]
+    public void Enough_groups_start_and_the_others_follow_each_as_a_whole()
+    {
+        Add(Given.Node("a", cpu: 4));
+        Add(Given.Composite("run", 2));
+        AddPart("big", 3);
+        AddPart("g", 2);
+        Assert.Equal("", PlaceAll());
+        AddPart("h", 2);
+        Assert.Equal("h-0 h-1 g-0 g-1", PlaceAll());
+        Add(Given.Node("b", cpu: 2));
+        Assert.Equal("", PlaceAll());
+        Add(Given.Node("c", cpu: 1));
+        Assert.Equal("big-0 big-1 big-2", PlaceAll());
+    }
+
+    [Fact]
+    public void Room_is_kept_for_all_groups_of_a_group_until_one_of_them_is_deleted()
+    {
+        Add(Given.Node("a", cpu: 4));
+        Add(Given.Pod("first", Given.Asking("1", "'nodeName':'a'")));
+        Add(Given.Composite("run", 2));
+        var part = AddPart("g", 2);
+        AddPart("h", 2);
+        Assert.Equal("", PlaceAll());
+        Assert.True(Keep());
+        Add(Given.Pod("small", Given.Asking("1"), age: 9));
+        Assert.Equal(("", 4), (PlaceAll(), Kept("run")));
+        _state.Apply(Given.Deleted(part));
+        Assert.Equal(("small", 0), (PlaceAll(), Kept("run")));
+    }
+
+    [Fact]
+    public void Pods_below_a_circle_of_groups_wait_until_it_is_opened()
+    {
+        Add(Given.Node("a", cpu: 4));
+        AddPart("g", 1);
+        var link = Add(Given.Composite("top", 1, parent: "run"));
+        Add(Given.Composite("run", 1, parent: "top"));
+        Assert.Equal(("", "CompositePodGroup \"run\" is a part of itself."), (PlaceAll(), Reason()));
+        _state.Apply(Given.Deleted(link));
+        Assert.Equal(("", "CompositePodGroup \"top\" does not exist."), (PlaceAll(), Reason()));
+        Add(Given.Composite("top", 1));
+        Assert.Equal("g-0", PlaceAll());
+    }
+
+    [Fact]
+    public void A_gang_too_deep_in_its_tree_waits_and_says_so()
+    {
+        Add(Given.Node("a", cpu: 4));
+        AddPart("g", 2);
+        Add(Given.Composite("run", 1, parent: "l0"));
+        for (var level = 0; level < 3; level++) Add(Given.Composite($"l{level}", 1, parent: $"l{level + 1}"));
+        Add(Given.Composite("l3", 1));
+        Assert.Equal(("", "PodGroup \"g\" lies deeper than 4 levels of groups."), (PlaceAll(), Reason()));
+    }
+
+    private string Reason() => PendingReason.Of(_state, _state.Waiting.First(), []).Text;
+
+    private ResourceObject AddPart(string name, int podCount)
+    {
+        var group = Add(Given.PodGroup(name, podCount, parent: "run"));
+        for (var pod = 0; pod < podCount; pod++) Add(Member(name, pod, cpu: 1));
+        return group;
+    }
+
     // As the loop does it.
     private void Settle(List<ScheduledPod> running)
     {

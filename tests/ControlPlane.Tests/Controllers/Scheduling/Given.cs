@@ -42,14 +42,14 @@ internal static class Given
     /// <param name="topology">The label of which all nodes of the group must have one value. Null: none.</param>
     /// <param name="endsTogether">More important pods take the place of all its pods at once.</param>
     public static ResourceObject PodGroup(
-        string name, int minCount, string? topology = null, bool endsTogether = false)
-    {
-        var spec = Parse($"{{'schedulingPolicy':{{'gang':{{'minCount':{minCount}}}}}}}");
-        if (topology is not null) spec["schedulingConstraints"] = Parse($"{{'topology':[{{'key':'{topology}'}}]}}");
-        if (endsTogether) spec["disruptionMode"] = Parse("{'all':{}}");
-        return Make(ControlPlane.Api.Kinds.PodGroups.PodGroup.Resource, "ns", name, $"uid-of-{name}", 1,
-            new() { ["metadata"] = new JsonObject { ["name"] = name }, ["spec"] = spec });
-    }
+        string name, int minCount, string? topology = null, bool endsTogether = false, string? parent = null) =>
+        Group(ControlPlane.Api.Kinds.PodGroups.PodGroup.Resource,
+            name, $"'minCount':{minCount}", topology, endsTogether, parent);
+
+    public static ResourceObject Composite(
+        string name, int minCount, string? topology = null, bool endsTogether = false, string? parent = null) =>
+        Group(ControlPlane.Api.Kinds.PodGroups.CompositePodGroup.Resource,
+            name, $"'minGroupCount':{minCount}", topology, endsTogether, parent);
 
     public static JsonObject PodDocument(string name, string spec = "{}", int age = 0, string? phase = null, string labels = "{}") => new()
     {
@@ -84,6 +84,17 @@ internal static class Given
     public static CacheChange Deleted(ResourceObject item) => new(item, null);
 
     public static JsonObject Parse(string json) => (JsonObject)JsonNode.Parse(json.Replace('\'', '"'))!;
+
+    private static ResourceObject Group(
+        ResourceDescriptor resource, string name, string gang, string? topology, bool endsTogether, string? parent)
+    {
+        var spec = Parse($"{{'schedulingPolicy':{{'gang':{{{gang}}}}}}}");
+        if (topology is not null) spec["schedulingConstraints"] = Parse($"{{'topology':[{{'key':'{topology}'}}]}}");
+        if (endsTogether) spec["disruptionMode"] = Parse("{'all':{}}");
+        if (parent is not null) spec["parentCompositePodGroupName"] = parent;
+        return Make(resource, "ns", name, $"uid-of-{name}", 1,
+            new() { ["metadata"] = new JsonObject { ["name"] = name }, ["spec"] = spec });
+    }
 
     private static ResourceObject Make(ResourceDescriptor resource, string? @namespace, string name, string uid, long revision, JsonObject document)
     {
