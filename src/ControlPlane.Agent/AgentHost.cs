@@ -5,6 +5,7 @@ using ControlPlane.Agent.Environments;
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Networks;
 using ControlPlane.Agent.Nodes;
+using ControlPlane.Agent.Oci;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Probes;
 using ControlPlane.Agent.Processes;
@@ -32,6 +33,9 @@ public sealed class AgentHost : IAsyncDisposable
     private readonly ImmutableHashSet<string> _nodeNames;
     private readonly Deadlines _deadlines;
     private readonly IContainerRuntime _runtime;
+
+    // The same runtime. Null: it is simulated.
+    private readonly IMachineRuntime? _machine;
     private readonly StatusWriter _status;
     private readonly IPodJournal _journal;
     private readonly ProbeKeeper? _probes;
@@ -64,26 +68,22 @@ public sealed class AgentHost : IAsyncDisposable
         _journal = isSimulated
             ? new SilentJournal()
             : new EventJournal(options.Client, options.Time, _nodes[0].Name, options.Logger);
-        var sources = new ApiSourceReader(options.Client);
         var network = isSimulated ? null
             : new MachineNetwork(options.DataDirectory, IPAddress.Parse(address), _journal, options.Time);
-        _runtime = isSimulated
-            ? new SimulatedRuntime(_deadlines, options.Time, options.SimulatedRunTime)
-            : new ProcessRuntime(options.DataDirectory, options.HiddenFolders, () => Facts(_nodes[0]),
-                sources, options.Time, options.LogSizeMaxBytes, ImagesOf(options, sources, _journal),
-                network);
+        _machine = network is null ? null : RuntimeOf(options, network);
+        _runtime = (IContainerRuntime?)_machine
+            ?? new SimulatedRuntime(_deadlines, options.Time, options.SimulatedRunTime);
         _collector = isSimulated ? null : CollectorOf(options);
         _status = new(options.Client,
             _deadlines, options.Time, _runtime.Scheme, address, _runtime.AddressOf, isSimulated ? 64 : 8,
             options.Logger, options.Chance);
-        var entry = _runtime is ProcessRuntime processes ? new ContainerEntry(processes, options.Time) : null;
-        _probes = _runtime is ProcessRuntime probed
-            ? new(new ProcessProber(probed, entry!, options.Time), options.Time) : null;
+        _probes = _machine is null ? null : new(new ProcessProber(_machine.Entry, options.Time), options.Time);
         _runner = new(_runtime, _status, _journal, _deadlines, options.Time, options.Logger, _probes);
-        var pressure = isSimulated ? () => default : (Func<NodePressure>)(() => NodePressure.Of(options.DataDirectory));
+        NodePressure Pressure() =>
+            _machine is null ? default : NodePressure.Of(options.DataDirectory) with { Limits = _machine.Limits };
         _keeper = new(options.Client, options.Time,
             new(AgentId(options.DataDirectory), options.NodeGracePeriod, options.NodeStatusInterval,
-                options.Logger, options.Chance), _nodes, pressure, node => network?.Learn(node));
+                options.Logger, options.Chance), _nodes, Pressure, node => network?.Learn(node));
 
         // One watch for all: a simulated agent of ten thousand nodes takes every bound pod and picks its own.
         var ours = _nodes.Length == 1 ? $"spec.nodeName={_nodes[0].Name}" : "spec.nodeName!=";
@@ -98,13 +98,13 @@ public sealed class AgentHost : IAsyncDisposable
             options.Chance, options.Logger);
         _networkWatch = network is null ? null
             : new(options.Client, network, options.Time, options.Chance, options.Logger);
-        _meter = _runtime is ProcessRuntime measured
-            ? new ProcessMeter(_runner, measured, _nodes[0].Name, options.Time)
+        _meter = _machine is not null
+            ? new ProcessMeter(_runner, _machine, _nodes[0].Name, options.Time)
             : new SimulatedMeter(_runner, _nodeNames);
         _shortages = isSimulated ? null
             : new(_runner, _meter, options.DataDirectory, options.FreeMinBytes, options.Time, options.Logger);
         _streams = new(StreamsOf(options), [.. _nodes.Select(node => node.Name)], new(_runner, _runtime, options.Time),
-            new(_runner, entry, options.Time), _meter, _keeper.SetGracePeriod);
+            new(_runner, _machine?.Entry, options.Time), _meter, _keeper.SetGracePeriod);
     }
 
     /// <summary>The nodes this agent speaks for.</summary>
@@ -143,12 +143,12 @@ public sealed class AgentHost : IAsyncDisposable
     public async Task StopAsync(bool killPods, CancellationToken cancellationToken)
     {
         if (_isDisposed) return;
-        if (killPods && _runtime is ProcessRuntime processes)
+        if (killPods && _machine is not null)
         {
             try
             {
                 await _runner.StopAllAsync(cancellationToken);
-                processes.ReleaseAll();
+                _machine.ReleaseAll();
             }
             catch (OperationCanceledException)
             {
@@ -173,7 +173,7 @@ public sealed class AgentHost : IAsyncDisposable
         if (_probes is not null) await _probes.DisposeAsync();
         await _status.DisposeAsync();
         if (_journal is EventJournal journal) await journal.DisposeAsync();
-        if (_runtime is ProcessRuntime runtime) await runtime.DisposeAsync();
+        if (_machine is not null) await _machine.DisposeAsync();
         _deadlines.Dispose();
         _stopping.Dispose();
     }
@@ -232,6 +232,16 @@ public sealed class AgentHost : IAsyncDisposable
         _runner.Observe(pod);
     }
 
+    private IMachineRuntime RuntimeOf(AgentOptions options, MachineNetwork network)
+    {
+        var sources = new ApiSourceReader(options.Client);
+        return options.Runtime == AgentRuntime.Oci
+            ? new OciRuntime(options.ContainerdSocket, options.DataDirectory, () => Facts(_nodes[0]), sources, _journal,
+                network, options.Time, options.LogSizeMaxBytes)
+            : new ProcessRuntime(options.DataDirectory, options.HiddenFolders, () => Facts(_nodes[0]), sources,
+                options.Time, options.LogSizeMaxBytes, ImagesOf(options, sources, _journal), network);
+    }
+
     private HostFacts Facts(NodeIdentity node)
     {
         var server = _streams.AnyServer;
@@ -270,7 +280,7 @@ public sealed class AgentHost : IAsyncDisposable
             AgentRuntime.Auto => ImageUse.WhenNeeded,
             _ => ImageUse.Never,
         };
-        return new(use, store, new(store, puller, sources, journal, options.Time));
+        return new(use, store, new(puller, sources, journal, options.Time), journal);
     }
 
     private static StreamSettings StreamsOf(AgentOptions options) => new()
@@ -291,8 +301,9 @@ public sealed class AgentHost : IAsyncDisposable
         var address = options.NodeAddress?.ToString() ?? MachineFacts.Address();
         if (options.Runtime != AgentRuntime.Simulated)
         {
+            var runtime = options.Runtime == AgentRuntime.Oci ? "oci" : "process";
             return [new(name, address, options.Capacity ?? MachineFacts.Capacity(options.DataDirectory),
-                MachineFacts.SystemInfo("process", version), options.Labels) { Taints = options.Taints }];
+                MachineFacts.SystemInfo(runtime, version), options.Labels) { Taints = options.Taints }];
         }
 
         var info = MachineFacts.SystemInfo("simulated", version);

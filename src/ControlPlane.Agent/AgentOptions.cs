@@ -22,6 +22,9 @@ public enum AgentRuntime
     /// <summary>The images of all pods, unless a pod asks for plain processes.</summary>
     Images,
 
+    /// <summary>containerd runs the images of all pods.</summary>
+    Oci,
+
     /// <summary>No processes: runs are played by the clock, for many nodes at once.</summary>
     Simulated,
 }
@@ -46,6 +49,9 @@ public sealed record AgentOptions
     public IPAddress? NodeAddress { get; init; }
 
     public AgentRuntime Runtime { get; init; } = AgentRuntime.Process;
+
+    /// <summary>The socket of containerd, for <see cref="AgentRuntime.Oci"/>. Null: the usual one.</summary>
+    public string? ContainerdSocket { get; init; }
 
     /// <summary>The number of nodes that a simulated agent plays.</summary>
     public int SimulatedNodes { get; init; } = 1;

@@ -26,7 +26,7 @@ internal static class ContainerCalls
     private const int OutputWriter = 7;
 
     // Volumes are opened before the machine's files go out of sight.
-    private const int FirstVolume = 40;
+    private const int MachineDevices = 39, FirstVolume = 40;
 
     private const int NewMounts = 0x20000, NewProcesses = 0x20000000, NewNames = 0x4000000, NewMessages = 0x8000000;
     private const int NewControlGroups = 0x2000000;
@@ -38,6 +38,9 @@ internal static class ContainerCalls
 
     private static readonly (string Name, int Major, int Minor)[] Devices =
         [("null", 1, 3), ("zero", 1, 5), ("full", 1, 7), ("random", 1, 8), ("urandom", 1, 9), ("tty", 5, 0)];
+
+    /// <summary>The folders that must be in <see cref="ContainerStart.Writable"/>.</summary>
+    public static IReadOnlyList<string> WritableFolders { get; } = ["upper", "work", "root"];
 
     public static CallList Start(ContainerStart start)
     {
@@ -179,6 +182,18 @@ internal static class ContainerCalls
         // Mounts of the container stay in it; those that the machine makes below a volume later appear in both.
         Mount(calls, "", "/", null, Recursive | Slave);
         ChangeFolder(calls, start.LayerRoot);
+        if (start.WritesInMemory)
+        {
+            Mount(calls, "tmpfs", start.Writable, "tmpfs", NoDevices);
+            foreach (var name in WritableFolders) MakeFolder(calls, $"{start.Writable}/{name}");
+        }
+
+        var isPrivileged = start.Rights.IsPrivileged;
+        if (isPrivileged)
+        {
+            Open(calls, "/dev", PathOnly);
+            calls.Do("keep the devices", SystemCall.DuplicateFlagged, 0, MachineDevices, Native.OpenCloseOnExec);
+        }
 
         // Relative names: a page of memory holds the options of 200 layers. No devices: an image may bring the
         // machine's disk.
@@ -200,11 +215,15 @@ internal static class ContainerCalls
         MakeFolder(calls, "/proc");
         Mount(calls, "proc", "/proc", "proc", NoSetUser | NoDevices | NoExecute);
         MakeFolder(calls, "/sys");
-        Mount(calls, "sysfs", "/sys", "sysfs", NoSetUser | NoDevices | NoExecute | ReadOnly);
-        TryMount(calls, "cgroup2", "/sys/fs/cgroup", "cgroup2", NoSetUser | NoDevices | NoExecute | ReadOnly);
-        MakeDevices(calls);
+        var ofKernel = NoSetUser | NoDevices | NoExecute | (isPrivileged ? 0 : ReadOnly);
+        Mount(calls, "sysfs", "/sys", "sysfs", ofKernel);
+        TryMount(calls, "cgroup2", "/sys/fs/cgroup", "cgroup2", ofKernel);
+        MakeFolder(calls, "/dev");
+        if (isPrivileged) Mount(calls, $"/proc/self/fd/{MachineDevices}", "/dev", null, Bind | Recursive);
+        else MakeDevices(calls);
+        MountDeviceFolders(calls);
         for (var i = 0; i < start.Mounts.Count; i++) MountVolume(calls, start.Mounts[i], FirstVolume + i);
-        HideMachine(calls);
+        if (!isPrivileged) HideMachine(calls);
 
         oldRoot.ResultTo = (calls.Next, 0);
         calls.Do("go to the old root", SystemCall.ChangeToOpenFolder, 0);
@@ -216,7 +235,6 @@ internal static class ContainerCalls
 
     private static void MakeDevices(CallList calls)
     {
-        MakeFolder(calls, "/dev");
         Mount(calls, "tmpfs", "/dev", "tmpfs", NoSetUser, "mode=755,size=65536k");
         foreach (var (name, major, minor) in Devices)
         {
@@ -232,7 +250,10 @@ internal static class ContainerCalls
         {
             calls.Do($"make /dev/{name}", SystemCall.MakeLink, calls.Text(target), calls.Text($"/dev/{name}"));
         }
+    }
 
+    private static void MountDeviceFolders(CallList calls)
+    {
         MakeFolder(calls, "/dev/pts");
         Mount(calls, "devpts", "/dev/pts", "devpts", NoSetUser | NoExecute,
             "newinstance,ptmxmode=0666,mode=0620,gid=5");
@@ -277,22 +298,14 @@ internal static class ContainerCalls
     /// <summary>Hides or protects the parts of <c>/proc</c> and <c>/sys</c> that concern the machine.</summary>
     private static void HideMachine(CallList calls)
     {
-        foreach (var name in (ReadOnlySpan<string>)["bus", "fs", "irq", "sys", "sysrq-trigger"])
+        foreach (var path in MachinePaths.ReadOnly)
         {
-            TryMount(calls, $"/proc/{name}", $"/proc/{name}", null, Bind | Recursive);
-            TryMount(calls, "", $"/proc/{name}", null,
-                Bind | Remount | ReadOnly | NoSetUser | NoDevices | NoExecute);
+            TryMount(calls, path, path, null, Bind | Recursive);
+            TryMount(calls, "", path, null, Bind | Remount | ReadOnly | NoSetUser | NoDevices | NoExecute);
         }
 
-        foreach (var name in (ReadOnlySpan<string>)["kcore", "keys", "timer_list", "latency_stats", "sched_debug"])
-        {
-            TryMount(calls, "/dev/null", $"/proc/{name}", null, Bind);
-        }
-
-        foreach (var path in (ReadOnlySpan<string>)["/proc/acpi", "/proc/scsi", "/sys/firmware"])
-        {
-            TryMount(calls, "tmpfs", path, "tmpfs", ReadOnly);
-        }
+        foreach (var path in MachinePaths.HiddenFiles) TryMount(calls, "/dev/null", path, null, Bind);
+        foreach (var path in MachinePaths.HiddenFolders) TryMount(calls, "tmpfs", path, "tmpfs", ReadOnly);
     }
 
     private static void BeginSession(CallList calls, bool hasTerminal)

@@ -27,10 +27,18 @@ internal sealed record ContainerRights(ulong Capabilities, bool MayEscalate, boo
         "NET_RAW", "SYS_CHROOT", "AUDIT_WRITE", "SETFCAP",
     ]), MayEscalate: true, IsFiltered: true);
 
+    /// <summary>The container has the machine's devices, and may change the kernel's settings.</summary>
+    public bool IsPrivileged { get; init; }
+
     /// <exception cref="FormatException">The container asks for something that does not exist here.</exception>
     public static ContainerRights Of(Pod pod, Container container)
     {
         var own = container.SecurityContext;
+        if (own?.Privileged == true)
+        {
+            return new(ulong.MaxValue, MayEscalate: true, IsFiltered: false) { IsPrivileged = true };
+        }
+
         var profile = (own?.SeccompProfile ?? pod.Spec.SecurityContext?.SeccompProfile)?.Type;
         if (profile is not (null or "RuntimeDefault" or "Unconfined"))
         {
@@ -43,6 +51,8 @@ internal sealed record ContainerRights(ulong Capabilities, bool MayEscalate, boo
         return new((before | BitsOf(added)) & ~BitsOf(dropped), own?.AllowPrivilegeEscalation != false,
             profile != "Unconfined");
     }
+
+    public IEnumerable<string> CapabilityNames => Names.Where(Has);
 
     public bool Has(string capability) => (Capabilities & BitsOf([capability])) != 0;
 

@@ -15,6 +15,9 @@ internal sealed record ContainerStart
     /// <summary>An empty folder that takes what the container writes.</summary>
     public required string Writable { get; init; }
 
+    /// <summary>The disk of <see cref="Writable"/> cannot be a part of an overlay.</summary>
+    public bool WritesInMemory { get; init; }
+
     /// <summary>The program and its arguments. A program without a slash is looked for in PATH.</summary>
     public required IReadOnlyList<string> Words { get; init; }
 

@@ -36,6 +36,27 @@ internal sealed class ImageStore(string data, TimeProvider time)
 
     private string Names => Path.Combine(_root, "names");
 
+    /// <summary>Moves a store that is still empty into memory if it lies on overlayfs, which cannot hold the marks by
+    /// which a layer deletes files.</summary>
+    /// <returns>Whether the agent's folder lies on overlayfs.</returns>
+    /// <exception cref="IOException">The agent may not mount.</exception>
+    public bool UseMemoryOnOverlay()
+    {
+        if (!IsOn(Path.GetDirectoryName(_root)!, "overlay")) return false;
+        Directory.CreateDirectory(_root);
+        if (IsOn(_root, "overlay") && All().Count == 0) MemoryFolders.Make(_root, null);
+        return true;
+    }
+
+    /// <summary>Forgets all images, if they lie in memory.</summary>
+    public void DropMemory()
+    {
+        if (IsOn(_root, "tmpfs")) MemoryFolders.Drop(_root);
+    }
+
+    private static bool IsOn(string folder, string fileSystem) =>
+        new DriveInfo(folder).DriveFormat.StartsWith(fileSystem, StringComparison.Ordinal);
+
     /// <summary>The image of a name, or null.</summary>
     public StoredImage? Find(ImageReference name) => Load(FileOf(name.ToString()));
 

@@ -70,7 +70,8 @@ internal static unsafe partial class FolderRemoval
         }
     }
 
-    private static List<string> NamesIn(int folder)
+    /// <summary>The names in an open folder, in Latin-1.</summary>
+    public static List<string> NamesIn(int folder)
     {
         // A descriptor of its own: closing the stream closes it.
         var stream = OpenStream(FileCalls.OpenAt(folder, ".", FileCalls.IsFolder));

@@ -14,7 +14,7 @@ internal static class MemoryFolders
         var options = sizeMaxBytes is null ? "" : $"size={sizeMaxBytes}";
         if (Native.Mount("tmpfs", folder, "tmpfs", noSetUserOrDevices | remount, options) == 0
             || Native.Mount("tmpfs", folder, "tmpfs", noSetUserOrDevices, options) == 0) return;
-        throw new IOException($"keep volume {Path.GetFileName(folder)} in memory, which needs an agent that runs as "
+        throw new IOException($"keep {Path.GetFileName(folder)} in memory, which needs an agent that runs as "
             + $"root: {Marshal.GetLastPInvokeErrorMessage()}");
     }
 

@@ -21,11 +21,12 @@ internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal
     private const string Forwarding = "/proc/sys/net/ipv4/ip_forward";
 
     private readonly PodNetworks _networks = new();
-    private readonly PacketRules _rules = new(Path.GetFullPath(data));
+    private readonly PacketRules _rules = new(Path.GetFullPath(data), time);
     private readonly NodeTunnel _tunnel = new(machine);
     private readonly NameResolver _names = new(NameResolver.ServersOfMachine, time);
     private readonly Lock _starting = new();
     private NameServer? _nameServer;
+    private string? _limit;
     private readonly string _rangeFile = Path.Combine(data, "pod-range");
     private IPNetwork? _range = RangeIn(Path.Combine(data, "pod-range"));
 
@@ -33,6 +34,12 @@ internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal
 
     /// <summary>Completes when the first pod has a network.</summary>
     public Task WhenUsed => _used.Task;
+
+    /// <summary>The addresses for this node's pods. Null: the API has given none.</summary>
+    public IPNetwork? Range => _range;
+
+    /// <summary>Sentences about what this machine lacks for networks. Null: nothing so far.</summary>
+    public string? Limit => _limit ?? _rules.Limit;
 
     /// <summary>Gives services their names, and lets packets to them go on to their pods.</summary>
     /// <exception cref="NetlinkException">The kernel refused; the rules are as they were.</exception>
@@ -67,25 +74,27 @@ internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal
     public PodNetwork? Join(Pod pod, int container, string folder, bool isFirst)
     {
         if (pod.Spec.HostNetwork == true) return null;
-        if (_networks.Missing is { } missing || _range is not { } range)
+        if (_networks.Missing is null && _range is { } range)
         {
-            if (isFirst)
-            {
-                journal.Tell(pod, container, "Warning", "NetworkMissing", "Pods share this machine's ports: a second "
-                    + $"pod on port 80 will fail. {Reason(_networks.Missing)}");
-            }
-
-            return null;
+            var network = PodNetworks.Find(folder) ?? _networks.Make(folder, range);
+            return Connect(pod, container, network, PodNetworks.LinkOf(folder), isFirst);
         }
 
-        var network = PodNetworks.Find(folder) ?? _networks.Make(folder, range);
-        var refusal = Forward(pod, network, range);
-        if (refusal is not null && isFirst)
-        {
-            journal.Tell(pod, container, "Warning", "NetworkMissing",
-                $"The pod cannot reach other machines, and services and hostPorts do not lead to it: {refusal}");
-        }
+        _limit = $"Pods share this machine's ports: a second pod on port 80 will fail. {Reason(_networks.Missing)}";
+        if (isFirst) journal.Tell(pod, container, "Warning", "NetworkMissing", _limit);
+        return null;
+    }
 
+    /// <summary>Gives services, names and host ports to a pod that has an address of <see cref="Range"/>.</summary>
+    /// <param name="link">The link of this machine that leads to the pod.</param>
+    /// <param name="isFirst">See <see cref="Join"/>.</param>
+    public PodNetwork Connect(Pod pod, int container, PodNetwork network, string link, bool isFirst)
+    {
+        var range = _range!.Value;
+        var refusal = Forward(pod, network, link, range);
+        _limit = refusal is null ? null
+            : $"Pods cannot reach other machines, and services and hostPorts do not lead to them: {refusal}";
+        if (isFirst && Limit is { } limit) journal.Tell(pod, container, "Warning", "NetworkMissing", limit);
         _used.TrySetResult();
         return refusal is null ? network with { NameServer = range.BaseAddress } : network;
     }
@@ -115,9 +124,9 @@ internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal
     }
 
     /// <summary>An agent that comes back finds the pod running, and the rules that the last one made.</summary>
-    public void Resume(Pod pod, string folder)
+    public void Resume(Pod pod, PodNetwork? network)
     {
-        if (_range is not { } range || PodNetworks.Find(folder) is not { } network) return;
+        if (_range is not { } range || network is null) return;
         _rules.Recall("names", range, ServeNames(range));
         _rules.Recall(pod.Metadata.Uid, range, [.. Networks.Forward.ToPod(pod, network.Address)]);
         _used.TrySetResult();
@@ -137,7 +146,11 @@ internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal
         _tunnel.Clear();
     }
 
-    public ValueTask DisposeAsync() => _nameServer?.DisposeAsync() ?? ValueTask.CompletedTask;
+    public async ValueTask DisposeAsync()
+    {
+        await _rules.DisposeAsync();
+        if (_nameServer is not null) await _nameServer.DisposeAsync();
+    }
 
     /// <summary>Starts the name server, unless it runs.</summary>
     /// <returns>The way to it from the first address of the range, which no pod gets.</returns>
@@ -164,7 +177,7 @@ internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal
     }
 
     /// <returns>Null, or the reason why it is not possible.</returns>
-    private string? Forward(Pod pod, PodNetwork network, IPNetwork range)
+    private string? Forward(Pod pod, PodNetwork network, string link, IPNetwork range)
     {
         try
         {
@@ -173,7 +186,7 @@ internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal
             // First the rule that guards what listens on loopback, then the way there.
             _rules.Set("names", range, ServeNames(range));
             _rules.Set(pod.Metadata.Uid, range, [.. Networks.Forward.ToPod(pod, network.Address)]);
-            PodNetworks.AllowLoopback(network.Folder);
+            if (_rules.Limit is null) PodNetworks.AllowLoopback(link);
             return null;
         }
         catch (Exception refusal) when (refusal is IOException or UnauthorizedAccessException)

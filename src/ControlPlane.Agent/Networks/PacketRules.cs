@@ -9,9 +9,9 @@ using ControlPlane.Api.Kinds.Nodes;
 namespace ControlPlane.Agent.Networks;
 
 /// <summary>The rules by which this machine hands on packets of pods and to pods: one table of the kernel's packet
-/// filter, replaced as a whole.</summary>
+/// filter, replaced as a whole. A kernel without that filter gets <see cref="RelayedPorts"/>.</summary>
 /// <param name="data">The agent's folder. Each agent of a machine has a table of its own.</param>
-internal sealed class PacketRules(string data)
+internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDisposable
 {
     private const string ByAddress = "addresses", ByPort = "ports", ToThemselves = "themselves";
 
@@ -21,10 +21,18 @@ internal sealed class PacketRules(string data)
     private readonly string _table =
         $"controlplane-{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(data)))[..8]}";
 
+    private readonly string _relayNote = Path.Combine(data, "relays-ports");
     private readonly Lock _lock = new();
     private readonly Dictionary<string, ImmutableArray<Forward>> _forwards = [];
     private IPNetwork? _written;
     private bool _isClosed;
+    private bool _hasFilter;
+    private RelayedPorts? _relays;
+
+    /// <summary>Sentences about what is missing because the kernel has refused the rules. Null: it has not.</summary>
+    public string? Limit => _relays is null ? null : ("This kernel has no nf_tables. Pods cannot reach addresses "
+        + "outside the cluster. The agent passes connections to services on itself, which is slower and pauses while "
+        + $"it restarts. {_relays.Trouble}").TrimEnd();
 
     /// <summary>Sets what one pod, or other owner, wants forwarded. The rules change only when that does.</summary>
     /// <param name="range">The pods of this node.</param>
@@ -51,6 +59,8 @@ internal sealed class PacketRules(string data)
         {
             if (!forwards.IsEmpty) _forwards[owner] = forwards;
             _written ??= range;
+            // Relays have ended with the agent that had them.
+            if (File.Exists(_relayNote)) Write(range);
         }
     }
 
@@ -71,13 +81,33 @@ internal sealed class PacketRules(string data)
         lock (_lock)
         {
             _isClosed = true;
-            if (_written is null) return;
+            _relays?.Clear();
+            if (_written is null || _relays is not null) return;
             using var socket = NetlinkSocket.ForRules();
             new RuleBatch(socket, _table).Commit();
         }
     }
 
+    public ValueTask DisposeAsync() => _relays?.DisposeAsync() ?? ValueTask.CompletedTask;
+
     private void Write(IPNetwork range)
+    {
+        try
+        {
+            if (_relays is null) WriteTable(range);
+        }
+        catch (NetlinkException refusal) when (refusal.IsLasting && !_hasFilter)
+        {
+            File.WriteAllBytes(_relayNote, []);
+            _relays = new(time);
+        }
+
+        _hasFilter = _relays is null;
+        if (_hasFilter) File.Delete(_relayNote);
+        _relays?.Set(range, _forwards.Values.SelectMany(forwards => forwards));
+    }
+
+    private void WriteTable(IPNetwork range)
     {
         using var socket = NetlinkSocket.ForRules();
         var batch = new RuleBatch(socket, _table);

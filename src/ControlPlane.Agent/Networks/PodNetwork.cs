@@ -8,11 +8,29 @@ namespace ControlPlane.Agent.Networks;
 /// <param name="File">Stands for the network as long as the pod has it: a process joins it by this file.</param>
 internal sealed record PodNetwork(IPAddress Address, string File)
 {
-    /// <summary>The pod's folder for this network.</summary>
-    public string Folder => Path.GetDirectoryName(File)!;
-
     /// <summary>The address at which the pod asks for names of the cluster. Null: there is none.</summary>
     public IPAddress? NameServer { get; init; }
+
+    /// <summary>Opens a TCP connection from inside a network.</summary>
+    /// <param name="network">Null: the machine's.</param>
+    /// <exception cref="SocketException">Nothing listens there.</exception>
+    /// <exception cref="IOException">The pod has ended.</exception>
+    public static async Task<Socket> ConnectAsync(
+        PodNetwork? network, IPEndPoint target, CancellationToken cancellationToken)
+    {
+        var socket = network?.OpenSocket()
+            ?? new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            await socket.ConnectAsync(target, cancellationToken);
+            return socket;
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
 
     /// <summary>A socket for TCP that acts as one of the pod's programs would: it reaches their ports on
     /// loopback.</summary>

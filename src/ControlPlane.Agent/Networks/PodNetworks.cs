@@ -113,8 +113,21 @@ internal sealed class PodNetworks
 
     /// <summary>Lets packets pass between a pod and this machine's loopback, where rules lead them there.</summary>
     /// <exception cref="IOException">The kernel refused.</exception>
-    public static void AllowLoopback(string folder) =>
-        File.WriteAllText($"/proc/sys/net/ipv4/conf/{LinkOf(folder)}/route_localnet", "1");
+    public static void AllowLoopback(string link) =>
+        File.WriteAllText($"/proc/sys/net/ipv4/conf/{link}/route_localnet", "1");
+
+    /// <summary>The link by which this machine reaches a pod that another program has connected.</summary>
+    /// <exception cref="IOException">Only the default route leads there.</exception>
+    public static string LinkTo(IPAddress pod)
+    {
+        static uint Number(string hex) => Convert.ToUInt32(hex, 16);
+        var address = BitConverter.ToUInt32(pod.GetAddressBytes());
+        return File.ReadLines("/proc/net/route").Skip(1).Select(line => line.Split('\t'))
+            .Select(fields => (Link: fields[0], Destination: Number(fields[1]), Mask: Number(fields[7])))
+            .Where(route => route.Mask != 0 && (address & route.Mask) == route.Destination)
+            .OrderByDescending(route => uint.PopCount(route.Mask)).Select(route => route.Link).FirstOrDefault()
+            ?? throw new IOException($"this machine has no route to the pod's address {pod}");
+    }
 
     /// <summary>The machine's end of a pod's pair of links. No other agent's pod has the same.</summary>
     public static string LinkOf(string folder) =>

@@ -53,6 +53,16 @@ internal static class RouteMessages
     public static void RemoveRangeRoute(this NetlinkSocket socket, IPNetwork range, int link) =>
         socket.Add($"remove the route to {range}", DeleteRoute, 0, RangeRoute(range, link));
 
+    /// <summary>Makes all addresses of a range the machine's own, or ends that.</summary>
+    public static void SetOwnRange(this NetlinkSocket socket, IPNetwork range, bool isOwn)
+    {
+        const byte localTable = 255, madeByAdministrator = 4, hostScope = 254, local = 2;
+        byte[] route = [Ipv4, (byte)range.PrefixLength, 0, 0, localTable, madeByAdministrator, hostScope, local];
+        socket.Add($"change the local route to {range}", isOwn ? NewRoute : DeleteRoute, isOwn ? Create | Replace : 0,
+            new NetlinkMessage([.. route, 0, 0, 0, 0])
+                .Put(1, range.BaseAddress.GetAddressBytes()).Number(4, LoopbackLink));
+    }
+
     /// <summary>Changes the address of a link. The kernel forgets the link's neighbours.</summary>
     public static void SetLinkAddress(this NetlinkSocket socket, int link, byte[] address) =>
         socket.Add($"set the address of link {link}", NewLink, 0, new NetlinkMessage(Link(link)).Put(1, address));

@@ -82,7 +82,7 @@ internal static class NodeDocument
     {
         var resources = new JsonObject();
         foreach (var (name, quantity) in node.Capacity.Resources) resources[name] = quantity;
-        return new()
+        var status = new JsonObject
         {
             ["capacity"] = resources,
             ["allocatable"] = resources.DeepClone(),
@@ -99,6 +99,13 @@ internal static class NodeDocument
                 new JsonObject { ["type"] = "Hostname", ["address"] = node.Name }),
             ["nodeInfo"] = SystemInfo(node.SystemInfo),
         };
+        if (pressure.Limits is not { } limits) return status;
+        var limited = Condition(
+            "ContainersLimited", limits.Length > 0, "MachineLacksFeature", "NothingMissing", "", now, since);
+        limited["message"] = limits.Length > 0 ? limits : "no container has missed anything on this machine";
+        // Tools expect Ready to be the last.
+        status["conditions"]!.AsArray().Insert(0, limited);
+        return status;
     }
 
     private static JsonObject Labels(NodeIdentity node)
@@ -146,7 +153,8 @@ internal static class NodeDocument
 }
 
 /// <summary>Whether the machine runs short of something.</summary>
-internal readonly record struct NodePressure(bool Memory, bool Disk)
+/// <param name="Limits">Sentences about what it lacks for containers. Null: it runs none.</param>
+internal readonly record struct NodePressure(bool Memory, bool Disk, string? Limits = null)
 {
     // A kubelet's defaults: 100 MiB of memory, a tenth of the file system.
     private const long MemoryMinKibibytes = 100 * 1024;

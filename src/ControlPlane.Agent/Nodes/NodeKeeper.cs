@@ -35,7 +35,7 @@ internal sealed class NodeKeeper : IAsyncDisposable
     private Task[] _workers = [];
     private int _registeredCount;
 
-    /// <param name="pressure">Asked at every status.</param>
+    /// <param name="pressure">Asked at every renewal.</param>
     /// <param name="seen">Told a node as the API has it, when it is registered and now and then.</param>
     public NodeKeeper(IResourceClient client, TimeProvider time, NodeKeeperOptions options,
         IReadOnlyList<NodeIdentity> nodes, Func<NodePressure> pressure, Action<Node> seen)
@@ -193,7 +193,8 @@ internal sealed class NodeKeeper : IAsyncDisposable
         var isNew = true;
         try
         {
-            var document = Bytes(NodeDocument.Create(kept.Identity, _options.AgentId, _pressure(), now));
+            kept.Pressure = _pressure();
+            var document = Bytes(NodeDocument.Create(kept.Identity, _options.AgentId, kept.Pressure, now));
             node = await _client.CreateAsync(Node.Resource, null, document, WriteQuery.Default, cancellationToken);
         }
         catch (ApiException refusal) when (refusal.IsAlreadyExists)
@@ -231,7 +232,8 @@ internal sealed class NodeKeeper : IAsyncDisposable
             var wasSilent = kept.HasFailed || _time.GetUtcNow() - kept.RenewedAt >= _pace.GracePeriod;
             await RenewLeaseAsync(kept, cancellationToken);
             wasSilent = wasSilent || await IsCalledUnreadyAsync(kept, cancellationToken);
-            if (wasSilent || _time.GetUtcNow() - kept.StatusWrittenAt >= _options.StatusInterval)
+            if (wasSilent || kept.Pressure != _pressure()
+                || _time.GetUtcNow() - kept.StatusWrittenAt >= _options.StatusInterval)
             {
                 // After a silence the control plane may have called the node unknown: say at once that it is ready.
                 await WriteStatusAsync(kept, isTransition: wasSilent, cancellationToken);
@@ -268,10 +270,11 @@ internal sealed class NodeKeeper : IAsyncDisposable
     private async Task WriteStatusAsync(KeptNode kept, bool isTransition, CancellationToken cancellationToken)
     {
         var now = _time.GetUtcNow();
-        var patch = NodeDocument.StatusPatch(kept.Identity, _pressure(), now, isTransition ? now : null);
+        var pressure = _pressure();
+        var patch = NodeDocument.StatusPatch(kept.Identity, pressure, now, isTransition ? now : null);
         await _client.PatchAsync(
             KeyOf(kept), "status", PatchKind.StrategicMerge, Bytes(patch), WriteQuery.Default, cancellationToken);
-        kept.StatusWrittenAt = now;
+        (kept.StatusWrittenAt, kept.Pressure) = (now, pressure);
     }
 
     private async Task RenewLeaseAsync(KeptNode kept, CancellationToken cancellationToken)
@@ -369,6 +372,9 @@ internal sealed class NodeKeeper : IAsyncDisposable
         public bool HasFailed { get; set; }
 
         public DateTimeOffset StatusWrittenAt { get; set; }
+
+        /// <summary>As the API was last told.</summary>
+        public NodePressure Pressure { get; set; }
 
         /// <summary>The last look at what the API says of the node.</summary>
         public DateTimeOffset LookedAt { get; set; }

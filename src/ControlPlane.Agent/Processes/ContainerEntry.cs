@@ -1,9 +1,11 @@
 using System.Globalization;
+using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Agent.Containers;
 using ControlPlane.Agent.Environments;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Logs;
+using ControlPlane.Agent.Networks;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Runtimes;
 using ControlPlane.Api.Kinds.Pods;
@@ -17,6 +19,11 @@ internal sealed class ContainerEntry(ProcessRuntime runtime, TimeProvider time) 
 
     // A person at an attached terminal waits this long for the echo of a key.
     private static readonly TimeSpan EchoInterval = TimeSpan.FromMilliseconds(15);
+
+    public IPAddress AddressOf(Pod pod) => runtime.NetworkOf(pod)?.Address ?? IPAddress.Loopback;
+
+    public bool IsMounting(Pod pod, int container, int attempt) => runtime.ProgramOf(pod, container, attempt) is null
+        && runtime.PidOf(pod, container, attempt) is { } shim && Shim.IsMounting(shim);
 
     public JoinedProgram Start(
         Pod pod, int container, int attempt, IReadOnlyList<string> command, bool hasTerminal)
@@ -93,7 +100,7 @@ internal sealed class ContainerEntry(ProcessRuntime runtime, TimeProvider time) 
     }
 
     public Task<Socket> ConnectAsync(Pod pod, int port, CancellationToken cancellationToken) =>
-        runtime.ConnectAsync(pod, port, cancellationToken);
+        PodNetwork.ConnectAsync(runtime.NetworkOf(pod), new(IPAddress.Loopback, port), cancellationToken);
 
     /// <summary>Writes a log from an offset on, as it grows; then disposes log and output.</summary>
     /// <returns>0: clients read the container's exit code in the pod.</returns>

@@ -15,10 +15,15 @@ namespace ControlPlane.Agent.Processes;
 
 /// <summary>Starts containers from their images: each with files, processes and a host name of its own.</summary>
 /// <param name="use">The choice for pods that say nothing.</param>
-internal sealed class ImageContainers(ImageUse use, ImageStore store, PodImages images) : IAsyncDisposable
+internal sealed class ImageContainers(ImageUse use, ImageStore store, PodImages images, IPodJournal journal)
+    : IAsyncDisposable
 {
     private const string RootSuffix = ".root";
-    private const int HostNameLengthMax = 63;
+
+    private readonly Lazy<bool> _isInMemory = new(store.UseMemoryOnOverlay);
+
+    /// <summary>A sentence about what this machine lacks for images. Null: nothing so far.</summary>
+    public string? Limit { get; private set; }
 
     public ContainerInputs Inputs { get; } = new();
 
@@ -29,14 +34,23 @@ internal sealed class ImageContainers(ImageUse use, ImageStore store, PodImages 
     {
         // The tools of an ephemeral container are in its image.
         if (!pod.Spec.IsEphemeral(container) && !RuntimeChoice.RunsImages(pod, use)) return null;
-        if (Native.EffectiveUserId() != 0)
-        {
-            throw new CannotRunException("This agent cannot run images: it was started without root. Start it with "
-                + "sudo, or set `command` to a program of this machine.");
-        }
+        var missing = Native.EffectiveUserId() == 0 ? StartProgram.Missing
+            : "This agent cannot run images: it was started without root. Start it with sudo, or set `command` to a "
+                + "program of this machine.";
+        if (missing is not null) throw new CannotRunException(Limit = missing);
+        var isInMemory = _isInMemory.Value;
+        var image = await images.FindAsync(pod, container);
+        if (!isInMemory) return image;
+        Limit = "Images, and the files that containers write outside their volumes, are kept in memory: the agent's "
+            + "folder lies on overlayfs, as in a container. Put --data on a disk to change that.";
+        journal.Tell(pod, container, "Warning", "KeptInMemory", Limit);
+        return image;
+    }
 
-        return StartProgram.Missing is { } missing ? throw new CannotRunException(missing)
-            : await images.FindAsync(pod, container);
+    /// <summary>Gives back the memory of images that lie there. No container runs any more.</summary>
+    public void Clear()
+    {
+        if (_isInMemory is { IsValueCreated: true, Value: true }) store.DropMemory();
     }
 
     /// <summary>Starts a container.</summary>
@@ -79,13 +93,12 @@ internal sealed class ImageContainers(ImageUse use, ImageStore store, PodImages 
         var limits = (container.Resources?.Limits ?? new Dictionary<string, string>())
             .Where(limit => limit.Key is "cpu" or "memory" && !Quantity.Parse(limit.Value).IsZero)
             .ToDictionary(limit => limit.Key, limit => Quantity.Parse(limit.Value));
-        var name = pod.Spec.Hostname is { Length: > 0 } given ? given : pod.Metadata.Name;
-        if (name.Length > HostNameLengthMax) name = name[..HostNameLengthMax].TrimEnd('-', '.');
         return Inputs.Start(container, new()
         {
             LayerRoot = store.Layers,
             Layers = image.Layers,
             Writable = stem + RootSuffix,
+            WritesInMemory = _isInMemory.Value,
             Words = words,
             Variables = environment,
             WorkingDirectory = container.WorkingDir is { Length: > 0 } wanted ? wanted
@@ -94,11 +107,10 @@ internal sealed class ImageContainers(ImageUse use, ImageStore store, PodImages 
             Rights = rights,
             IsRootReadOnly = container.SecurityContext?.ReadOnlyRootFilesystem == true,
             Target = target,
-            HostName = name,
+            HostName = NameFiles.HostNameOf(pod),
             Network = network?.File,
-            Groups = [.. GroupOf(stem).LimitProcesses().Union(limits.Count == 0 ? [] : Limit(container, stem, limits))],
-            Mounts = [.. NameFiles.Make(pod, directory.Names, name, network).Where(
-                file => volumes.All(volume => volume.Target != file.Target)), .. volumes],
+            Groups = [.. GroupOf(stem).LimitProcesses().Union(limits.Count == 0 ? [] : Bound(container, stem, limits))],
+            Mounts = NameFiles.AddTo(volumes, pod, directory.Names, network),
         }, stem);
     }
 
@@ -156,7 +168,7 @@ internal sealed class ImageContainers(ImageUse use, ImageStore store, PodImages 
         _ => Native.SigTerm,
     };
 
-    private static IReadOnlyList<string> Limit(
+    private static IReadOnlyList<string> Bound(
         Container container, string stem, Dictionary<string, Quantity> limits)
     {
         try
@@ -174,7 +186,8 @@ internal sealed class ImageContainers(ImageUse use, ImageStore store, PodImages 
     private static ControlGroup GroupOf(string stem) =>
         new(stem.Split('/') is [.., var pod, _, var container, var attempt] ? $"{pod}-{container}-{attempt}" : stem);
 
-    private static ContainerRights RightsOf(Pod pod, Container container)
+    /// <exception cref="ConfigurationMissingException">The container asks for what does not exist.</exception>
+    public static ContainerRights RightsOf(Pod pod, Container container)
     {
         try
         {
@@ -205,15 +218,7 @@ internal sealed class ImageContainers(ImageUse use, ImageStore store, PodImages 
             throw new ConfigurationMissingException($"image {container.Image}: {unknown.Message}");
         }
 
-        if ((own?.RunAsNonRoot ?? shared?.RunAsNonRoot) == true && user.User == 0)
-        {
-            var why = wanted == 0 ? "container's runAsUser breaks non-root policy"
-                : "container has runAsNonRoot and image will run as root";
-            throw new ConfigurationMissingException($"{why} (pod: \"{pod.Metadata.Name}_{pod.Metadata.Namespace}"
-                + $"({pod.Metadata.Uid})\", container: {container.Name})");
-        }
-
-        var more = (shared?.SupplementalGroups ?? []).Where(group => group is >= 0 and <= int.MaxValue);
-        return user with { Groups = [.. user.Groups.Union(more.Select(group => (uint)group))] };
+        RunAs.RequireAllowed(pod, container, user.User);
+        return user with { Groups = [.. user.Groups.Union(RunAs.GroupsOf(pod))] };
     }
 }

@@ -11,6 +11,20 @@ namespace ControlPlane.Agent.Processes;
 internal static class NameFiles
 {
     private const string Hosts = "/etc/hosts";
+    private const int HostNameLengthMax = 63;
+
+    public static string HostNameOf(Pod pod)
+    {
+        var name = pod.Spec.Hostname is { Length: > 0 } given ? given : pod.Metadata.Name;
+        return name.Length > HostNameLengthMax ? name[..HostNameLengthMax].TrimEnd('-', '.') : name;
+    }
+
+    /// <summary>The volumes of a container, and the files in whose place it has none.</summary>
+    public static List<BindMount> AddTo(IReadOnlyList<BindMount> volumes, Pod pod, string folder, PodNetwork? network)
+    {
+        var files = Make(pod, folder, HostNameOf(pod), network);
+        return [.. files.ExceptBy(volumes.Select(volume => volume.Target), file => file.Target), .. volumes];
+    }
 
     /// <summary>Writes the files. A pod that shares the machine's network has its names too.</summary>
     /// <param name="folder">The pod's folder for these files.</param>

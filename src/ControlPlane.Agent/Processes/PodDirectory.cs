@@ -83,6 +83,56 @@ internal sealed class PodDirectory
     public string Stem(string container, int attempt) =>
         Path.Combine(_path, "logs", container, attempt.ToString(CultureInfo.InvariantCulture));
 
+    /// <summary>Makes room for the files of a run.</summary>
+    /// <returns>Their path without extension.</returns>
+    public string PrepareRun(string container, int attempt)
+    {
+        var stem = Stem(container, attempt);
+        Directory.CreateDirectory(Path.GetDirectoryName(stem)!);
+        DropRunsBefore(container, attempt - 1);
+
+        // A run that a crash interrupted between order and note may have left files.
+        foreach (var stale in Directory.EnumerateFiles(Path.GetDirectoryName(stem)!, Path.GetFileName(stem) + ".*"))
+        {
+            File.Delete(stale);
+        }
+
+        return stem;
+    }
+
+    /// <summary>The pods that have a folder.</summary>
+    public static IEnumerable<Pod> PodsIn(string data) => Directory.EnumerateDirectories(Root(data))
+        .Select(folder => Path.GetFileName(folder))
+        // Being removed, or half removed when an agent was killed.
+        .Where(name => !name.StartsWith('.'))
+        .Select(uid => new PodDirectory(data, uid).LoadPod()).OfType<Pod>();
+
+    /// <summary>Keeps pod and state for the next agent.</summary>
+    /// <param name="release">See <see cref="Runtimes.IContainerRuntime.Release"/>.</param>
+    public void Save(Pod pod, PodState state, Action<Pod> release)
+    {
+        if (state.IsEvicted)
+        {
+            // The disk may be full: first the pod ends and gives its room back, then that is written down.
+            if (!state.IsOver) return;
+            release(pod);
+            DropWritten();
+        }
+
+        Create();
+        SavePod(JsonSerializer.SerializeToUtf8Bytes(pod, Pod.TypeInfo));
+        SaveState(state);
+    }
+
+    /// <summary>Gives back the memory of volumes that lie there.</summary>
+    public void DropMemory(Pod pod)
+    {
+        foreach (var volume in pod.Spec.Volumes.Where(volume => volume.EmptyDir?.Medium == "Memory"))
+        {
+            MemoryFolders.Drop(Path.Combine(Volumes, volume.Name));
+        }
+    }
+
     public void SavePod(ReadOnlySpan<byte> json) => Replace("pod.json", json);
 
     public void SaveState(PodState state) =>

@@ -55,7 +55,7 @@ internal static class PodVolumes
                 }
 
                 // An emptyDir or a claim is writable: what is not there yet becomes a folder, as in Kubernetes.
-                if (!Path.Exists(source)) Directory.CreateDirectory(source);
+                if (!Path.Exists(source)) MakeBelow(whole, Path.GetRelativePath(whole, source));
             }
 
             var isReadOnly = mount.ReadOnly == true || volume.PersistentVolumeClaim?.ReadOnly == true
@@ -92,6 +92,7 @@ internal static class PodVolumes
     {
         if (volume.HostPath is { } host) return HostFolder(volume.Name, host);
         Directory.CreateDirectory(folder);
+        var group = pod.Spec.SecurityContext?.FsGroup;
         if (volume.EmptyDir is not null)
         {
             if (volume.EmptyDir.Medium == "Memory")
@@ -101,23 +102,27 @@ internal static class PodVolumes
             }
 
             // As in Kubernetes: containers of one pod may run as different users.
-            File.SetUnixFileMode(folder, (UnixFileMode)0x1ff);
+            File.SetUnixFileMode(folder, File.GetUnixFileMode(folder) | (UnixFileMode)0x1ff);
+            if (group is not null) FolderGroup.GiveOnce(folder, group.Value);
             return folder;
         }
 
         var files = FilesOf(volume).ToList();
         if (files.Count == 0)
         {
-            throw new CannotRunException($"volume {volume.Name} is of a kind the process runtime cannot mount; "
+            throw new CannotRunException($"volume {volume.Name} is of a kind this agent cannot mount; "
                 + "it mounts emptyDir, hostPath, configMap, secret, downwardAPI, projected and persistentVolumeClaim");
         }
 
-        foreach (var part in files) Fill(pod, container, part, node, sources, folder);
+        var mode = volume.ConfigMap?.DefaultMode ?? volume.Secret?.DefaultMode ?? volume.DownwardAPI?.DefaultMode
+            ?? volume.Projected?.DefaultMode;
+        foreach (var part in files) Fill(pod, container, part, mode, node, sources, folder);
+        if (group is not null) FolderGroup.GiveToRead(folder, group.Value);
         return folder;
     }
 
-    private static void Fill(Pod pod, Container container,
-        object part, HostFacts node, IReadOnlyDictionary<SourceName, SourceData?> sources, string folder)
+    private static void Fill(Pod pod, Container container, object part, int? defaultMode,
+        HostFacts node, IReadOnlyDictionary<SourceName, SourceData?> sources, string folder)
     {
         switch (part)
         {
@@ -131,13 +136,16 @@ internal static class PodVolumes
                 if (data is null) return;
                 if (keyed.Items.IsDefaultOrEmpty)
                 {
-                    foreach (var (key, bytes) in data.Entries) Write(folder, key, bytes, null);
+                    foreach (var (key, bytes) in data.Entries) Write(folder, key, bytes, defaultMode);
                     return;
                 }
 
                 foreach (var item in keyed.Items)
                 {
-                    if (data.Entries.TryGetValue(item.Key, out var bytes)) Write(folder, item.Path, bytes, item.Mode);
+                    if (data.Entries.TryGetValue(item.Key, out var bytes))
+                    {
+                        Write(folder, item.Path, bytes, item.Mode ?? defaultMode);
+                    }
                     else if (!keyed.IsOptional)
                     {
                         throw new ConfigurationMissingException($"couldn't find key {item.Key} in {keyed.Source.Word} "
@@ -163,7 +171,7 @@ internal static class PodVolumes
                             + $"offered are {DownwardField.Offered}");
                     }
 
-                    Write(folder, item.Path, System.Text.Encoding.UTF8.GetBytes(value), item.Mode);
+                    Write(folder, item.Path, System.Text.Encoding.UTF8.GetBytes(value), item.Mode ?? defaultMode);
                 }
 
                 return;
@@ -223,6 +231,24 @@ internal static class PodVolumes
                 return exists ? host.Path
                     : throw new CannotRunException($"volume {volume}: hostPath {host.Path} does not exist on the node");
         }
+    }
+
+    /// <summary>Makes a folder with the rights of its volume. A running container may be putting links there.</summary>
+    private static void MakeBelow(string volume, string path)
+    {
+        var mode = File.GetUnixFileMode(volume);
+        var folder = FileCalls.Open(volume, FileCalls.PathOnly);
+        foreach (var name in FileCalls.NameOf(path).Split('/'))
+        {
+            var isNew = FileCalls.MakeFolder(folder, name, (int)mode) == 0;
+            var inner = FileCalls.OpenAt(folder, name, FileCalls.IsFolder | FileCalls.NoFollow);
+            _ = Native.Close(folder);
+            if (inner < 0) throw new IOException($"make subPath {path}: {FileCalls.ErrorText(inner)}");
+            if (isNew) _ = FileCalls.ChangeMode(inner, ".", (int)mode);
+            folder = inner;
+        }
+
+        _ = Native.Close(folder);
     }
 
     private static void Write(string folder, string path, ReadOnlySpan<byte> bytes, int? mode)

@@ -15,7 +15,7 @@ namespace ControlPlane.Agent.Processes;
 /// <summary>Probes processes of this machine. HTTP and TCP go to the pod's own address, or to loopback when it shares
 /// the machine's network, unless the probe names a host; a command runs
 /// with the container's environment and directory, and sees the files that the container sees.</summary>
-internal sealed class ProcessProber(ProcessRuntime runtime, IContainerEntry entry, TimeProvider time) : IProber
+internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : IProber
 {
     // Its words are for an event; the rest is read and dropped.
     private const int OutputSizeMaxBytes = 4096;
@@ -105,8 +105,7 @@ internal sealed class ProcessProber(ProcessRuntime runtime, IContainerEntry entr
         Pod pod, int container, int attempt, ExecAction exec, CancellationToken cancellationToken)
     {
         // A command that came too early would see the machine's files in the place of the volumes.
-        while (runtime.ProgramOf(pod, container, attempt) is null
-            && runtime.PidOf(pod, container, attempt) is { } shim && Shim.IsMounting(shim))
+        while (entry.IsMounting(pod, container, attempt))
         {
             await Task.Delay(TimeSpan.FromMilliseconds(10), time, cancellationToken);
         }
@@ -136,7 +135,7 @@ internal sealed class ProcessProber(ProcessRuntime runtime, IContainerEntry entr
     }
 
     private string HostOf(Pod pod, string? host) =>
-        !string.IsNullOrEmpty(host) ? host : runtime.NetworkOf(pod)?.Address.ToString() ?? "127.0.0.1";
+        !string.IsNullOrEmpty(host) ? host : entry.AddressOf(pod).ToString();
 
     private static int PortOf(Container container, IntOrString port) =>
         port.Text is not { } name ? port.Number

@@ -6,9 +6,12 @@ namespace ControlPlane.Agent.Pulling;
 
 /// <summary>Brings an image from its registry into the store. Several callers may want the same one: the first works,
 /// and the others find its layers.</summary>
-internal sealed class ImagePuller(ImageStore store, RegistryClient registry)
+internal sealed class ImagePuller(ImageStore store, RegistryClient registry) : IImageSource
 {
     private readonly ConcurrentDictionary<string, SemaphoreSlim> _turns = new(StringComparer.Ordinal);
+
+    public Task<StoredImage?> FindAsync(ImageReference name, CancellationToken cancellationToken) =>
+        Task.FromResult(store.Find(name) is { } known && store.IsWhole(known) ? known : null);
 
     /// <summary>Asks the registry which image the name means now, and fetches the layers that are missing.</summary>
     /// <exception cref="RegistryException">The registry does not give it.</exception>

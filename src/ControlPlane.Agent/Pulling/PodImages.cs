@@ -10,8 +10,7 @@ namespace ControlPlane.Agent.Pulling;
 
 /// <summary>Finds the image of each container, as its pull policy says. Pulls run in the background, so that a slow
 /// registry keeps no other pod waiting; reasons and events are a kubelet's.</summary>
-internal sealed class PodImages(
-    ImageStore store, ImagePuller puller, ISourceReader sources, IPodJournal journal, TimeProvider time)
+internal sealed class PodImages(IImageSource images, ISourceReader sources, IPodJournal journal, TimeProvider time)
     : IAsyncDisposable
 {
     public static readonly TimeSpan BackoffBase = TimeSpan.FromSeconds(10);
@@ -40,7 +39,7 @@ internal sealed class PodImages(
         if (!_attempts.TryGetValue(key, out var attempt))
         {
             var name = Parse(pod, container, text);
-            if (specification.ImagePullPolicy != "Always" && store.Find(name) is { } known && store.IsWhole(known))
+            if (specification.ImagePullPolicy != "Always" && await images.FindAsync(name, _stopping.Token) is { } known)
             {
                 journal.Tell(pod, container, "Normal", "Pulled",
                     $"Container image \"{text}\" already present on machine");
@@ -144,7 +143,7 @@ internal sealed class PodImages(
             }
         }
 
-        return await puller.PullAsync(name, login, _stopping.Token);
+        return await images.PullAsync(name, login, _stopping.Token);
     }
 
     private ImageMissingException BackOff(

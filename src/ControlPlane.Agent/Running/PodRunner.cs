@@ -163,15 +163,17 @@ internal sealed class PodRunner : IAsyncDisposable
     private async Task TurnAsync(PodActor actor, CancellationToken cancellationToken)
     {
         var pod = actor.Pod;
-        var state = actor.State ?? Begin(actor, pod);
+        var state = actor.Unsaved ?? actor.State ?? Begin(actor, pod);
         while (actor.TryTake(out var input)) state = Fold(pod, state, input!);
         state = ObserveDeletion(actor, pod, state);
 
         for (var mustDecide = true; mustDecide;)
         {
+            actor.Unsaved = state;
             var decision = PodMachine.Decide(pod, state, _time.GetUtcNow());
             state = PodStatusDocument.MarkConditions(pod, decision.State, _time.GetUtcNow());
             Keep(actor, pod, state);
+            actor.Unsaved = null;
             mustDecide = false;
             foreach (var action in decision.Actions)
             {

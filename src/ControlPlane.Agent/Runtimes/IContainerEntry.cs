@@ -1,12 +1,20 @@
+using System.Net;
 using System.Net.Sockets;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Agent.Runtimes;
 
 /// <summary>Ways into running containers.</summary>
 internal interface IContainerEntry
 {
+    /// <summary>The address at which this machine reaches a pod's ports.</summary>
+    IPAddress AddressOf(Pod pod);
+
+    /// <summary>Whether a container counts as running, but does not have its volumes yet.</summary>
+    bool IsMounting(Pod pod, int container, int attempt);
+
     /// <summary>Starts one more program in a container, with its variables, files and user.</summary>
     /// <exception cref="IOException">The container has ended.</exception>
     JoinedProgram Start(Pod pod, int container, int attempt, IReadOnlyList<string> command, bool hasTerminal);
@@ -31,11 +39,18 @@ internal interface IContainerEntry
 internal sealed record JoinedProgram(DescriptorStream? Input, DescriptorStream Output, DescriptorStream? Errors,
     bool HasTerminal, Task<int> Ended, Action Kill) : IDisposable
 {
+    /// <summary>Changes the size of its terminal.</summary>
+    public Action<TerminalSize> Resize { get; init; } = size => PseudoTerminal.Resize(Input!, size.Width, size.Height);
+
+    /// <summary>Ends what carries its streams. Null: they lead to the program itself.</summary>
+    public Action? Leave { get; init; }
+
     /// <summary>Ends the streams. With a terminal its programs are told that the person has left.</summary>
     public void Dispose()
     {
         Input?.Dispose();
         Output.Dispose();
         Errors?.Dispose();
+        Leave?.Invoke();
     }
 }

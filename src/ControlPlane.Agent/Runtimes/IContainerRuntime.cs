@@ -6,7 +6,7 @@ namespace ControlPlane.Agent.Runtimes;
 /// <summary>Runs containers. Members of one pod are called one at a time, of different pods concurrently.</summary>
 internal interface IContainerRuntime
 {
-    /// <summary>The scheme of container ids: <c>process</c>, <c>simulated</c>.</summary>
+    /// <summary>The scheme of container ids: <c>process</c>, <c>oci</c>, <c>simulated</c>.</summary>
     string Scheme { get; }
 
     /// <summary>Starts a container. Completes when it runs or is refused.</summary>

@@ -174,7 +174,7 @@ internal sealed class ProgramSession(WebSocket socket, TimeProvider time)
         {
             if (JsonSerializer.Deserialize(message, PodSessionJson.Default.TerminalSize) is { } size)
             {
-                PseudoTerminal.Resize(program.Input!, size.Width, size.Height);
+                program.Resize(size);
             }
         }
         catch (Exception exception) when (exception is JsonException or ObjectDisposedException)

@@ -1,6 +1,6 @@
 using ControlPlane.Agent.Pods;
-using ControlPlane.Agent.Processes;
 using ControlPlane.Agent.Running;
+using ControlPlane.Agent.Runtimes;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
 
@@ -13,12 +13,12 @@ internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
     private static readonly TimeSpan SampleInterval = TimeSpan.FromSeconds(15);
 
     private readonly PodRunner _runner;
-    private readonly ProcessRuntime _runtime;
+    private readonly IMachineRuntime _runtime;
     private readonly string _node;
     private readonly ITimer _timer;
     private volatile Samples _samples;
 
-    public ProcessMeter(PodRunner runner, ProcessRuntime runtime, string node, TimeProvider time)
+    public ProcessMeter(PodRunner runner, IMachineRuntime runtime, string node, TimeProvider time)
     {
         (_runner, _runtime, _node) = (runner, runtime, node);
         var first = MachineSample.Read();
@@ -37,10 +37,7 @@ internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
             var containers = new List<ContainerUsage>();
             foreach (var (index, attempt) in actor.Running())
             {
-                // A program with a terminal leads a session of its own.
-                var leader = actor.Pod.Spec.ContainerAt(index).Tty == true
-                    ? _runtime.ProgramOf(actor.Pod, index, attempt) : null;
-                if ((leader ?? _runtime.PidOf(actor.Pod, index, attempt)) is { } pid && now.Sessions.ContainsKey(pid))
+                if (_runtime.SessionOf(actor.Pod, index, attempt) is { } pid && now.Sessions.ContainsKey(pid))
                 {
                     containers.Add(new(actor.Pod.Spec.ContainerAt(index).Name, UsageOf(pid, before, now)));
                 }

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.Commands;
@@ -117,7 +118,7 @@ internal sealed class ServiceAdmission
         else if (!AddressPool.ClusterIps.Contains(number))
         {
             _errors.Invalid("spec.clusterIPs", value, $"failed to allocate IP {given}: the provided IP is not "
-                + "in the valid range. The range of valid IPs is 10.96.0.0/12");
+                + $"in the valid range. The range of valid IPs is {ClusterNetwork.Services}");
         }
         else if (_taken.Value.Addresses.Contains(number))
         {

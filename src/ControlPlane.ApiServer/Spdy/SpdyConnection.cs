@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Threading.Channels;
+using ControlPlane.Api.Wire;
 
 namespace ControlPlane.ApiServer.Spdy;
 
@@ -21,6 +22,7 @@ internal sealed class SpdyConnection(Stream transport) : IAsyncDisposable
     private readonly Dictionary<int, SpdyStream> _streams = [];
     private readonly Lock _gate = new();
     private readonly Channel<SpdyStream> _opened = Channel.CreateUnbounded<SpdyStream>();
+    private bool _hasReplied;
 
     /// <summary>Streams in the order in which the client opened them. Ends with the connection.</summary>
     public ChannelReader<SpdyStream> Opened => _opened.Reader;
@@ -172,7 +174,8 @@ internal sealed class SpdyConnection(Stream transport) : IAsyncDisposable
         }
 
         if (isLast) stream.CompleteReading();
-        await SendAsync(SpdyFrame.Reply(id, _headers.NextEmpty()), cancellationToken);
+        await SendAsync(SpdyFrame.Reply(id, isFirst: !_hasReplied), cancellationToken);
+        _hasReplied = true;
         _opened.Writer.TryWrite(stream);
     }
 }

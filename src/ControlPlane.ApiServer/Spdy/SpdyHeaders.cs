@@ -18,7 +18,6 @@ internal sealed class SpdyHeaders : IDisposable
     private readonly Blocks _blocks = new();
     private readonly DeflateStream _inflated;
     private bool _isStarted;
-    private bool _hasReplied;
 
     public SpdyHeaders() => _inflated = new(_blocks, CompressionMode.Decompress);
 
@@ -33,16 +32,6 @@ internal sealed class SpdyHeaders : IDisposable
         for (int count; (count = _inflated.Read(bytes.AsSpan(length))) > 0;) length += count;
         if (length == SizeMaxBytes) throw new InvalidDataException($"headers of more than {SizeMaxBytes} bytes");
         return Parse(bytes.AsSpan(0, length));
-    }
-
-    /// <summary>The compressed form of no headers, for the next frame that is sent.</summary>
-    /// <remarks>Stored, not compressed. The empty block behind it makes the reader hand out what it has.</remarks>
-    public byte[] NextEmpty()
-    {
-        byte[] none = [0, 4, 0, 0xfb, 0xff, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff];
-        if (_hasReplied) return none;
-        _hasReplied = true;
-        return [0x78, 0x01, .. none];
     }
 
     public void Dispose() => _inflated.Dispose();

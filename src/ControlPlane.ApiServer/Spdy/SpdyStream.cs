@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using ControlPlane.Api.Wire;
 
 namespace ControlPlane.ApiServer.Spdy;
 

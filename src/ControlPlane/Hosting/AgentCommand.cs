@@ -42,16 +42,23 @@ internal static class AgentCommand
             var (name, simulatedCount) = (given[AgentFlags.Name], given[AgentFlags.SimulatedNodes]);
             var scope = simulatedCount is null
                 ? new NodeScope(name ?? AgentOptions.DefaultNodeName) : SimulatedScope(name);
+            // Before the wait for a server, so that a wrong word is refused at once.
+            var runtime = RuntimeOf(given[AgentFlags.Runtime]);
+            var registries = RegistriesOf(given[AgentFlags.Registries]);
+            var address = Read(given, AgentFlags.Address, ParseAddress);
+            var labels = Read(given, AgentFlags.Labels, NodeMarks.ParseLabels);
+            var taints = Read(given, AgentFlags.Taints, NodeMarks.ParseTaints);
             var credentials = await ConnectAsync(folder, scope, given, log, stop);
             using var connector = new AgentConnector(credentials.Config);
             var options = connector.Options(folder) with { NodeName = name, Logger = log };
             options = options with
             {
-                Runtime = RuntimeOf(given[AgentFlags.Runtime]),
-                Registries = RegistriesOf(given[AgentFlags.Registries]),
-                NodeAddress = Read(given, AgentFlags.Address, ParseAddress),
-                Labels = Read(given, AgentFlags.Labels, NodeMarks.ParseLabels) ?? options.Labels,
-                Taints = Read(given, AgentFlags.Taints, NodeMarks.ParseTaints) ?? [],
+                Runtime = runtime.Kind,
+                ContainerdSocket = runtime.Socket,
+                Registries = registries,
+                NodeAddress = address,
+                Labels = labels ?? options.Labels,
+                Taints = taints ?? [],
             };
             if (simulatedCount is not null)
             {
@@ -70,14 +77,17 @@ internal static class AgentCommand
         return command;
     }
 
-    /// <summary>The runtime that a user chose; null: none.</summary>
+    /// <summary>The runtime that a user chose, and containerd's socket if it was named.</summary>
     /// <exception cref="UsageException">There is no such runtime.</exception>
-    public static AgentRuntime RuntimeOf(string? chosen) => chosen switch
+    public static (AgentRuntime Kind, string? Socket) RuntimeOf(string? chosen) => chosen?.Split(':', 2) switch
     {
-        null or "auto" => AgentRuntime.Auto,
-        "images" => AgentRuntime.Images,
-        "process" => AgentRuntime.Process,
-        _ => throw new UsageException($"{AgentFlags.Runtime.Flag} {chosen}: expected auto, images or process"),
+        null or ["auto"] => (AgentRuntime.Auto, null),
+        ["images"] => (AgentRuntime.Images, null),
+        ["process"] => (AgentRuntime.Process, null),
+        ["oci"] => (AgentRuntime.Oci, null),
+        ["oci", { Length: > 0 } socket] => (AgentRuntime.Oci, socket),
+        _ => throw new UsageException(
+            $"{AgentFlags.Runtime.Flag} {chosen}: expected auto, images, process, oci or oci:SOCKET"),
     };
 
     /// <summary>The addresses of registries that a user gave; null: none.</summary>

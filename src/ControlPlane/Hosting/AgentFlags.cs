@@ -37,9 +37,10 @@ internal static class AgentFlags
         "Taints of the node when it is registered for the first time, such as team=a:NoSchedule.");
 
     public static readonly Setting Runtime = Table.Add(
-        "runtime", "auto|images|process",
+        "runtime", "auto|images|process|oci",
         "Whether pods run their images or programs of this machine. `auto` (default): the images of pods that name no "
-            + "command. Annotation controlplane.dev/runtime wins.");
+            + "command. Annotation controlplane.dev/runtime wins, except with `oci` or `oci:SOCKET`, which hands all "
+            + "pods to containerd.");
 
     public static readonly Setting Registries = Table.Add(
         "registries", "NAME=URL,…",

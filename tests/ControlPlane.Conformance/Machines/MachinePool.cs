@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text.Json.Nodes;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Harness;
 using ControlPlane.Tests.Agent.Images;
@@ -32,7 +33,8 @@ internal sealed class MachinePool : IAsyncDisposable
     public string AddressOf(int number) => $"198.18.{_port % 256}.{number}";
 
     /// <summary>Starts everything, or skips the test by name.</summary>
-    public async Task StartAsync(int machineCount)
+    /// <param name="kinds">For each machine a kind that <c>machine.sh</c> knows.</param>
+    public async Task StartAsync(params string[] kinds)
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "only root can make networks and run images");
         Assert.SkipWhen(TestImage.FindProgram("ip") is null, "ip (iproute2) is not installed");
@@ -40,6 +42,7 @@ internal sealed class MachinePool : IAsyncDisposable
             "ip link add name t type vxlan id 1 dstport 1; ip link add name b type bridge"]);
         Assert.SkipUnless(trial.ExitCode == 0, $"this machine allows no namespaces, VXLAN or bridges: {trial.Error}");
 
+        AddImages();
         var host = AddressOf(254);
         await ShellAsync($"ip link add {Switch} address 0a:00:00:00:00:01 up type bridge;"
             + $"ip address add {host}/24 dev {Switch};"
@@ -53,8 +56,17 @@ internal sealed class MachinePool : IAsyncDisposable
             + "--node-monitor-grace-period 8s").Split(' '));
         _servers.Push(server);
         await server.WaitForLineAsync("Ready: ", Patience);
-        for (var number = 1; number <= machineCount; number++) await AddMachineAsync(number, host, mirror);
+        foreach (var (index, kind) in kinds.Index()) await AddMachineAsync(index + 1, kind, host, mirror);
         foreach (var machine in _machines.Values) await machine.WaitForLineAsync("Ready: ", Patience);
+    }
+
+    /// <summary>Runs a script on a machine, in its folder.</summary>
+    /// <returns>Its output.</returns>
+    public async Task<string> OnAsync(string machine, string script)
+    {
+        var spaces = $"/proc/{_machines[machine].Id}/ns";
+        return (await RunAsync("nsenter", [$"--mount={spaces}/mnt", $"--net={spaces}/net",
+            $"--pid={spaces}/pid_for_children", "sh", "-c", $"cd '{Scratch[machine]}'; {script}"])).Output;
     }
 
     public void CutPower(string machine) => _machines[machine].KillTree();
@@ -75,7 +87,7 @@ internal sealed class MachinePool : IAsyncDisposable
         FolderRemoval.Delete(Scratch.Folder);
     }
 
-    private async Task AddMachineAsync(int number, string host, string mirror)
+    private async Task AddMachineAsync(int number, string kind, string host, string mirror)
     {
         var name = $"machine-{number}";
         var machine = BinaryProcess.Start("unshare", Scratch.Folder, null, [.. OwnMachine, "sh", "-ec",
@@ -83,15 +95,33 @@ internal sealed class MachinePool : IAsyncDisposable
             echo waits for its cable; read plugged
             ip link set lo up; ip link set eth0 up; ip address add {AddressOf(number)}/24 dev eth0
             ip route add default via {host}
-            '{BinaryProcess.BinaryPath}' agent --name {name} --data {name} --node-ip {AddressOf(number)} \
-                --server https://{host}:{_port} --token-file server/join-token \
-                --runtime images --registries docker.io=http://{mirror}
+            exec sh -e '{AppContext.BaseDirectory}/Machines/machine.sh' {kind} {name} {mirror} \
+                '{BinaryProcess.BinaryPath}' agent --name {name} --data {name} --node-ip {AddressOf(number)} \
+                --server https://{host}:{_port} --token-file server/join-token
             """]);
         _machines[name] = machine;
         await machine.WaitForLineAsync("waits for its cable", Patience);
         await ShellAsync($"ip link add {Switch}-{number} type veth peer name eth0 netns {machine.Id};"
             + $"ip link set {Switch}-{number} master {Switch} up");
         machine.WriteLine("");
+    }
+
+    private void AddImages()
+    {
+        string[] tools =
+            ["sh", "cat", "curl", "cut", "grep", "head", "hostname", "id", "seq", "sleep", "sort", "wc"];
+        foreach (var program in (string[])[.. tools, "nginx", "script", "unshare"])
+        {
+            Assert.SkipWhen(TestImage.FindProgram(program) is null, $"{program} is not installed");
+        }
+
+        Registry.Add("library/tools", TestImage.Of(new() { ["Cmd"] = new JsonArray("sleep", "1000") },
+        [
+            TestImage.Programs(tools), TestImage.Layer(TestImage.Text("deleted", "x")),
+            TestImage.Layer(TestImage.Text(".wh.deleted", "")),
+        ]));
+        Registry.Add("library/nginx", TestImage.Nginx("version 1\n"));
+        Registry.Add("library/nginx:2", TestImage.Nginx("version 2\n"));
     }
 
     private Task<Finished> RunAsync(string program, string[] arguments) =>

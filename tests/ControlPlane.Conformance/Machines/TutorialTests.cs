@@ -3,37 +3,132 @@ using ControlPlane.Tests.Agent.Images;
 
 namespace ControlPlane.Conformance.Machines;
 
-/// <summary>The first tutorials of Kubernetes, with kubectl and a real nginx, on three machines.</summary>
+/// <summary>The first tutorials of Kubernetes, with kubectl and a real nginx, on several machines.</summary>
 public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
 {
+    private const string AskOften = "for i in $(seq 30); do curl -sm 2 any; done | cut -d. -f1 | sort -u | wc -l";
+
+    private const string ExposeStores =
+        "expose service store --name=any --type=NodePort -o jsonpath={.spec.ports[0].nodePort}";
+
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
 
     private readonly MachinePool _pool = new();
     private Kubectl _kubectl = null!;
     private string _client = "";
 
-    public ValueTask DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         output.WriteLine(_pool.Output);
-        return _pool.DisposeAsync();
+        if (TestContext.Current.TestState?.Result == TestResult.Failed)
+        {
+            output.WriteLine((await _kubectl.RunAsync("events", "--types=Warning")).Output);
+        }
+
+        await _pool.DisposeAsync();
     }
 
     [SlowFact(budgetSeconds: 400)]
     public async Task Services_are_found_by_name_across_machines_and_outlive_one_of_them()
     {
-        _kubectl = await Kubectl.FindAsync(Kubectl.Newest, _pool.KubeConfig, _pool.Scratch);
-        AddImages();
-        await _pool.StartAsync(machineCount: 3);
-        await _kubectl.OkAsync("apply", "-f", Path.Combine(AppContext.BaseDirectory, "Machines", "tutorial.yaml"));
-        await TypeAsync("rollout status daemonset/client");
-        _client = (await TypeAsync("get pods -l app=client --field-selector spec.nodeName=machine-1 -o name")).Trim();
-
+        await StartAsync("usual", "usual", "usual");
         await DeployAsync();
         await KeepNamesAndDisksAsync();
         await TypeAsync("wait --for=condition=complete job/fetch --timeout=80s");
         Assert.Equal("version 1\n", await TypeAsync("logs job/fetch -c fetch"));
         await ReachIntoPodsAsync();
         await LoseMachineAsync();
+    }
+
+    [SlowFact(budgetSeconds: 400)]
+    public async Task Every_kubectl_from_1_27_on_runs_programs_attaches_and_reaches_ports()
+    {
+        var programs = await Task.WhenAll(Enumerable.Range(27, 7)
+            .Select(minor => Kubectl.FindAsync($"1.{minor}", _pool.KubeConfig, _pool.Scratch)));
+        await StartAsync("usual");
+        await UntilAsync("get pod store-0", "1/1");
+        foreach (var kubectl in programs) await ReachIntoPodsAsync(kubectl, "store-0");
+    }
+
+    [SlowFact(budgetSeconds: 400)]
+    public async Task A_machine_with_containerd_takes_part_and_its_containers_outlive_agent_and_containerd()
+    {
+        Assert.SkipUnless(TestImage.FindProgram("containerd") is not null && File.Exists("/usr/lib/cni/ptp"),
+            "containerd or containernetworking-plugins is not installed");
+        await StartAsync("containerd", "usual");
+        await ApplyAsync("containerd.yaml");
+        await ReachBothStoresAsync();
+        var store = await TypeAsync("get pods -l app=store --field-selector spec.nodeName=machine-1 -o name");
+        await ReachIntoPodsAsync(_kubectl, store.Trim()["pod/".Length..]);
+        Assert.Equal("300000\n",
+            await _kubectl.OkWithInputAsync(new('x', 300_000), "exec", "-i", _client, "--", "wc", "-c"));
+        Assert.Equal(3, (await _kubectl.RunAsync("exec", _client, "--", "sh", "-c", "exit 3")).ExitCode);
+        await UntilAsync("get pod greedy -o yaml", "OOMKilled");
+        await UntilAsync("get pod walled -o yaml", "no runtime for");
+        await UntilAsync("get pod strict", "1/1");
+        Assert.Contains("strict", await TypeAsync("top pod strict"));
+
+        await _pool.OnAsync("machine-1", "kill -9 $(cat agent.pid containerd.pid)");
+        await UntilClientSeesAsync("curl -sm 5 'store-[0-1].store' | wc -l", "2\n");
+        await UntilAsync("exec strict -- sh /settings", "told");
+        await UntilAsync("get pod strict -o yaml", "exitCode: 7");
+        Assert.Equal("101\n102 7\nCapBnd:\t0000000000001000\nNoNewPrivs:\t1\nSeccomp:\t2\nread-only\nbye\n",
+            await TypeAsync("logs strict"));
+
+        await TypeAsync("delete daemonsets,statefulsets,jobs,pods --all --grace-period=1");
+        await Eventually.BecomesAsync(
+            () => _pool.OnAsync("machine-1", "ls pods; ctr -n k8s.io containers list -q && echo nothing else"),
+            left => left == "nothing else\n", Patience);
+    }
+
+    [SlowFact(budgetSeconds: 400)]
+    public async Task A_machine_without_nf_tables_and_disk_takes_part_and_says_what_it_lacks()
+    {
+        Assert.SkipWhen(TestImage.FindProgram("python3") is null, "python3 is not installed");
+        await StartAsync("poor", "usual");
+        await ReachBothStoresAsync();
+        await UntilClientSeesAsync("echo kept > /f; cat /f /deleted", "kept\n");
+        foreach (var words in (string[])["has no nf_tables", "are kept in memory"])
+        {
+            await UntilAsync("describe node machine-1", words);
+            await UntilAsync($"describe {_client}", words);
+        }
+
+        await _pool.OnAsync("machine-1", "kill -9 $(cat agent.pid)");
+        await UntilClientSeesAsync(AskOften, "2\n");
+    }
+
+    [SlowFact(budgetSeconds: 400)]
+    public async Task Machines_without_networks_root_or_containerd_say_so()
+    {
+        _kubectl = await Kubectl.FindAsync(Kubectl.Newest, _pool.KubeConfig, _pool.Scratch);
+        await _pool.StartAsync("without-networks", "without-root", "without-containerd");
+        await ApplyAsync("tutorial.yaml");
+        string[] sentences = ["Pods share this machine's ports", "started without root", "containerd does not answer"];
+        foreach (var (index, words) in sentences.Index())
+        {
+            await UntilAsync($"describe node machine-{index + 1}", words);
+            await UntilAsync("get events", words);
+        }
+
+        await UntilAsync("get pods -l app=client --field-selector spec.nodeName=machine-1", "Running");
+    }
+
+    private async Task StartAsync(params string[] kinds)
+    {
+        _kubectl = await Kubectl.FindAsync(Kubectl.Newest, _pool.KubeConfig, _pool.Scratch);
+        await _pool.StartAsync(kinds);
+        await ApplyAsync("tutorial.yaml");
+        await UntilAsync("get daemonset client -o jsonpath={.status.numberReady}", $"{kinds.Length}");
+        _client = (await TypeAsync("get pods -l app=client --field-selector spec.nodeName=machine-1 -o name")).Trim();
+    }
+
+    private async Task ReachBothStoresAsync()
+    {
+        var port = await TypeAsync(ExposeStores);
+        await UntilClientSeesAsync("RES_OPTIONS=use-vc curl -sm 20 'store-[0-1].store/large' | wc -c", "6000000\n");
+        await UntilClientSeesAsync(AskOften, "2\n");
+        for (var i = 0; i < 10; i++) Assert.StartsWith("store-", await FetchAsync($"{_pool.AddressOf(1)}:{port}"));
     }
 
     private async Task DeployAsync()
@@ -65,39 +160,40 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
 
     private async Task ReachIntoPodsAsync()
     {
-        foreach (var command in (string[])[$"exec -it {_client} -- sh", "run shell -it --rm --image=tools -- sh"])
-        {
-            await using var terminal = _kubectl.StartAtTerminal(command);
-            terminal.WriteLine("test -t 0 && echo terminal $((6 * 7)); exit");
-            await terminal.WaitForLineAsync("terminal 42", Patience);
-        }
-
+        await UseTerminalAsync(_kubectl, "run shell -it --rm --image=tools -- sh");
         Assert.StartsWith("5\n", await _kubectl.OkWithInputAsync(
             "typed", "run count -i --rm --restart=Never --image=tools -- wc -c".Split(' ')));
-        foreach (var name in (string[])["look", "again"])
-        {
-            Assert.Contains("nginx\nstore-0.store", await _kubectl.OkWithInputAsync(
-                "cat /proc/1/comm; curl -s localhost; exit\n",
-                $"debug store-0 -i -c {name} --image=tools --target=nginx -- sh".Split(' ')));
-        }
+        await ReachIntoPodsAsync(_kubectl, "store-2");
+    }
 
-        await using var forward = _kubectl.Start("port-forward", "store-2", ":80");
+    private async Task ReachIntoPodsAsync(Kubectl kubectl, string store)
+    {
+        await UseTerminalAsync(kubectl, $"exec -it {_client} -- sh");
+        Assert.Contains($"nginx\n{store}.store", await kubectl.OkWithInputAsync(
+            "cat /proc/1/comm; curl -s localhost; exit\n",
+            $"debug {store} -i --image=tools --target=nginx -- sh".Split(' ')));
+        await using var forward = kubectl.Start("port-forward", store, ":80");
         var line = await forward.WaitForLineAsync("Forwarding from 127.0.0.1:", Patience);
-        Assert.StartsWith("store-2.", await FetchAsync(line.Split(' ')[2]));
+        Assert.StartsWith(store, await FetchAsync(line.Split(' ')[2]));
+    }
+
+    private static async Task UseTerminalAsync(Kubectl kubectl, string command)
+    {
+        await using var terminal = kubectl.StartAtTerminal(command);
+        terminal.WriteLine("test -t 0 && echo terminal $((6 * 7)); exit");
+        await terminal.WaitForLineAsync("terminal 42", Patience);
     }
 
     private async Task LoseMachineAsync()
     {
-        const string askOften = "for i in $(seq 30); do curl -sm 2 any; done | cut -d. -f1 | sort -u | wc -l";
-        var port = await TypeAsync(
-            "expose service store --name=any --type=NodePort -o jsonpath={.spec.ports[0].nodePort}");
-        await UntilClientSeesAsync(askOften, "3\n");
+        var port = await TypeAsync(ExposeStores);
+        await UntilClientSeesAsync(AskOften, "3\n");
 
         var clock = Stopwatch.StartNew();
         _pool.CutPower("machine-3");
         await UntilClientSeesAsync("for i in $(seq 40); do curl -sm 1 any >/dev/null || exit; done; echo all", "all\n");
         output.WriteLine($"{clock.Elapsed.TotalSeconds:0.0} s from the machine's death to 40 answers in a row");
-        await UntilClientSeesAsync(askOften, "2\n");
+        await UntilClientSeesAsync(AskOften, "2\n");
         for (var i = 0; i < 10; i++) Assert.StartsWith("store-", await FetchAsync($"{_pool.AddressOf(1)}:{port}"));
     }
 
@@ -114,23 +210,20 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         return answer;
     }
 
+    private Task<string> ApplyAsync(string file) =>
+        _kubectl.OkAsync("apply", "-f", Path.Combine(AppContext.BaseDirectory, "Machines", file));
+
+    private async Task UntilAsync(string command, string words)
+    {
+        var run = await Eventually.BecomesAsync(
+            () => _kubectl.RunAsync(command.Split(' ')), run => run.Output.Contains(words), Patience);
+        output.WriteLine($"$ kubectl {command}\n{run.Output.Split('\n').First(line => line.Contains(words))}");
+    }
+
     private async Task UntilClientSeesAsync(string script, string wanted)
     {
         await Eventually.BecomesAsync(
             () => _kubectl.RunAsync("exec", _client, "--", "sh", "-c", script), run => run.Output == wanted, Patience);
         output.WriteLine($"client$ {script}\n{wanted.TrimEnd()}");
-    }
-
-    private void AddImages()
-    {
-        string[] tools = ["sh", "cat", "curl", "cut", "head", "hostname", "seq", "sleep", "sort", "wc"];
-        foreach (var program in (string[])[.. tools, "nginx", "script", "unshare"])
-        {
-            Assert.SkipWhen(TestImage.FindProgram(program) is null, $"{program} is not installed");
-        }
-
-        _pool.Registry.Add("library/tools", TestImage.Of([], [TestImage.Programs(tools)]));
-        _pool.Registry.Add("library/nginx", TestImage.Nginx("version 1\n"));
-        _pool.Registry.Add("library/nginx:2", TestImage.Nginx("version 2\n"));
     }
 }

@@ -6,6 +6,9 @@ public static class ClusterNetwork
     /// <summary>Pods with a network of their own, on 256 nodes.</summary>
     public const string Pods = "10.244.0.0/16";
 
+    /// <summary>The addresses of all services.</summary>
+    public const string Services = "10.96.0.0/12";
+
     /// <summary>The bits that all addresses of one node's pods have in common: room for 254 pods.</summary>
     public const int NodePrefixLength = 24;
 

@@ -17,7 +17,7 @@ namespace ControlPlane.Tests.Agent.Containers;
 public sealed class ContainerPodTests : IAsyncLifetime
 {
     private static readonly Lazy<byte[]> Programs = new(() => TestImage.Programs(
-        "sh", "cat", "id", "sleep", "ls", "hostname", "touch", "mkdir", "grep", "ln", "unshare"));
+        "sh", "cat", "id", "sleep", "ls", "hostname", "touch", "mkdir", "grep", "ln", "unshare", "stat"));
 
     private readonly FakeRegistry _registry = new();
     private IAsyncDisposable? _server;
@@ -106,6 +106,14 @@ public sealed class ContainerPodTests : IAsyncLifetime
             "{'capabilities':{'drop':['ALL'],'add':['NET_ADMIN']},'readOnlyRootFilesystem':true,"
             + "'allowPrivilegeEscalation':false}"), spec => spec["securityContext"] = Given.Parse(
             "{'supplementalGroups':[7],'seccompProfile':{'type':'Unconfined'}}")));
+        agent.Api.AddPod("mighty", ImagePod("ls /dev; grep ' /sys sysfs rw' /proc/mounts && unshare --net id",
+            main => main["securityContext"] = Given.Parse("{'privileged':true}")));
+        agent.Api.AddPod("walled", ImagePod(spec: spec => spec["runtimeClassName"] = "gvisor"));
+        agent.Api.AddPod("shared", ImagePod("id -G; touch /part/new; stat -c %g /part/new",
+            main => main["volumeMounts"] =
+                new JsonArray(Given.Parse("{'name':'data','mountPath':'/part','subPath':'a/b'}")),
+            spec => (spec["securityContext"], spec["volumes"]) = (Given.Parse("{'runAsUser':101,'fsGroup':9}"),
+                new JsonArray(Given.Parse("{'name':'data','emptyDir':{}}")))));
         foreach (var part in (string[])["folder", "link"])
         {
             agent.Api.AddPod(part, ImagePod("ls /part; grep -o '/part tmpfs.*size=1024k' /proc/mounts",
@@ -126,6 +134,11 @@ public sealed class ContainerPodTests : IAsyncLifetime
             + "unshare: unshare failed: Operation not permitted\n", agent.Log("usual"));
         await agent.UntilAsync("strict", "Failed");
         Assert.Matches("CapEff:\t0+1000\nNoNewPrivs:\t1\n.*\n0 7\n.*Read-only file system\n", agent.Log("strict"));
+        await agent.UntilAsync("mighty", "Succeeded");
+        Assert.All(Directory.GetFiles("/dev"), device => Assert.Contains(device[5..], agent.Log("mighty")));
+        Assert.Contains("has no such runtime", (await agent.UntilAsync("walled", "Failed")).ToJsonString());
+        await agent.UntilAsync("shared", "Succeeded");
+        Assert.Equal("102 9\n9\n", agent.Log("shared"));
         await agent.UntilAsync("folder", "Succeeded");
         Assert.StartsWith("own\n/part tmpfs", agent.Log("folder"));
         var link = await agent.UntilAsync("link", "Failed");

@@ -25,7 +25,7 @@ public sealed class PodImagesTests : IAsyncDisposable
     {
         var store = new ImageStore(_data, _time);
         var client = new RegistryClient(new HttpMessageInvoker(_registry), RegistryAddresses.Usual, _time);
-        _images = new(store, new(store, client), null!, _journal, _time);
+        _images = new(new ImagePuller(store, client), null!, _journal, _time);
     }
 
     public async ValueTask DisposeAsync()

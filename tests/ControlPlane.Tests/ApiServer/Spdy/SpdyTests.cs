@@ -1,4 +1,5 @@
 using System.Text;
+using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Spdy;
 
 namespace ControlPlane.Tests.ApiServer.Spdy;
@@ -18,8 +19,8 @@ public sealed class SpdyTests
         Assert.Equal("streamtype=error port=80 requestid=0", Text(headers.Read(Convert.FromHexString(First))));
         Assert.Equal("streamtype=data port=80 requestid=0", Text(headers.Read(Convert.FromHexString(Second))));
         using var replies = new SpdyHeaders();
-        Assert.Empty(replies.Read(headers.NextEmpty()));
-        Assert.Empty(replies.Read(headers.NextEmpty()));
+        Assert.Empty(replies.Read(SpdyFrame.Reply(1, isFirst: true).AsSpan(12)));
+        Assert.Empty(replies.Read(SpdyFrame.Reply(3, isFirst: false).AsSpan(12)));
     }
 
     [Fact]

@@ -1,9 +1,10 @@
 using System.Buffers.Binary;
+using System.Text;
 
-namespace ControlPlane.ApiServer.Spdy;
+namespace ControlPlane.Api.Wire;
 
 /// <summary>Kinds of frames. All but <see cref="Data"/> stand in the frame with this number.</summary>
-internal enum SpdyFrameKind
+public enum SpdyFrameKind
 {
     Data = 0,
     OpenStream = 1,
@@ -16,10 +17,10 @@ internal enum SpdyFrameKind
     WindowUpdate = 9,
 }
 
-/// <summary>The first eight bytes of a frame of SPDY/3.1, and the frames that a server sends.</summary>
+/// <summary>The first eight bytes of a frame of SPDY/3.1, and the frames that servers and agents send.</summary>
 /// <param name="StreamId">Of a data frame; others have it in their content.</param>
 /// <param name="Length">Bytes that follow: at most 16 MiB.</param>
-internal readonly record struct SpdyFrame(SpdyFrameKind Kind, int StreamId, bool IsLast, int Length)
+public readonly record struct SpdyFrame(SpdyFrameKind Kind, int StreamId, bool IsLast, int Length)
 {
     public const int HeadSizeBytes = 8;
 
@@ -52,14 +53,20 @@ internal readonly record struct SpdyFrame(SpdyFrameKind Kind, int StreamId, bool
         BinaryPrimitives.WriteInt32BigEndian(head[4..], (isLast ? 1 << 24 : 0) | length);
     }
 
-    /// <summary>Accepts a stream that the client opened.</summary>
-    /// <param name="headers">See <see cref="SpdyHeaders.NextEmpty"/>.</param>
-    public static byte[] Reply(int streamId, ReadOnlySpan<byte> headers)
+    /// <summary>Opens a stream of Kubernetes' protocol for programs.</summary>
+    /// <param name="streamId">1, 3, 5 and so on, in this order.</param>
+    /// <param name="type"><c>stdin</c>, <c>stdout</c>, <c>stderr</c>, <c>error</c> or <c>resize</c>.</param>
+    public static byte[] Open(int streamId, string type)
     {
-        var frame = Control(SpdyFrameKind.Reply, sizeof(int) + headers.Length, streamId);
-        headers.CopyTo(frame.AsSpan(HeadSizeBytes + sizeof(int)));
-        return frame;
+        byte[] header = [0, 0, 0, 10, .. "streamtype"u8, 0, 0, 0, (byte)type.Length, .. Encoding.ASCII.GetBytes(type)];
+        // The stream that it belongs to, its priority and its slot are all 0.
+        return WithHeaders(SpdyFrameKind.OpenStream, streamId, 6, [0, 0, 0, 1, .. header], isFirst: streamId == 1);
     }
+
+    /// <summary>Accepts a stream that the client opened.</summary>
+    /// <param name="isFirst">It is the first reply of its connection.</param>
+    public static byte[] Reply(int streamId, bool isFirst) =>
+        WithHeaders(SpdyFrameKind.Reply, streamId, 0, [0, 0, 0, 0], isFirst);
 
     public static byte[] Reset(int streamId, int reason) =>
         Control(SpdyFrameKind.Reset, 2 * sizeof(int), streamId, reason);
@@ -70,6 +77,18 @@ internal readonly record struct SpdyFrame(SpdyFrameKind Kind, int StreamId, bool
     /// <param name="streamId">0: on all streams together.</param>
     public static byte[] WindowUpdate(int streamId, int byteCount) =>
         Control(SpdyFrameKind.WindowUpdate, 2 * sizeof(int), streamId, byteCount);
+
+    // The headers of all frames are one zlib stream. Ours are stored, not compressed; the empty block behind them makes
+    // the reader hand out what it has.
+    private static byte[] WithHeaders(SpdyFrameKind kind, int streamId, int zeroCount, byte[] headers, bool isFirst)
+    {
+        byte[] start = isFirst ? [0x78, 0x01] : [];
+        var length = checked((byte)headers.Length);
+        byte[] block = [.. start, 0, length, 0, (byte)~length, 0xff, .. headers, 0, 0, 0, 0xff, 0xff];
+        var frame = Control(kind, sizeof(int) + zeroCount + block.Length, streamId);
+        block.CopyTo(frame.AsSpan(^block.Length));
+        return frame;
+    }
 
     private static byte[] Control(SpdyFrameKind kind, int length, params ReadOnlySpan<int> numbers)
     {

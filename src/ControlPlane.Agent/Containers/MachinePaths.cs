@@ -1,0 +1,15 @@
+using System.Collections.Immutable;
+
+namespace ControlPlane.Agent.Containers;
+
+/// <summary>The parts of <c>/proc</c> and <c>/sys</c> that only a privileged container may change or see.</summary>
+internal static class MachinePaths
+{
+    public static readonly ImmutableArray<string> ReadOnly =
+        ["/proc/bus", "/proc/fs", "/proc/irq", "/proc/sys", "/proc/sysrq-trigger"];
+
+    public static readonly ImmutableArray<string> HiddenFiles =
+        ["/proc/kcore", "/proc/keys", "/proc/timer_list", "/proc/latency_stats", "/proc/sched_debug"];
+
+    public static readonly ImmutableArray<string> HiddenFolders = ["/proc/acpi", "/proc/scsi", "/sys/firmware"];
+}

@@ -1,0 +1,102 @@
+using System.Globalization;
+using System.Net.Sockets;
+using ControlPlane.Agent.Images;
+using ControlPlane.Agent.Pulling;
+using ControlPlane.Agent.Registries;
+using Grpc.Core;
+using Grpc.Net.Client;
+
+namespace ControlPlane.Agent.Oci;
+
+/// <summary>Calls containerd by its socket. Every call throws <see cref="CriException"/> when it fails.</summary>
+internal sealed class CriClient : IImageSource, IDisposable
+{
+    // A kubelet's. The first sandbox pulls an image.
+    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+
+    private readonly string _socket;
+    private readonly GrpcChannel _channel;
+    private readonly ImageService.ImageServiceClient _images;
+
+    public CriClient(string socket)
+    {
+        _socket = socket;
+        _channel = GrpcChannel.ForAddress("http://localhost", new()
+        {
+            HttpHandler = new SocketsHttpHandler { UseProxy = false, ConnectCallback = ConnectAsync },
+            DisposeHttpClient = true,
+        });
+        (Runtime, _images) = (new(_channel), new(_channel));
+    }
+
+    /// <summary>The calls that <see cref="AskAsync"/> takes.</summary>
+    public RuntimeService.RuntimeServiceClient Runtime { get; }
+
+    /// <param name="isLong">The call takes as long as it takes.</param>
+    public async Task<TAnswer> AskAsync<TQuestion, TAnswer>(Func<TQuestion, CallOptions, AsyncUnaryCall<TAnswer>> call,
+        TQuestion question, CancellationToken cancellationToken, bool isLong = false)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        if (!isLong) limit.CancelAfter(Patience);
+        try
+        {
+            return await call(question, new(cancellationToken: limit.Token));
+        }
+        catch (RpcException failure)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            throw new CriException(failure.StatusCode, failure.StatusCode switch
+            {
+                StatusCode.Unavailable or StatusCode.Cancelled =>
+                    $"containerd does not answer at {_socket}: start it, or name its socket by --runtime oci:PATH.",
+                StatusCode.Unimplemented =>
+                    $"containerd at {_socket} serves no CRI: take \"cri\" out of disabled_plugins in its config.toml.",
+                _ => $"containerd: {failure.Status.Detail}",
+            });
+        }
+    }
+
+    public async Task<StoredImage?> FindAsync(ImageReference name, CancellationToken cancellationToken)
+    {
+        var question = new ImageQuestion { Image = new() { Text = name.ToString() } };
+        if ((await AskAsync(_images.ImageStatusAsync, question, cancellationToken)).Image is not { } image) return null;
+        var user = image.User?.Value.ToString(CultureInfo.InvariantCulture) ?? image.UserName;
+        return new(name.ToString(), image.Id, (long)image.SizeBytes, default, [], new() { User = user });
+    }
+
+    public async Task<StoredImage> PullAsync(
+        ImageReference name, RegistryLogin? login, CancellationToken cancellationToken)
+    {
+        var pull = new ImagePull
+        {
+            Image = new() { Text = name.ToString() },
+            Login = login is null ? null : new() { User = login.User, Password = login.Password },
+        };
+        await AskAsync(_images.PullImageAsync, pull, cancellationToken, isLong: true);
+        return await FindAsync(name, cancellationToken) ?? throw new IOException($"{name} was removed after its pull");
+    }
+
+    public void Dispose() => _channel.Dispose();
+
+    private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext _, CancellationToken cancellationToken)
+    {
+        var socket = new Socket(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+        try
+        {
+            await socket.ConnectAsync(new UnixDomainSocketEndPoint(_socket), cancellationToken);
+            return new NetworkStream(socket, ownsSocket: true);
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
+}
+
+/// <summary>containerd has refused a call, or did not answer.</summary>
+internal sealed class CriException(StatusCode code, string message) : IOException(message)
+{
+    /// <summary>The call may have been carried out.</summary>
+    public bool IsUnanswered => code is StatusCode.Unavailable or StatusCode.Cancelled;
+}

@@ -1,0 +1,51 @@
+using System.Net;
+using System.Net.Sockets;
+using ControlPlane.Agent.Networks;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Runtimes;
+using ControlPlane.Api.Kinds.Pods;
+
+namespace ControlPlane.Agent.Oci;
+
+/// <summary>Ways into the containers that containerd runs.</summary>
+/// <param name="idOf">The id of a live run by pod, container and attempt, or null.</param>
+internal sealed class CriEntry(CriClient cri, CriSandboxes sandboxes, Func<Pod, int, int, string?> idOf)
+    : IContainerEntry
+{
+    public IPAddress AddressOf(Pod pod) => sandboxes.NetworkOf(pod)?.Address ?? IPAddress.Loopback;
+
+    public bool IsMounting(Pod pod, int container, int attempt) => false;
+
+    public JoinedProgram Start(Pod pod, int container, int attempt, IReadOnlyList<string> command, bool hasTerminal)
+    {
+        var exec = new ExecInRun { Id = Require(pod, container, attempt), Command = { command } };
+        (exec.Tty, exec.Stdin, exec.Stdout, exec.Stderr) = (hasTerminal, true, true, !hasTerminal);
+        return CriSession.Join(stop => cri.AskAsync(cri.Runtime.ExecAsync, exec, stop), hasInput: true, hasTerminal);
+    }
+
+    public JoinedProgram Attach(Pod pod, int container, int attempt, bool hasInput)
+    {
+        var hasTerminal = pod.Spec.ContainerAt(container).Tty == true;
+        var attach = new AttachToRun { Id = Require(pod, container, attempt) };
+        (attach.Tty, attach.Stdin, attach.Stdout, attach.Stderr) = (hasTerminal, hasInput, true, !hasTerminal);
+        return CriSession.Join(stop => cri.AskAsync(cri.Runtime.AttachAsync, attach, stop), hasInput, hasTerminal);
+    }
+
+    public async Task<Socket> ConnectAsync(Pod pod, int port, CancellationToken cancellationToken)
+    {
+        var network = sandboxes.NetworkOf(pod);
+        if (network is null && pod.Spec.HostNetwork != true) throw new IOException("the pod is not running");
+        try
+        {
+            return await PodNetwork.ConnectAsync(network, new(IPAddress.Loopback, port), cancellationToken);
+        }
+        catch (Exception refused) when (network is not null && refused is SocketException or IOException)
+        {
+            // A runtime with a kernel of its own has its loopback there.
+            return await PodNetwork.ConnectAsync(null, new(network.Address, port), cancellationToken);
+        }
+    }
+
+    private string Require(Pod pod, int container, int attempt) =>
+        idOf(pod, container, attempt) ?? throw new IOException("the container is not running");
+}

@@ -1,0 +1,65 @@
+using System.Buffers;
+using System.Runtime.InteropServices;
+using ControlPlane.Agent.Linux;
+using Microsoft.Win32.SafeHandles;
+
+namespace ControlPlane.Agent.Oci;
+
+/// <summary>Turns the log that containerd writes into one like all others.
+/// <code>
+/// &lt;attempt&gt;.cri      lines of "time stream F text"; P in the place of F: the text goes on in the next line
+/// &lt;attempt&gt;.copied   the bytes read from it and written to the log so far, eight bytes each
+/// </code>
+/// A copy that a crash interrupts is made again to the same place, so no line comes twice.</summary>
+internal static class CriLog
+{
+    // containerd cuts lines at 16 KiB.
+    private const int PartSizeBytes = 1 << 20;
+
+    public static string PathOf(string stem) => stem + ".cri";
+
+    /// <summary>Copies the whole lines that are there now, and gives their room on the disk back.</summary>
+    public static void Copy(string stem)
+    {
+        if (!File.Exists(PathOf(stem))) return;
+        using var source = Open(PathOf(stem));
+        using var log = Open(stem + ".log");
+        using var note = Open(stem + ".copied");
+        Span<long> done = [0, 0];
+        RandomAccess.Read(note, MemoryMarshal.AsBytes(done), 0);
+        for (var end = RandomAccess.GetLength(source); done[0] < end;)
+        {
+            var part = new byte[Math.Min(PartSizeBytes, end - done[0])];
+            var lines = part.AsSpan(0, RandomAccess.Read(source, part, done[0]));
+            if (lines.Length < PartSizeBytes || lines.Contains((byte)'\n'))
+            {
+                lines = lines[..(lines.LastIndexOf((byte)'\n') + 1)];
+            }
+
+            if (lines.IsEmpty) return;
+            var text = TextOf(lines);
+            RandomAccess.Write(log, text, done[1]);
+            done[0] += lines.Length;
+            done[1] += text.Length;
+            RandomAccess.Write(note, MemoryMarshal.AsBytes(done), 0);
+            _ = Native.Fallocate(source, Native.FallocatePunchHole | Native.FallocateKeepSize, 0, done[0]);
+        }
+    }
+
+    private static ReadOnlySpan<byte> TextOf(ReadOnlySpan<byte> lines)
+    {
+        var text = new ArrayBufferWriter<byte>(lines.Length);
+        foreach (var range in lines.Split((byte)'\n'))
+        {
+            var line = lines[range];
+            for (var word = 0; word < 2; word++) line = line[(line.IndexOf((byte)' ') + 1)..];
+            text.Write(line[(line.IndexOf((byte)' ') + 1)..]);
+            if (line is [(byte)'F', ..]) text.Write("\n"u8);
+        }
+
+        return text.WrittenSpan;
+    }
+
+    private static SafeFileHandle Open(string path) =>
+        File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
+}

@@ -1,0 +1,75 @@
+using System.Net;
+using System.Text.Json.Nodes;
+using ControlPlane.Agent.Networks;
+using ControlPlane.Agent.Processes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Pods;
+
+namespace ControlPlane.Agent.Oci;
+
+/// <summary>Keeps one sandbox of containerd for each pod: its network and whatever else its containers share. A sandbox
+/// is wanted as long as the pod's network folder has the file <c>sandbox</c>, with its address and its namespace.
+/// </summary>
+internal sealed class CriSandboxes(CriClient cri, CriConfigs configs, string data)
+{
+    /// <summary>Finds the pod's sandbox, or makes one.</summary>
+    /// <param name="range">The addresses of this node's pods. Null: the API has given none.</param>
+    /// <returns>Its id.</returns>
+    public async Task<string> EnsureAsync(Pod pod, IPNetwork? range, CancellationToken cancellationToken)
+    {
+        var note = NoteOf(pod.Metadata.Uid);
+        Directory.CreateDirectory(Path.GetDirectoryName(note)!);
+        File.AppendAllText(note, "");
+        var known = (await ListAsync(cancellationToken)).FirstOrDefault(item => item.Metadata.Uid == pod.Metadata.Uid);
+        if (known is { IsStopped: true }) await RemoveAsync(known.Id, cancellationToken);
+        var id = known is { IsStopped: false } ? known.Id : await RunAsync(pod, range, cancellationToken);
+        if (pod.Spec.HostNetwork == true) return id;
+        var answer = await cri.AskAsync(
+            cri.Runtime.PodSandboxStatusAsync, new CriQuestion { Id = id, Verbose = true }, cancellationToken);
+        var text = answer.Status.Address?.Text;
+        if (!IPAddress.TryParse(text, out var address) || range?.Contains(address) != true)
+        {
+            await RemoveAsync(id, cancellationToken);
+            throw new IOException($"containerd gave the pod the address \"{text}\", which is not in the node's "
+                + $"spec.podCIDR \"{range}\": set its network up as docs/containerd.md says");
+        }
+
+        var network = JsonNode.Parse(answer.Info.GetValueOrDefault("info", "{}"))
+            .Items("runtimeSpec", "linux", "namespaces").FirstOrDefault(space => space.Text("type") == "network");
+        File.WriteAllLines(note + ".new", [text, network.Text("path")]);
+        File.Move(note + ".new", note, overwrite: true);
+        return id;
+    }
+
+    /// <summary>Null: the pod uses the machine's network, or has no sandbox.</summary>
+    public PodNetwork? NetworkOf(Pod pod) => NoteOf(pod.Metadata.Uid) is var note && File.Exists(note)
+        && File.ReadAllLines(note) is [var address, var file] ? new(IPAddress.Parse(address), file) : null;
+
+    /// <summary>Removes the sandboxes that are not wanted any more, with their containers.</summary>
+    public async Task SweepAsync(CancellationToken cancellationToken) => await Parallel.ForEachAsync(
+        (await ListAsync(cancellationToken)).Where(item => !File.Exists(NoteOf(item.Metadata.Uid))),
+        cancellationToken, async (item, stop) => await RemoveAsync(item.Id, stop));
+
+    private async Task<string> RunAsync(Pod pod, IPNetwork? range, CancellationToken cancellationToken)
+    {
+        // From this containerd writes the configuration of its network plug-in, unless it has one.
+        var settings = new CriSettings { Runtime = new() { PodRange = new() { Text = $"{range}" } } };
+        await cri.AskAsync(cri.Runtime.UpdateRuntimeConfigAsync, settings, cancellationToken);
+        var run = new RunSandbox { Config = configs.SandboxOf(pod), Handler = pod.Spec.RuntimeClassName ?? "" };
+        return (await cri.AskAsync(cri.Runtime.RunPodSandboxAsync, run, cancellationToken)).Text;
+    }
+
+    private async Task RemoveAsync(string id, CancellationToken cancellationToken)
+    {
+        await cri.AskAsync(cri.Runtime.StopPodSandboxAsync, new CriName { Text = id }, cancellationToken);
+        await cri.AskAsync(cri.Runtime.RemovePodSandboxAsync, new CriName { Text = id }, cancellationToken);
+    }
+
+    private async Task<IEnumerable<SandboxList.Types.Item>> ListAsync(CancellationToken cancellationToken)
+    {
+        var ours = new ListSandboxes { Filter = new() { Labels = { configs.Labels } } };
+        return (await cri.AskAsync(cri.Runtime.ListPodSandboxAsync, ours, cancellationToken)).Items;
+    }
+
+    private string NoteOf(string uid) => Path.Combine(new PodDirectory(data, uid).Network, "sandbox");
+}

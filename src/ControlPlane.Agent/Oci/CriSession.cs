@@ -1,0 +1,143 @@
+using System.Globalization;
+using System.Net;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using System.Threading.Channels;
+using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Runtimes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Wire;
+
+namespace ControlPlane.Agent.Oci;
+
+/// <summary>Carries the streams of one program between pipes and containerd. It speaks SPDY, because the WebSockets of
+/// containerd 1 cannot end the input, which <c>kubectl cp</c> needs.</summary>
+internal sealed class CriSession
+{
+    // The ids of the streams. Errors and Sizes exclude each other.
+    private const int Status = 1, Output = 3, Errors = 5, Sizes = 5, Input = 7;
+
+    private static readonly HttpMessageInvoker Http = new(new SocketsHttpHandler { UseProxy = false });
+
+    private readonly CancellationTokenSource _ending = new();
+
+    // Frames on their way to containerd. The bound holds a writer back whose program does not read.
+    private readonly Channel<byte[]> _frames = Channel.CreateBounded<byte[]>(16);
+    private readonly Dictionary<int, DescriptorStream> _pipes = [];
+
+    /// <param name="open">Asks containerd for the URL of the session.</param>
+    public static JoinedProgram Join(Func<CancellationToken, Task<CriName>> open, bool hasInput, bool hasTerminal)
+    {
+        var session = new CriSession();
+        return new(hasInput ? session.AddPipe(Input) : null, session.AddPipe(Output),
+            hasTerminal ? null : session.AddPipe(Errors), hasTerminal, session.RunAsync(open, hasTerminal),
+            session._ending.Cancel)
+        {
+            Resize = size => session._frames.Writer.TryWrite(
+                Data(Sizes, JsonSerializer.SerializeToUtf8Bytes(size, PodSessionJson.Default.TerminalSize))),
+            Leave = session._ending.Cancel,
+        };
+    }
+
+    /// <returns>The caller's end.</returns>
+    private DescriptorStream AddPipe(int stream)
+    {
+        var (reader, writer) = DescriptorStream.Pipe();
+        _pipes[stream] = new(stream == Input ? reader : writer);
+        return new(stream == Input ? writer : reader);
+    }
+
+    private async Task<int> RunAsync(Func<CancellationToken, Task<CriName>> open, bool hasTerminal)
+    {
+        var sending = Task.CompletedTask;
+        try
+        {
+            using var answer = await UpgradeAsync((await open(_ending.Token)).Text);
+            await using var connection = await answer.Content.ReadAsStreamAsync(_ending.Token);
+            List<string> types = ["error", "stdout", hasTerminal ? "resize" : "stderr"];
+            if (_pipes.ContainsKey(Input)) types.Add("stdin");
+            foreach (var (index, type) in types.Index())
+            {
+                await connection.WriteAsync(SpdyFrame.Open((2 * index) + 1, type), _ending.Token);
+            }
+
+            // containerd drops the data of a stream that it has not accepted yet.
+            return await ReceiveAsync(
+                connection, types.Count, () => sending = Task.WhenAll(SendAsync(connection), ReadInputAsync()));
+        }
+        catch (OperationCanceledException)
+        {
+            return 128 + Native.SigKill;
+        }
+        catch (Exception broken) when (broken is HttpRequestException or InvalidDataException or JsonException)
+        {
+            throw new IOException($"the session with containerd broke: {broken.Message}", broken);
+        }
+        finally
+        {
+            await _ending.CancelAsync();
+            await sending.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            foreach (var pipe in _pipes.Values) pipe.Dispose();
+        }
+    }
+
+    private async Task<HttpResponseMessage> UpgradeAsync(string url)
+    {
+        using var request = new HttpRequestMessage(HttpMethod.Post, url);
+        request.Headers.Connection.Add("Upgrade");
+        request.Headers.Upgrade.Add(new("SPDY", "3.1"));
+        request.Headers.Add("X-Stream-Protocol-Version", "v4.channel.k8s.io");
+        var answer = await Http.SendAsync(request, _ending.Token);
+        if (answer.StatusCode == HttpStatusCode.SwitchingProtocols) return answer;
+        using (answer) throw new IOException($"containerd: {await answer.Content.ReadAsStringAsync(_ending.Token)}");
+    }
+
+    /// <returns>The program's exit code.</returns>
+    private async Task<int> ReceiveAsync(Stream connection, int unacceptedCount, Action accepted)
+    {
+        var head = new byte[SpdyFrame.HeadSizeBytes];
+        while (true)
+        {
+            await connection.ReadExactlyAsync(head, _ending.Token);
+            var frame = SpdyFrame.Read(head);
+            var content = new byte[frame.Length];
+            await connection.ReadExactlyAsync(content, _ending.Token);
+            if (frame.Kind == SpdyFrameKind.Reply && --unacceptedCount == 0) accepted();
+            if (frame.Kind != SpdyFrameKind.Data || frame.Length == 0) continue;
+            if (frame.StreamId == Status) return ExitCodeOf(JsonNode.Parse(content));
+            if (_pipes.TryGetValue(frame.StreamId, out var pipe)) await pipe.WriteAsync(content, _ending.Token);
+        }
+    }
+
+    private async Task SendAsync(Stream connection)
+    {
+        await foreach (var frame in _frames.Reader.ReadAllAsync(_ending.Token))
+        {
+            await connection.WriteAsync(frame, _ending.Token);
+        }
+    }
+
+    private async Task ReadInputAsync()
+    {
+        if (!_pipes.TryGetValue(Input, out var pipe)) return;
+        var buffer = new byte[SpdyFrame.DataSizeMaxBytes];
+        for (var count = 1; count > 0;)
+        {
+            count = await pipe.ReadAsync(buffer, _ending.Token);
+            await _frames.Writer.WriteAsync(Data(Input, buffer.AsSpan(0, count)), _ending.Token);
+        }
+    }
+
+    /// <param name="content">Empty: the stream ends.</param>
+    private static byte[] Data(int stream, ReadOnlySpan<byte> content)
+    {
+        byte[] frame = [.. new byte[SpdyFrame.HeadSizeBytes], .. content];
+        SpdyFrame.WriteDataHead(frame, stream, content.Length, isLast: content.IsEmpty);
+        return frame;
+    }
+
+    private static int ExitCodeOf(JsonNode? status) => status.Text("status") == "Success" ? 0
+        : status.Items("details", "causes").FirstOrDefault(cause => cause.Text("reason") == "ExitCode") is { } code
+            ? int.Parse(code.Text("message"), CultureInfo.InvariantCulture)
+            : throw new IOException(status.Text("message"));
+}

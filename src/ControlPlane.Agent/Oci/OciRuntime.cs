@@ -1,0 +1,219 @@
+using ControlPlane.Agent.Environments;
+using ControlPlane.Agent.Logs;
+using ControlPlane.Agent.Networks;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Processes;
+using ControlPlane.Agent.Pulling;
+using ControlPlane.Agent.Runtimes;
+using ControlPlane.Api.Kinds.Pods;
+
+namespace ControlPlane.Agent.Oci;
+
+/// <summary>Hands every container to containerd, whatever its pod says (ADR 52). Variables, volumes, names, services
+/// and logs stay the agent's work.</summary>
+internal sealed class OciRuntime : IMachineRuntime
+{
+    // The end of a container, and a line of its log, are seen this much later at most.
+    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(200);
+
+    private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan LastSweepPatience = TimeSpan.FromSeconds(10);
+
+    private readonly string _data;
+    private readonly Func<HostFacts> _node;
+    private readonly MachineNetwork _network;
+    private readonly TimeProvider _time;
+    private readonly CriClient _cri;
+    private readonly CriConfigs _configs;
+    private readonly CriSandboxes _sandboxes;
+    private readonly CriRuns _runs;
+    private readonly PodImages _images;
+    private readonly ContainerSupplies _supplies;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _working;
+    private string? _lookTrouble;
+    private string? _sweepTrouble;
+
+    /// <param name="socket">The path of containerd's socket. Null: the usual one.</param>
+    /// <param name="node">Asked at every start.</param>
+    /// <param name="network">The runtime disposes it.</param>
+    public OciRuntime(string? socket, string data, Func<HostFacts> node, ISourceReader sources, IPodJournal journal,
+        MachineNetwork network, TimeProvider time, long logSizeMaxBytes)
+    {
+        (_data, _node, _network, _time) = (Path.GetFullPath(data), node, network, time);
+        _cri = new(socket ?? "/run/containerd/containerd.sock");
+        _configs = new(_data);
+        _sandboxes = new(_cri, _configs, _data);
+        _runs = new(_cri, _configs, new(time, logSizeMaxBytes), time);
+        _images = new(_cri, sources, journal, time);
+        _supplies = new(_data, sources);
+        Entry = new CriEntry(_cri, _sandboxes, (pod, index, attempt) => _runs.IdOf(StemOf(pod, index, attempt)));
+        Directory.CreateDirectory(PodDirectory.Root(_data));
+        PinnedPaths.Tidy(_data);
+        _working = Task.WhenAll(RepeatAsync(_runs.LookAsync, LookInterval, trouble => _lookTrouble = trouble),
+            RepeatAsync(_sandboxes.SweepAsync, SweepInterval, trouble => _sweepTrouble = trouble));
+    }
+
+    public string Scheme => "oci";
+
+    public IContainerEntry Entry { get; }
+
+    public string Limits => $"{_lookTrouble ?? _sweepTrouble} {_network.Limit}".Trim();
+
+    public async Task<PodInput> StartAsync(
+        Pod pod, int container, int attempt, Action<PodInput> report, CancellationToken cancellationToken)
+    {
+        var (specification, directory) = (pod.Spec.ContainerAt(container), DirectoryOf(pod));
+        try
+        {
+            directory.Create();
+            var image = await _images.FindAsync(pod, container);
+            var sandbox = await _sandboxes.EnsureAsync(pod, _network.Range, cancellationToken);
+            var network = _sandboxes.NetworkOf(pod) is not { } made ? null : _network.Connect(
+                pod, container, made, PodNetworks.LinkTo(made.Address), isFirst: container == 0 && attempt == 0);
+            var node = network is null ? _node() : _network.AsSeenFrom(network, _node());
+            var (variables, volumes) = await _supplies.GatherAsync(pod, specification, node, image, cancellationToken);
+            var target = await MakeWayAsync(sandbox, specification, cancellationToken);
+            var stem = directory.PrepareRun(specification.Name, attempt);
+            using var pinned = new PinnedPaths(_data);
+            var mounts = NameFiles.AddTo(volumes, pod, directory.Names, network).Select(pinned.Pin);
+            var config = _configs.RunOf(pod, specification, attempt, image, variables, mounts, target);
+            var id = await RunAsync(
+                new() { SandboxId = sandbox, Sandbox = _configs.SandboxOf(pod), Config = config },
+                stem, cancellationToken);
+            _runs.Follow(stem, id, container, attempt, report);
+            return new PodInput.Started(container, attempt, _time.GetUtcNow(), image.Digest);
+        }
+        catch (Exception failure) when (StartFailures.AnswerTo(failure, container, attempt) is { } answer)
+        {
+            return answer;
+        }
+    }
+
+    public void Signal(Pod pod, int container, int attempt, bool isKill) =>
+        _runs.Signal(StemOf(pod, container, attempt), isKill);
+
+    public void Remember(Pod pod, PodState state) => DirectoryOf(pod).Save(pod, state, Release);
+
+    public PodState? Recall(Pod pod, Action<PodInput> report)
+    {
+        var now = _time.GetUtcNow();
+        if (DirectoryOf(pod).LoadState() is not { } known) return LostRuns.Of(pod, now);
+        if (!known.IsOver) _network.Resume(pod, _sandboxes.NetworkOf(pod));
+        var state = PodMachine.Resume(known);
+        foreach (var (index, container) in state.Containers.Index().Where(pair => pair.Item.IsAlive))
+        {
+            var attempt = container.StartCount - 1;
+            var stem = StemOf(pod, index, attempt);
+            PodInput news = LostRuns.NotBegun(index, attempt);
+            if (File.Exists(IdFileOf(stem)))
+            {
+                news = new PodInput.Started(index, attempt, container.StartedAt ?? now, container.ImageId);
+                _runs.Follow(stem, File.ReadAllText(IdFileOf(stem)), index, attempt, report);
+                // The last agent may have ended before it passed the order on.
+                if (container.TermSent || container.KillSent) _runs.Signal(stem, container.KillSent);
+            }
+
+            var starting = state.With(index, container with { Phase = ContainerPhase.Starting });
+            state = PodMachine.Fold(pod, starting, news, now);
+        }
+
+        return state;
+    }
+
+    public IEnumerable<Pod> Remembered() => PodDirectory.PodsIn(_data);
+
+    public string? AddressOf(Pod pod, string node) =>
+        pod.Spec.HostNetwork == true ? node : _sandboxes.NetworkOf(pod)?.Address.ToString();
+
+    public int? SessionOf(Pod pod, int container, int attempt) => _runs.PidOf(StemOf(pod, container, attempt));
+
+    public LogSource? OpenLog(Pod pod, string container, int attempt) =>
+        FileLogSource.Open(DirectoryOf(pod).Stem(container, attempt));
+
+    public void Release(Pod pod)
+    {
+        // Without this folder the next sweep removes the sandbox.
+        _network.Leave(pod, DirectoryOf(pod).Network);
+        DirectoryOf(pod).DropMemory(pod);
+    }
+
+    public void ReleaseAll()
+    {
+        foreach (var pod in Remembered()) Release(pod);
+        _network.Clear();
+    }
+
+    public void Forget(Pod pod)
+    {
+        _images.Forget(pod);
+        Release(pod);
+        DirectoryOf(pod).Delete();
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _working;
+        // If it fails, the next agent of this folder sweeps.
+        using var limit = new CancellationTokenSource(LastSweepPatience, _time);
+        await _sandboxes.SweepAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _images.DisposeAsync();
+        await _network.DisposeAsync();
+        _cri.Dispose();
+        _stopping.Dispose();
+    }
+
+    /// <summary>Removes the earlier runs of a container.</summary>
+    /// <returns>The id of the container whose processes it wants to see. Null: it names none.</returns>
+    private async Task<string?> MakeWayAsync(string sandbox, Container container, CancellationToken cancellationToken)
+    {
+        var ofPod = new ListRuns { Filter = new() { SandboxId = sandbox } };
+        var runs = (await _cri.AskAsync(_cri.Runtime.ListContainersAsync, ofPod, cancellationToken)).Items;
+        foreach (var run in runs.Where(run => run.Metadata.Name == container.Name))
+        {
+            await _cri.AskAsync(_cri.Runtime.RemoveContainerAsync, new CriName { Text = run.Id }, cancellationToken);
+        }
+
+        if (container.TargetContainerName is not { Length: > 0 } name) return null;
+        return runs.FirstOrDefault(run => run.Metadata.Name == name && run.State == RunState.Running)?.Id
+            ?? throw new CannotRunException($"the target, container {name}, does not run now: leave out --target");
+    }
+
+    /// <returns>The id of a run that has started, or may have.</returns>
+    private async Task<string> RunAsync(CreateRun run, string stem, CancellationToken cancellationToken)
+    {
+        var id = await _cri.AskAsync(_cri.Runtime.CreateContainerAsync, run, cancellationToken);
+        File.WriteAllBytes(stem + ".log", []);
+        File.WriteAllText(IdFileOf(stem), id.Text);
+        try
+        {
+            await _cri.AskAsync(_cri.Runtime.StartContainerAsync, id, cancellationToken);
+            return id.Text;
+        }
+        catch (CriException failure)
+        {
+            // Without an answer it may be running, and must not be started twice. The next look tells.
+            return failure.IsUnanswered ? id.Text : throw new CannotRunException(failure.Message);
+        }
+    }
+
+    /// <param name="note">Told after each round why it failed, or null.</param>
+    private async Task RepeatAsync(Func<CancellationToken, Task> work, TimeSpan interval, Action<string?> note)
+    {
+        while (!_stopping.IsCancellationRequested)
+        {
+            var round = work(_stopping.Token);
+            await round.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            note(round.Exception?.InnerException?.Message);
+            await Task.Delay(interval, _time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private static string IdFileOf(string stem) => stem + ".id";
+
+    private PodDirectory DirectoryOf(Pod pod) => new(_data, pod.Metadata.Uid);
+
+    private string StemOf(Pod pod, int container, int attempt) =>
+        DirectoryOf(pod).Stem(pod.Spec.ContainerAt(container).Name, attempt);
+}

@@ -1,0 +1,64 @@
+using ControlPlane.Agent.Environments;
+using ControlPlane.Agent.Images;
+using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Volumes;
+using ControlPlane.Api.Kinds.Pods;
+
+namespace ControlPlane.Agent.Processes;
+
+/// <summary>Gathers the variables and volumes of a container, for any runtime.</summary>
+/// <param name="data">The agent's folder, absolute.</param>
+internal sealed class ContainerSupplies(string data, ISourceReader reader)
+{
+    private readonly VolumeFolders _volumes = new(data);
+
+    /// <summary>Reads what the container names from the API, and fills its volumes. Throws what
+    /// <see cref="StartFailures"/> knows.</summary>
+    /// <param name="image">Null: it is a plain process.</param>
+    public async Task<(Dictionary<string, string> Environment, List<BindMount> Mounts)> GatherAsync(
+        Pod pod, Container container, HostFacts node, StoredImage? image, CancellationToken cancellationToken)
+    {
+        var sources = new Dictionary<SourceName, SourceData?>();
+        foreach (var source in ContainerEnvironment.SourcesOf(container).Union(PodVolumes.SourcesOf(pod, container)))
+        {
+            sources[source] = await reader.ReadAsync(pod, source, cancellationToken);
+        }
+
+        var services = await reader.ServicesAsync(pod, cancellationToken);
+        var environment = ContainerEnvironment.Make(pod, container, node, sources, services, image?.Program.Variables);
+        var claims = new Dictionary<string, string>();
+        foreach (var claim in PodVolumes.ClaimsOf(pod, container))
+        {
+            claims[claim] = await ClaimFolderAsync(pod, claim, node.Name, cancellationToken);
+        }
+
+        var root = new PodDirectory(data, pod.Metadata.Uid).Volumes;
+        return (environment, PodVolumes.Prepare(pod, container, node, sources, claims, root, image is not null));
+    }
+
+    private async Task<string> ClaimFolderAsync(
+        Pod pod, string claim, string node, CancellationToken cancellationToken)
+    {
+        if (await reader.VolumeAsync(pod, claim, cancellationToken) is not { } volume)
+        {
+            throw new VolumePendingException($"persistentvolumeclaim \"{claim}\" has no volume yet");
+        }
+
+        if (volume.Spec.HostPath is { } host) return PodVolumes.HostFolder(claim, host);
+        if (volume.Spec.Local is { } local) return PodVolumes.HostFolder(claim, new HostPathSource(local.Path));
+        if (volume.FolderNode == node)
+        {
+            var folder = _volumes.Make(volume);
+            if (pod.Spec.SecurityContext?.FsGroup is { } group) FolderGroup.GiveOnce(folder, group);
+            return folder;
+        }
+
+        throw new CannotRunException(volume.FolderNode is { } other
+            ? $"persistentvolumeclaim \"{claim}\" lies on node {other}, and this is {node}: leave out spec.nodeName"
+            : $"volume {volume.Metadata.Name} of persistentvolumeclaim \"{claim}\" is of a kind this agent"
+                + " cannot mount; it mounts volumes of class local, hostPath and local");
+    }
+}
+
+/// <summary>A claim is not bound to a volume yet.</summary>
+internal sealed class VolumePendingException(string message) : Exception(message);

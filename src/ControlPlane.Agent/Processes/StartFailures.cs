@@ -1,0 +1,38 @@
+using ControlPlane.Agent.Containers;
+using ControlPlane.Agent.Environments;
+using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Pulling;
+
+namespace ControlPlane.Agent.Processes;
+
+/// <summary>Turns the failure of a container's start into a kubelet's reason, and the time of the next try.</summary>
+internal static class StartFailures
+{
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(2);
+
+    // A claim is bound when its first pod has its node: a moment after the agent sees the pod.
+    private static readonly TimeSpan VolumeRetryInterval = TimeSpan.FromMilliseconds(200);
+
+    /// <returns>Null: the failure is a bug.</returns>
+    public static PodInput.NotStarted? AnswerTo(Exception failure, int container, int attempt)
+    {
+        return failure switch
+        {
+            ImageMissingException missing => Later(missing.Reason, missing.RetryAfter) with { IsTold = true },
+            ContainerStartException { IsProgramMissing: true } => Final("StartError"),
+            CannotRunException refused => Final(refused.Reason),
+            ConfigurationMissingException => Later("CreateContainerConfigError", RetryInterval),
+            VolumePendingException => Later("ContainerCreating", VolumeRetryInterval),
+            ContainerStartException or IOException or UnauthorizedAccessException or SpawnException
+                or SourceUnavailableException => Later("CreateContainerError", RetryInterval),
+            _ => null,
+        };
+
+        PodInput.NotStarted Later(string reason, TimeSpan pause) =>
+            new(container, attempt, IsFinal: false, 0, reason, failure.Message, pause);
+
+        PodInput.NotStarted Final(string reason) =>
+            new(container, attempt, IsFinal: true, 128, reason, failure.Message, TimeSpan.Zero);
+    }
+}

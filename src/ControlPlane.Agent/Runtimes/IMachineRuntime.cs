@@ -1,0 +1,19 @@
+using ControlPlane.Api.Kinds.Pods;
+
+namespace ControlPlane.Agent.Runtimes;
+
+/// <summary>A runtime whose containers really run on this machine. They go on when it is disposed.</summary>
+internal interface IMachineRuntime : IContainerRuntime, IAsyncDisposable
+{
+    IContainerEntry Entry { get; }
+
+    /// <summary>Sentences about what this machine was found to lack. Empty: nothing so far.</summary>
+    string Limits { get; }
+
+    /// <summary>The pid that leads the session of a live run's processes, or null.</summary>
+    int? SessionOf(Pod pod, int container, int attempt);
+
+    /// <summary>Takes the networks of all pods away, whose containers have ended. The next agent makes them
+    /// anew.</summary>
+    void ReleaseAll();
+}

@@ -1,0 +1,49 @@
+# The first process of a machine of MachinePool: sets it up, and keeps its agent running.
+# usage: machine.sh KIND FOLDER REGISTRY AGENT...
+kind=$1 folder=$PWD/$2 registry=$3
+shift 3
+mkdir "$folder"
+runtime=images
+
+# Starts a program again when it is killed. Its pid stands in NAME.pid.
+keep() {
+  name=$1; shift
+  while :; do "$@" & echo $! > "$folder/$name.pid"; wait $! || [ $? = 137 ]; done
+}
+
+# Runs a program to which socket(AF_NETLINK, _, NETLINK_NETFILTER) says EPROTONOSUPPORT, as a kernel without it does.
+without_nf_tables='
+import ctypes, os, struct, sys
+load, unless, answer = 0x20, 0x15, 0x06
+steps = [(load, 0, 0), (unless, 5, 41), (load, 0, 16), (unless, 3, 16), (load, 0, 32), (unless, 1, 12),
+         (answer, 0, 0x50000 + 93), (answer, 0, 0x7fff0000)]
+code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", step, 0, skip, value) for step, skip, value in steps))
+assert ctypes.CDLL(None).prctl(22, 2, struct.pack("HP", len(steps), ctypes.addressof(code))) == 0
+os.execv(sys.argv[1], sys.argv[1:])'
+
+case $kind in
+usual) ;;
+poor)
+  mkdir "$folder.lower" "$folder.upper" "$folder.work"
+  mount -t overlay -o "lowerdir=$folder.lower,upperdir=$folder.upper,workdir=$folder.work" poor "$folder"
+  set -- /usr/bin/python3 -c "$without_nf_tables" "$@" ;;
+without-networks) set -- setpriv --bounding-set -net_admin "$@" ;;
+without-root)
+  # It may still use the files of the test.
+  set -- setpriv --reuid 65534 --inh-caps +dac_override --ambient-caps +dac_override "$@" ;;
+without-containerd) runtime=oci:$folder/none.sock ;;
+containerd)
+  runtime=oci
+  for own in /run /var/lib /etc/containerd; do mount -t tmpfs own $own; done
+  cp "$(dirname "$0")"/../containerd/* /etc/containerd/
+  cat >> /etc/containerd/config.toml <<END
+[plugins."io.containerd.grpc.v1.cri"]
+  sandbox_image = "tools"
+  restrict_oom_score_adj = true
+  disable_apparmor = true
+[plugins."io.containerd.grpc.v1.cri".registry.mirrors."docker.io"]
+  endpoint = ["http://$registry"]
+END
+  keep containerd env NO_PROXY='*' containerd --log-level fatal --root "$folder.containerd" & ;;
+esac
+keep agent "$@" --runtime "$runtime" --registries "docker.io=http://$registry"
