@@ -138,7 +138,7 @@ internal sealed class Gang(ResourceKey key)
         if (parent == Parent) return;
         foreach (var above in Upwards.Skip(1))
         {
-            above._waiting.ExceptWith(_waiting);
+            foreach (var pod in _waiting) above._waiting.Remove(pod);
             above._holders.ExceptWith(_holders);
         }
 
@@ -147,7 +147,7 @@ internal sealed class Gang(ResourceKey key)
         parent?._parts.Add(this);
         foreach (var above in Upwards.Skip(1))
         {
-            above._waiting.UnionWith(_waiting);
+            foreach (var pod in _waiting) above._waiting.Add(pod);
             above._holders.UnionWith(_holders);
             above.IsWhole |= IsWhole;
         }

@@ -26,9 +26,8 @@ public sealed class NodeTable
     /// <summary>The column of memory, in bytes.</summary>
     internal const int MemoryResource = 1;
 
-    /// <summary>Rows whose changes are counted together: few enough to look at again, many enough that the chunks of a
-    /// large cluster are few.</summary>
-    internal const int ChunkRows = 128;
+    // A reader that has missed more changes of free amounts than this looks at every row.
+    private const int ChangesKept = 4096;
 
     private readonly Dictionary<string, int> _resources = [];
     private readonly List<string> _resourceNames = [];
@@ -39,11 +38,13 @@ public sealed class NodeTable
     private readonly Dictionary<string, Topology> _topologies = new(StringComparer.Ordinal);
     private readonly PriorityQueue<int, int> _holes = new();
     private readonly List<int> _factChanges = [];
+
+    // A ring that is written twice, so that any stretch of it lies in one piece.
+    private readonly int[] _changedRows = new int[2 * ChangesKept];
     private AmountColumn[] _free = [];
     private long[][] _allocatable = [];
     private NodeFacts?[] _facts = [];
     private int[] _versions = [];
-    private long[] _chunkChangedAt = [];
     private long _changeCount;
     private int _gpu = -1;
 
@@ -149,9 +150,16 @@ public sealed class NodeTable
         return 0;
     }
 
-    /// <summary>For each chunk of <see cref="ChunkRows"/> rows, the <see cref="ChangeCount"/> when its free amounts
-    /// changed last.</summary>
-    internal ReadOnlySpan<long> ChunkChangedAt => _chunkChangedAt;
+    /// <summary>Rows whose free amounts have changed since a <see cref="ChangeCount"/>, repeats possible: all rows, if
+    /// these are fewer or the changes are forgotten.</summary>
+    /// <param name="changeCount">-1: the reader has seen nothing.</param>
+    internal RowSequence ChangedSince(long changeCount) => KnowsChangesSince(changeCount)
+        ? new(_changedRows.AsSpan((int)(changeCount % ChangesKept), (int)(_changeCount - changeCount)), -1)
+        : new([], RowCount);
+
+    /// <summary>Whether <see cref="ChangedSince"/> gives single changes.</summary>
+    internal bool KnowsChangesSince(long changeCount) =>
+        changeCount >= 0 && _changeCount - changeCount <= Math.Min(ChangesKept, RowCount);
 
     /// <summary>Changes of free amounts so far.</summary>
     internal long ChangeCount => _changeCount;
@@ -294,7 +302,8 @@ public sealed class NodeTable
     private void Touch(int row)
     {
         _versions[row]++;
-        _chunkChangedAt[row / ChunkRows] = ++_changeCount;
+        var place = (int)(_changeCount++ % ChangesKept);
+        _changedRows[place] = _changedRows[place + ChangesKept] = row;
     }
 
     private void EnsureRows(int rowCount)
@@ -303,7 +312,6 @@ public sealed class NodeTable
         var length = BestFit.Padded(Math.Max(64, rowCount * 2));
         Array.Resize(ref _facts, length);
         Array.Resize(ref _versions, length);
-        Array.Resize(ref _chunkChangedAt, (length + ChunkRows - 1) / ChunkRows);
         for (var resource = 0; resource < ResourceCount; resource++)
         {
             _free[resource].Grow(length, resource == _resources["pods"] ? Absent : 0);

@@ -17,14 +17,7 @@ internal sealed class KeptPlainNodes(NodeTable table, Func<int, bool> isPlain) :
     {
         if (_epochSeen != Epoch) _changesSeen = -1;
         _epochSeen = Epoch;
-        var changedAt = table.ChunkChangedAt;
-        for (var from = 0; from < table.RowCount; from += NodeTable.ChunkRows)
-        {
-            if (changedAt[from / NodeTable.ChunkRows] <= _changesSeen) continue;
-            var to = Math.Min(from + NodeTable.ChunkRows, table.RowCount);
-            for (var row = from; row < to; row++) Follow(row, table.VersionOf(row));
-        }
-
+        foreach (var row in table.ChangedSince(_changesSeen)) Follow(row, table.VersionOf(row));
         _changesSeen = table.ChangeCount;
     }
 

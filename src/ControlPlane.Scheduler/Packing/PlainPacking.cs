@@ -1,4 +1,5 @@
 using System.Numerics;
+using System.Runtime.CompilerServices;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Kernels;
 
@@ -40,9 +41,8 @@ internal sealed class PlainPacking
     // The values of all tables, one after the other, and a zero for nodes that have none.
     private int[] _values = [];
 
-    // For each node the place of its free room among them, and the version of the node for which that holds.
+    // For each node the place of its free room among them.
     private int[] _cellOf = [];
-    private int[] _cellSeenAt = [];
     private long _changesSeen = -1;
 
     // By table: how far a pod moves a node's cell.
@@ -108,26 +108,33 @@ internal sealed class PlainPacking
         var best = BestFit.None;
         bestScore = long.MaxValue;
         if (_movesOf != pod) Measure(pod);
-        ReadOnlySpan<int> values = _values;
         for (; from < rowCount; from += BestFit.RowBlock)
         {
             for (var open = Room.Of(demand, eligible, from, rowCount); open != 0; open &= open - 1)
             {
                 var row = from + BitOperations.TrailingZeroCount(open);
-                var cell = _cellOf[row];
-                // Below zero: less stays empty than before.
-                var growth = (values[cell - _moves[_tableOf[row]]] - values[cell]) >> GrowthBits;
-                var score = (long)growth << FreeBits;
                 // Whatever else is free there, it would not be better.
-                if (score >= bestScore) continue;
-                score += demand.FreeOf(row);
-                if (_kept.IsKept(row, pod.Size!, state.Scarce)) score += Kept;
+                if (GrowthOf(row) >= bestScore) continue;
+                var score = ScoreOf(pod, state, demand, row);
                 if (score < bestScore) (best, bestScore) = (row, score);
             }
         }
 
         return best;
     }
+
+    /// <summary>The score of a row that has room. The least is the best.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public long ScoreOf(PodShape pod, PlainPackingState state, in Demand demand, int row)
+    {
+        if (_movesOf != pod) Measure(pod);
+        return GrowthOf(row) + demand.FreeOf(row) + (_kept.IsKept(row, pod.Size!, state.Scarce) ? Kept : 0);
+    }
+
+    // Below zero: less stays empty than before.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private long GrowthOf(int row) =>
+        (long)((_values[_cellOf[row] - _moves[_tableOf[row]]] - _values[_cellOf[row]]) >> GrowthBits) << FreeBits;
 
     private void Measure(PodShape pod)
     {
@@ -142,19 +149,7 @@ internal sealed class PlainPacking
 
     private void FollowRoom()
     {
-        var changedAt = _table.ChunkChangedAt;
-        for (var from = 0; from < _tableOf.Length; from += NodeTable.ChunkRows)
-        {
-            if (changedAt[from / NodeTable.ChunkRows] <= _changesSeen) continue;
-            var to = Math.Min(from + NodeTable.ChunkRows, _tableOf.Length);
-            for (var row = from; row < to; row++)
-            {
-                if (_cellSeenAt[row] == _table.VersionOf(row)) continue;
-                _cellSeenAt[row] = _table.VersionOf(row);
-                _cellOf[row] = CellOf(row);
-            }
-        }
-
+        foreach (var row in _table.ChangedSince(_changesSeen)) _cellOf[row] = CellOf(row);
         _changesSeen = _table.ChangeCount;
     }
 
@@ -204,7 +199,7 @@ internal sealed class PlainPacking
         (_nodeSizes, _tables) = (sizes, tables);
         // Tables may have changed places.
         (_movesOf, _changesSeen) = (null, -1);
-        (_cellOf, _cellSeenAt) = (new int[tableOf.Length], new int[tableOf.Length]);
+        _cellOf = new int[tableOf.Length];
         if (IsReady) Learn(newTables);
         else CopyValues();
         if (tableOf.AsSpan().SequenceEqual(_tableOf)) return;

@@ -24,6 +24,13 @@ internal sealed class RowLosses(int rowCount)
     /// <summary>The version of the row when it was looked at. 0: never.</summary>
     public int[] SeenAt { get; } = new int[rowCount];
 
-    /// <summary>The loss of the most important victim, and the number of victims. Null: there is no room.</summary>
-    public (Loss Loss, int VictimCount)?[] Least { get; } = new (Loss, int)?[rowCount];
+    /// <summary>The <see cref="RankOf"/> each row's victims, or <see cref="NoRoom"/>.</summary>
+    public Int128[] Least { get; } = new Int128[rowCount];
+
+    public static Int128 NoRoom => Int128.MaxValue;
+
+    /// <summary>One number that orders by the loss of the most important victim, then by the number of
+    /// victims.</summary>
+    public static Int128 RankOf(Loss loss, int victimCount) =>
+        ((Int128)(loss.IsLate ? 1 : 0) << 96) + ((Int128)loss.Tier << 64) + ((Int128)loss.Priority << 32) + victimCount;
 }

@@ -33,7 +33,7 @@ public static class VictimSearch
         lookedCount = 0;
         while (true)
         {
-            (int Row, (Loss, int) Least)? best = null;
+            var (best, least) = (-1, RowLosses.NoRoom);
             for (var row = 0; row < rowCount; row++)
             {
                 if (!RowBits.Has(rows, row)) continue;
@@ -43,15 +43,12 @@ public static class VictimSearch
                     lookedCount++;
                 }
 
-                if (losses.Least[row] is { } least && (best is null || least.CompareTo(best.Value.Least) < 0))
-                {
-                    best = (row, least);
-                }
+                if (losses.Least[row] < least) (best, least) = (row, losses.Least[row]);
             }
 
-            if (best is not { } found) return null;
-            var victims = Look(found.Row);
-            if (losses.Least[found.Row] == found.Least) return new(found.Row, [.. victims!]);
+            if (best < 0) return null;
+            var victims = Look(best);
+            if (losses.Least[best] == least) return new(best, [.. victims!]);
             // A disruption budget has no room any more for those that were to go. Others may have to, or elsewhere.
         }
 
@@ -67,8 +64,8 @@ public static class VictimSearch
 
             var victims = VictimsOf(lack, holders, isAllowed);
             losses.SeenAt[row] = tree.Table.VersionOf(row);
-            losses.Least[row] = victims is null ? null
-                : (victims.Count == 0 ? (false, int.MinValue, int.MinValue) : victims.Max(victim => victim.Loss),
+            losses.Least[row] = victims is null ? RowLosses.NoRoom : victims.Count == 0 ? Int128.MinValue
+                : RowLosses.RankOf(victims.Max(victim => victim.Loss),
                     victims.Sum(victim => 1 + victim.Holder.CompanionCount));
             return victims?.Select(victim => victim.Holder.Pod);
         }

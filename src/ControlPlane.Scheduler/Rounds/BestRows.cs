@@ -5,51 +5,67 @@ using ControlPlane.Scheduler.Packing;
 namespace ControlPlane.Scheduler.Rounds;
 
 /// <summary>The best row of each chunk of nodes for one class of pods. The answer is that of a look at every node, but
-/// only chunks that have changed since the last look are read.</summary>
+/// only rows that have changed since the last look are read, and chunks that may hold the best.</summary>
 internal sealed class BestRows
 {
+    // Few enough to look at again, many enough that the chunks of a large cluster are few.
+    private const int ChunkRows = 128;
+
+    // In the place of a row: the chunk's best row has become worse, and no row of it is better than the score.
+    private const int Unknown = -2;
+
     private long[] _scores = [];
     private int[] _rows = [];
     private (int Facts, long Capacity, PlainPackingState State) _validFor = (-1, -1, default);
 
-    // The changes of the table when each chunk was looked at, and when any look came last.
+    // The changes of the table when the chunks were brought up to date, and when any look came last.
     private long _seenAt;
     private long _lookedAt;
 
     /// <summary>Chooses among all rows. Request and eligible rows must be the same each time, as long as the nodes
     /// are.</summary>
-    public int Choose(NodeTable table, PodLook look, ReadOnlySpan<byte> eligible)
+    public int Choose(NodeTable table, in PodLook look, ReadOnlySpan<byte> eligible)
     {
-        var chunkCount = (table.RowCount + NodeTable.ChunkRows - 1) / NodeTable.ChunkRows;
         if (_validFor != (table.FactsVersion, table.CapacityVersion, look.State))
         {
             _validFor = (table.FactsVersion, table.CapacityVersion, look.State);
             (_seenAt, _lookedAt) = (-1, -1);
-            if (_rows.Length < chunkCount) (_scores, _rows) = (new long[chunkCount], new int[chunkCount]);
+            var chunkCount = (table.RowCount + ChunkRows - 1) / ChunkRows;
+            if (_rows.Length != chunkCount) (_scores, _rows) = (new long[chunkCount], new int[chunkCount]);
         }
 
-        var changedAt = table.ChunkChangedAt[..chunkCount];
-        var changedCount = 0;
-        foreach (var at in changedAt) changedCount += at > _lookedAt ? 1 : 0;
+        // When much has changed since the last look, so it will have by the next: there is no use in remembering.
+        var isRare = !table.KnowsChangesSince(_lookedAt)
+            || (table.ChangeCount - _lookedAt) * look.RowsPerChange >= table.RowCount;
+        var isCurrent = _seenAt == _lookedAt;
         _lookedAt = table.ChangeCount;
-        // When most have changed since the last look, so they will have by the next one: there is no use in remembering
-        // each chunk.
-        if (2 * changedCount > chunkCount && chunkCount > 1) return look.Choose(eligible, 0, table.RowCount, out _);
-        var (best, bestScore) = (BestFit.None, long.MaxValue);
-        for (var chunk = 0; chunk < chunkCount; chunk++)
-        {
-            if (changedAt[chunk] > _seenAt)
-            {
-                var from = chunk * NodeTable.ChunkRows;
-                _rows[chunk] = look.Choose(eligible, from,
-                    Math.Min(from + NodeTable.ChunkRows, table.RowCount), out _scores[chunk]);
-            }
-
-            // Of equal scores the lowest row.
-            if (_scores[chunk] < bestScore) (best, bestScore) = (_rows[chunk], _scores[chunk]);
-        }
-
+        if (isRare) return look.Choose(eligible, 0, table.RowCount, out _);
+        if (isCurrent) FollowChanges(table, look, eligible);
+        else for (var chunk = 0; chunk < _rows.Length; chunk++) LookAt(chunk, table, look, eligible);
         _seenAt = table.ChangeCount;
-        return best;
+        while (true)
+        {
+            // Of equal scores the lowest row.
+            var chunk = _scores.AsSpan().IndexOf(_scores.Min());
+            if (_rows[chunk] != Unknown) return _rows[chunk];
+            LookAt(chunk, table, look, eligible);
+        }
     }
+
+    private void FollowChanges(NodeTable table, in PodLook look, ReadOnlySpan<byte> eligible)
+    {
+        foreach (var row in table.ChangedSince(_seenAt))
+        {
+            var chunk = row / ChunkRows;
+            var score = RowBits.Has(eligible, row) ? look.ScoreOf(row) : long.MaxValue;
+            if (score < _scores[chunk] || (score == _scores[chunk] && row <= _rows[chunk]))
+            {
+                (_scores[chunk], _rows[chunk]) = (score, row);
+            }
+            else if (row == _rows[chunk]) _rows[chunk] = Unknown;
+        }
+    }
+
+    private void LookAt(int chunk, NodeTable table, in PodLook look, ReadOnlySpan<byte> eligible) => _rows[chunk] =
+        look.Choose(eligible, chunk * ChunkRows, Math.Min((chunk + 1) * ChunkRows, table.RowCount), out _scores[chunk]);
 }

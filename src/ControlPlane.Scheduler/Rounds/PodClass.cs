@@ -101,7 +101,10 @@ public sealed class PodClass
     internal PodShape Shape { get; }
 
     /// <summary>Finds the best of <see cref="PreferredRows"/>.</summary>
-    internal BestRows BestRows { get; } = new();
+    internal BestRows BestPreferred { get; } = new();
+
+    /// <summary>Finds the best of <see cref="EligibleRows"/>.</summary>
+    internal BestRows BestEligible { get; } = new();
 
     /// <summary>The space in which a round lays out the columns of <see cref="Dimensions"/>, so that a look allocates
     /// nothing.</summary>

@@ -14,6 +14,14 @@ internal readonly ref struct PodLook(PodClass pod, Demand demand, PlainPacking? 
     /// <summary>Two looks in one state give a node the same score, as long as its free amounts are the same.</summary>
     public PlainPackingState State => state;
 
+    /// <summary>The number of rows that <see cref="Choose"/> reads in the time of one <see cref="ScoreOf"/>.</summary>
+    public int RowsPerChange => packing is null ? 32 : 8;
+
+    /// <summary>The score that <see cref="Choose"/> gives a row. <see cref="long.MaxValue"/>: it has no room.</summary>
+    public long ScoreOf(int row) => !Demand.Fits(row) ? long.MaxValue
+        : packing is not null ? packing.ScoreOf(pod.Shape, state, Demand, row)
+        : pod.IsSpreading ? ~Demand.FreeOf(row) : Demand.FreeOf(row);
+
     /// <summary>Chooses among some rows.</summary>
     /// <param name="eligible">One bit a row.</param>
     /// <param name="from">The first row, a multiple of <see cref="BestFit.RowBlock"/>.</param>

@@ -83,9 +83,7 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
         var isPacking = packing?.Gpus.HasRows == true;
         if (neighbours.IsStatic && !neighbours.HasWishes && gpuMilli == 0 && !isPacking)
         {
-            return isPreferred
-                ? wanted.BestRows.Choose(table, look, rows)
-                : look.Choose(rows, 0, table.RowCount, out _);
+            return (isPreferred ? wanted.BestPreferred : wanted.BestEligible).Choose(table, look, rows);
         }
 
         var length = BestFit.Padded(table.RowCount) / 8;
