@@ -36,6 +36,8 @@ public static class DashboardEndpoints
         stopping.Register(clock.Dispose);
         var history = new ObjectHistory(sources, revisions, time);
         var pages = new PageStream(cluster, revisions, new(sources, history, revisions, time), renderer, time);
+        // It ends with the server. If it fails, the first visitor gets the same error.
+        _ = pages.WarmUpAsync(PageView.Find("/", sources.Kinds())!, stopping);
         var logs = new WorkloadLog(cluster, sources.Logs, time);
         var actions = new ActionEndpoint(new(cluster, history, sources, time));
         routes.Map("/shell", new ShellEndpoint(sources, login, time, stopping).ServeAsync);

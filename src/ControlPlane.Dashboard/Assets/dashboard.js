@@ -251,7 +251,7 @@ function takeFound() {
 
 // The map marks the nodes of the workload under the pointer, or with the focus.
 function lightUp() {
-  const cells = document.querySelector('.map')?.children;
+  const cells = document.querySelectorAll('.map .cell');
   const workload = document.querySelector('[data-nodes]:hover') ?? document.querySelector('[data-nodes]:focus-within');
   for (const cell of document.querySelectorAll('.lit')) cell.classList.remove('lit');
   for (const place of workload?.dataset.nodes.split(' ') ?? []) cells[place]?.classList.add('lit');

@@ -24,4 +24,12 @@ public sealed record ClusterItem(ResourceObject Object, IResource View)
 
     public double CpuMilli { get; } =
         View is Pod pod && PodTotals.Requests(pod.Spec).TryGetValue("cpu", out var cpu) ? cpu.MilliValue : 0;
+
+    /// <summary>A pod that is not ready, and not being deleted.</summary>
+    public bool IsUnready { get; } = View is Pod { IsReady: false, Metadata.IsBeingDeleted: false };
+
+    /// <summary>The pods among some items, the newest first.</summary>
+    public static IEnumerable<Pod> PodsIn(IEnumerable<ClusterItem> items) => items.Where(item => item.Pod is not null)
+        .OrderByDescending(item => item.Created).ThenBy(item => item.Object.Name, StringComparer.Ordinal)
+        .Select(item => item.Pod!);
 }

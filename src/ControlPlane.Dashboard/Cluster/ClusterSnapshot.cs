@@ -64,7 +64,7 @@ public sealed class ClusterSnapshot
     public ImmutableArray<Node> Nodes { get; }
 
     /// <summary>Pods that wait for a node.</summary>
-    public IEnumerable<Pod> Waiting => PodsIn(_podsByNode[null]).Where(pod => !pod.IsFinished);
+    public IEnumerable<Pod> Waiting => ClusterItem.PodsIn(_podsByNode[null]).Where(pod => !pod.IsFinished);
 
     /// <summary>The newest first.</summary>
     public IReadOnlyList<Event> Events => field ??= [.. _events.OrderByDescending(TimeOf)];
@@ -90,7 +90,7 @@ public sealed class ClusterSnapshot
         _uses.GetOrAdd(node.Metadata.Name, name => NodeUse.Of(node, _podsByNode[name]));
 
     /// <summary>The pod itself, or the pods below another object; the newest first.</summary>
-    public IEnumerable<Pod> PodsOf(ResourceKey key) => Find(key) is { } item ? PodsIn(LineOf(item)) : [];
+    public IEnumerable<Pod> PodsOf(ResourceKey key) => Find(key) is { } item ? ClusterItem.PodsIn(LineOf(item)) : [];
 
     public static DateTimeOffset TimeOf(Event news) =>
         news.LastTimestamp ?? news.EventTime ?? news.Metadata.CreationTimestamp;
@@ -114,10 +114,6 @@ public sealed class ClusterSnapshot
     private static string? QueueLabelOf(ClusterItem item) =>
         item.Metadata.Labels?.GetValueOrDefault(Queue.NamespaceLabel);
 
-    private static IEnumerable<Pod> PodsIn(IEnumerable<ClusterItem> items) => items.Where(item => item.Pod is not null)
-        .OrderByDescending(item => item.Created).ThenBy(item => item.Object.Name, StringComparer.Ordinal)
-        .Select(item => item.Pod!);
-
     private ClusterItem? Find(ResourceKey key) => _found.GetOrAdd(key, _ =>
         Items.FirstOrDefault(item => (item.Pod is not null) == (key.Resource == Pod.Resource) && item.Key == key));
 
@@ -127,7 +123,8 @@ public sealed class ClusterSnapshot
         .OrderBy(item => item.Object.Namespace, StringComparer.Ordinal)
         .ThenBy(item => item.Object.Name, StringComparer.Ordinal)
         .Select(LineOf)
-        .Select(line => new WorkItem(line[0], [.. line.Skip(1).Where(part => part.Pod is null)], [.. PodsIn(line)]));
+        .Select(line => new WorkItem(line[0], [.. line.Skip(1).Where(part => part.Pod is null)],
+            [.. line.Where(part => part.Pod is not null)]));
 
     // An object, then everything below it. Users write owners by hand, so an object can stand below itself.
     private List<ClusterItem> LineOf(ClusterItem item)

@@ -14,10 +14,10 @@ internal sealed class ClusterWatch
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
     // A snapshot is read by all viewers, and made again after this many times what it took to make.
-    private const int RestFactor = 20;
+    private const int RestFactor = 40;
 
     // When the snapshot of a small cluster takes long, the compiler or a busy machine is the cause.
-    private const int ObjectsForSecondOfRest = 20_000;
+    private const int ObjectsForSecondOfRest = 15_000;
 
     private readonly IResourceClient _client;
     private readonly TimeProvider _time;
@@ -44,6 +44,9 @@ internal sealed class ClusterWatch
     /// well.</summary>
     public Task WhenListedAsync(CancellationToken cancellationToken) =>
         Task.WhenAny(_running, _listed.Task).Unwrap().WaitAsync(cancellationToken);
+
+    /// <summary>The number of objects that are followed.</summary>
+    public int Count => _items.Count;
 
     /// <summary>The newest state, or one that is a moment older while the cluster changes fast. The same object as long
     /// as nothing has changed.</summary>

@@ -45,7 +45,7 @@ internal static class TroubleSearch
 
     private static Trouble? OfWorkload(ClusterSnapshot cluster, WorkItem workload)
     {
-        var (view, pods) = (workload.Item.View, workload.Pods.AsEnumerable());
+        var (view, pods) = (workload.Item.View, ClusterItem.PodsIn(workload.PodItems.Where(pod => pod.IsUnready)));
         if (view is CustomView custom)
         {
             // Its parts have cards of their own.
@@ -67,7 +67,7 @@ internal static class TroubleSearch
 
         if (view is Job { IsComplete: true }) return null;
         var isFailedJob = view is Job { IsFailed: true };
-        var worst = pods.Where(pod => !pod.Metadata.IsBeingDeleted && !pod.IsReady)
+        var worst = pods
             // A service replaces a pod that has failed, such as one that was evicted.
             .Where(pod => !pod.IsFinished || view is Job or Pod || workload.Progress.Done < workload.Progress.Wanted)
             .Select(pod => PodTrouble.Of(pod, cluster.WarningsAbout(pod.Metadata.Uid))).OfType<PodTrouble>()

@@ -14,9 +14,12 @@ namespace ControlPlane.Dashboard.Cluster;
 
 /// <summary>Something that a person made and that runs pods: a Deployment, a CronJob, a pod on its own.</summary>
 /// <param name="Parts">What it owns and what that owns, pods left out.</param>
-/// <param name="Pods">All of its pods, the newest first.</param>
-public sealed record WorkItem(ClusterItem Item, ImmutableArray<ClusterItem> Parts, ImmutableArray<Pod> Pods)
+/// <param name="PodItems">All of its pods, in no order.</param>
+public sealed record WorkItem(ClusterItem Item, ImmutableArray<ClusterItem> Parts, ImmutableArray<ClusterItem> PodItems)
 {
+    /// <summary>All of its pods, the newest first. Sorted only for pages that show them.</summary>
+    public ImmutableArray<Pod> Pods => field.IsDefault ? field = [.. ClusterItem.PodsIn(PodItems)] : field;
+
     /// <summary>The part that is done, as a count: 2 of 3 pods are ready. What wants nothing has 0 of 0.</summary>
     public (int Done, int Wanted) Progress => Item.View switch
     {

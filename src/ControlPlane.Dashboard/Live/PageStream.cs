@@ -15,7 +15,20 @@ internal sealed class PageStream(
     // The longest that a page stays silent, so that a dead connection is noticed.
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(10);
 
+    // The page of a smaller cluster is quick even while its code is being compiled.
+    private const int WarmUpObjectCount = 10_000;
+
     private readonly Dictionary<string, OpenPage> _openByAddress = [];
+
+    /// <summary>Renders a page once when the cluster has become large, so that its first visitor does not wait for the
+    /// compiler too.</summary>
+    public async Task WarmUpAsync(PageView view, CancellationToken cancellationToken)
+    {
+        while (cluster.Count < WarmUpObjectCount) await Task.Delay(Interval, time, cancellationToken);
+        await renderer.RenderAsync(view);
+        var page = new OpenPage(view, cluster.Snapshot, reader, renderer, time);
+        foreach (var lines in await page.RenderAsync(cancellationToken)) _ = new SectionText("").StepsTo(lines);
+    }
 
     public async Task SendAsync(
         HttpContext context, PageView view, Func<bool> isLoggedIn, CancellationToken cancellationToken)

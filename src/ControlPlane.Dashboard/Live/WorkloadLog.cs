@@ -95,6 +95,8 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
         }
         catch (Exception refusal) when (refusal is ApiException or IOException)
         {
+            // A pod that was deleted a moment ago is no news.
+            if (refusal is ApiException { IsNotFound: true }) return;
             lines.TryWrite(new(null, $"{name}: {refusal.Message}"));
         }
         catch (OperationCanceledException)

@@ -8,6 +8,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
@@ -87,6 +88,28 @@ public sealed class DashboardTests
 
         Assert.StartsWith("{\"id\":\"work\",", text, StringComparison.Ordinal);
         Assert.DoesNotContain("<script>", text);
+    }
+
+    [Theory]
+    [InlineData("/", "see the whole map", 300)]
+    [InlineData("/nodes", "n300", 301)]
+    [InlineData("/o/core/nodes/n1", "4 pods: pending", 0)]
+    public async Task Many_nodes_and_equal_pods_take_little_room(string address, string wanted, int cellCount)
+    {
+        await using var board = await Board.StartAsync();
+        await board.LogInAsync(board.Login.IssueLink());
+        for (var node = 0; node <= 300; node++) board.Api.Create(Node.Resource, Given.NodeDocument($"n{node}"));
+        for (var pod = 0; pod < 4; pod++) board.Api.AddPod($"p{pod}", TestAgent.Sh("true"));
+        using var patience = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+        var text = "";
+        while (!text.Contains(wanted, StringComparison.Ordinal))
+        {
+            // A new stream begins with the whole page, and an empty line ends that.
+            using var live = new StreamReader(await board.Browser.GetStreamAsync($"/live?at={address}"));
+            for (text = ""; await live.ReadLineAsync(patience.Token) is { Length: > 0 } line;) text += line;
+        }
+
+        Assert.Equal(cellCount, text.AsSpan().Count("title=\\\"n"));
     }
 
     [Theory]
