@@ -6,7 +6,6 @@ namespace ControlPlane.Api.Documents;
 /// times.</summary>
 public static class Timestamps
 {
-    private const string SecondsFormat = "yyyy-MM-dd'T'HH:mm:ss'Z'";
     private const string MicroFormat = "yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'";
 
     private const string NanoFormat = "yyyy-MM-dd'T'HH:mm:ss.fffffff'00Z'";
@@ -17,7 +16,7 @@ public static class Timestamps
 
     /// <summary>Whole seconds; what is finer is cut off.</summary>
     public static string Format(DateTimeOffset time) =>
-        time.UtcDateTime.ToString(SecondsFormat, CultureInfo.InvariantCulture);
+        string.Create(CultureInfo.InvariantCulture, $"{time.UtcDateTime:s}Z");
 
     /// <summary>Microseconds; what is finer is cut off.</summary>
     public static string FormatMicro(DateTimeOffset time) =>
@@ -36,6 +35,13 @@ public static class Timestamps
     public static bool TryParse(string? text, out DateTimeOffset time)
     {
         text ??= "";
+        // Nearly all are as we write them, and .NET has a fast reader for one form that is close to that.
+        if (text is { Length: 20 } and [.., 'Z'] && DateTimeOffset.TryParseExact(
+            [.. text.AsSpan(0, 19), .. ".0000000Z".AsSpan()], "O", CultureInfo.InvariantCulture, default, out time))
+        {
+            return true;
+        }
+
         var point = text.IndexOf('.');
         if (point >= 0)
         {

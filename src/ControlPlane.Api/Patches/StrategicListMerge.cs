@@ -62,26 +62,9 @@ internal static class StrategicListMerge
     /// had in <paramref name="before"/> as well as they can.</summary>
     public static JsonArray Arrange(JsonArray merged, JsonArray order, JsonArray before, string? key)
     {
-        var orderRanks = Ranks(order, key);
-        var beforeRanks = Ranks(before, key);
-        var elements = merged.ToList();
+        var elements = merged.Select(element => (KeyOf(element, key), element)).ToList();
         merged.Clear();
-        var named = elements.Where(element => orderRanks.ContainsKey(KeyOf(element, key)))
-            .OrderBy(element => orderRanks[KeyOf(element, key)]).ToList();
-        var others = elements.Where(element => !orderRanks.ContainsKey(KeyOf(element, key)))
-            .OrderBy(element => beforeRanks.GetValueOrDefault(KeyOf(element, key), int.MaxValue)).ToList();
-        var (i, j) = (0, 0);
-        while (i < others.Count || j < named.Count)
-        {
-            merged.Add(j == named.Count || (i < others.Count && StandsBefore(others[i], named[j]))
-                ? others[i++] : named[j++]);
-        }
-
-        return merged;
-
-        bool StandsBefore(JsonNode? other, JsonNode? name) =>
-            beforeRanks.TryGetValue(KeyOf(other, key), out var left)
-                && beforeRanks.TryGetValue(KeyOf(name, key), out var right) && left < right;
+        return Arrange(elements, Ranks(order, key), Ranks(before, key), merged);
     }
 
     /// <summary>Checks that what the patch changes appears in the order list, in the same order.</summary>
@@ -108,29 +91,50 @@ internal static class StrategicListMerge
     private static JsonArray MergeElements(JsonArray original, List<JsonObject> changes, HashSet<string> deleted,
         string key, SchemaField field)
     {
-        var elements = original.Where(element => !deleted.Contains(KeyOf(element, key))).ToList();
-        var before = new JsonArray([.. elements.Select(element => element?.DeepClone())]);
+        var elements = original.Select(element => (Key: KeyOf(element, key), Node: element))
+            .Where(element => !deleted.Contains(element.Key)).ToList();
         original.Clear();
         var places = new Dictionary<string, int>(StringComparer.Ordinal);
-        for (var i = 0; i < elements.Count; i++) places.TryAdd(KeyOf(elements[i], key), i);
-        var order = new JsonArray(
-            [.. changes.Select(change => (JsonNode?)new JsonObject { [key] = change[key]!.DeepClone() })]);
+        for (var i = 0; i < elements.Count; i++) places.TryAdd(elements[i].Key, i);
+        var (before, order) = (new Dictionary<string, int>(places), new Dictionary<string, int>(changes.Count));
         foreach (var change in changes)
         {
             var spelling = KeyOf(change, key);
+            order.TryAdd(spelling, order.Count);
             if (places.TryGetValue(spelling, out var place))
             {
-                elements[place] =
-                    StrategicMergePatch.Merge((JsonObject)elements[place]!, change, field.Node.Element!.Node);
+                elements[place] = (spelling,
+                    StrategicMergePatch.Merge((JsonObject)elements[place].Node!, change, field.Node.Element!.Node));
             }
             else
             {
                 places.Add(spelling, elements.Count);
-                elements.Add(StrategicMergePatch.Plain(change));
+                elements.Add((spelling, StrategicMergePatch.Plain(change)));
             }
         }
 
-        return Arrange(new([.. elements]), order, before, key);
+        return Arrange(elements, order, before, []);
+    }
+
+    /// <param name="list">Empty; gets the elements.</param>
+    private static JsonArray Arrange(List<(string Key, JsonNode? Node)> elements,
+        Dictionary<string, int> order, Dictionary<string, int> before, JsonArray list)
+    {
+        var named = elements.Where(element => order.ContainsKey(element.Key))
+            .OrderBy(element => order[element.Key]).ToList();
+        var others = elements.Where(element => !order.ContainsKey(element.Key))
+            .OrderBy(element => before.GetValueOrDefault(element.Key, int.MaxValue)).ToList();
+        var (i, j) = (0, 0);
+        while (i < others.Count || j < named.Count)
+        {
+            list.Add(j == named.Count || (i < others.Count && StandsBefore(others[i].Key, named[j].Key))
+                ? others[i++].Node : named[j++].Node);
+        }
+
+        return list;
+
+        bool StandsBefore(string other, string name) =>
+            before.TryGetValue(other, out var left) && before.TryGetValue(name, out var right) && left < right;
     }
 
     private static JsonArray MergeValues(JsonArray original, JsonArray patch)

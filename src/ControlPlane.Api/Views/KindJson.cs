@@ -1,4 +1,5 @@
 using System.Collections;
+using System.Collections.Immutable;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
@@ -14,6 +15,9 @@ namespace ControlPlane.Api.Views;
 /// <b>and</b> an init accessor that replaces null.</remarks>
 public static class KindJson
 {
+    private static readonly SharedPartConverter<ImmutableDictionary<string, string>> SharedMaps = new();
+    private static readonly SharedPartConverter<ImmutableArray<OwnerReference>?> SharedOwners = new();
+
     // What source generation would bake into one context, set for the contexts of all kinds.
     private static readonly JsonSerializerOptions Shared = new()
     {
@@ -36,8 +40,10 @@ public static class KindJson
     internal static JsonTypeInfo<T> TypeInfo<T>(
         IJsonTypeInfoResolver resolver, params ReadOnlySpan<JsonConverter> converters)
     {
-        var options =
-            new JsonSerializerOptions(Shared) { TypeInfoResolver = resolver.WithAddedModifier(LeaveOutWhatIsEmpty) };
+        var options = new JsonSerializerOptions(Shared)
+        {
+            TypeInfoResolver = resolver.WithAddedModifier(LeaveOutWhatIsEmpty).WithAddedModifier(ShareMetadata),
+        };
         foreach (var converter in converters) options.Converters.Add(converter);
         options.MakeReadOnly();
         return (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T));
@@ -45,6 +51,17 @@ public static class KindJson
 
     /// <summary>A document a client may create from a view: <c>apiVersion</c> and <c>kind</c> first.</summary>
     public static JsonObject ToDocument<T>(T view) where T : class, IResource<T> => view.ToManifest().Document;
+
+    // Siblings have the same labels and owners.
+    private static void ShareMetadata(JsonTypeInfo type)
+    {
+        if (type.Type != typeof(ObjectMeta)) return;
+        foreach (var property in type.Properties)
+        {
+            if (property.Name is "labels" or "annotations") property.CustomConverter = SharedMaps;
+            else if (property.Name == "ownerReferences") property.CustomConverter = SharedOwners;
+        }
+    }
 
     // Kubernetes writes neither empty lists nor empty maps nor zero times; views hold them so that readers need not
     // test for null.

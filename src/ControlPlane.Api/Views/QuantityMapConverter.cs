@@ -1,16 +1,15 @@
 using System.Buffers;
 using System.Text;
 using System.Text.Json;
-using System.Text.Json.Serialization;
 
 namespace ControlPlane.Api.Views;
 
 /// <summary>A map from resource name to quantity, each in the spelling it was sent; <c>cpu: 2</c> reads as
 /// "2".</summary>
-public sealed class QuantityMapConverter : JsonConverter<IReadOnlyDictionary<string, string>>
+public sealed class QuantityMapConverter : SharedPartConverter<IReadOnlyDictionary<string, string>>
 {
-    public override IReadOnlyDictionary<string, string> Read(
-        ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
+    protected override IReadOnlyDictionary<string, string> Parse(
+        ref Utf8JsonReader reader, JsonSerializerOptions options)
     {
         if (reader.TokenType != JsonTokenType.StartObject)
         {

@@ -35,6 +35,7 @@ public sealed record NodeSpec
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Unschedulable { get; init; }
 
+    [JsonConverter(typeof(SharedPartConverter<ImmutableArray<Taint>>))]
     public ImmutableArray<Taint> Taints { get; init => field = value.IsDefault ? [] : value; } = [];
 
     public string? ProviderID { get; init; }
@@ -58,10 +59,12 @@ public sealed record NodeStatus
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? Allocatable { get; init; }
 
+    [JsonConverter(typeof(SharedPartConverter<ImmutableArray<Condition>>))]
     public ImmutableArray<Condition> Conditions { get; init => field = value.IsDefault ? [] : value; } = [];
 
     public ImmutableArray<NodeAddress> Addresses { get; init => field = value.IsDefault ? [] : value; } = [];
 
+    [JsonConverter(typeof(SharedPartConverter<NodeSystemInfo>))]
     public NodeSystemInfo? NodeInfo { get; init; }
 }
 

@@ -1,0 +1,56 @@
+using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
+
+namespace ControlPlane.Api.Views;
+
+/// <summary>Reads an immutable part of a view through a small table of recent ones, by its bytes. The containers of a
+/// pod are the same in all its states and in all its siblings; shared, they are parsed and kept once.</summary>
+/// <remarks>For properties only: as the converter of a type it would call itself.</remarks>
+public class SharedPartConverter<T> : JsonConverter<T>
+{
+    private const int SlotCount = 1024, SizeMaxBytes = 8 * 1024;
+
+    private readonly Known?[] _known = new Known?[SlotCount];
+
+    public override T? Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
+    {
+        var ahead = reader;
+        var bytes = SkipOver(ref ahead);
+        if (bytes.Length is 0 or > SizeMaxBytes) return Parse(ref reader, options);
+        var hash = new HashCode();
+        hash.AddBytes(bytes);
+        // Races are harmless: a slot holds one part or another, and what is returned was compared.
+        ref var slot = ref _known[hash.ToHashCode() & (SlotCount - 1)];
+        if (slot is { } known && bytes.SequenceEqual(known.Bytes))
+        {
+            reader = ahead;
+            return known.Part;
+        }
+
+        return (slot = new(bytes.ToArray(), Parse(ref reader, options))).Part;
+    }
+
+    public override void Write(Utf8JsonWriter writer, T value, JsonSerializerOptions options) =>
+        JsonSerializer.Serialize(writer, value, (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T)));
+
+    protected virtual T? Parse(ref Utf8JsonReader reader, JsonSerializerOptions options) =>
+        JsonSerializer.Deserialize(ref reader, (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T)));
+
+    /// <returns>The bytes of the object or list that begins here. Empty: it is neither, or lies in pieces.</returns>
+    private static ReadOnlySpan<byte> SkipOver(scoped ref Utf8JsonReader reader)
+    {
+        if (reader.TokenType is not (JsonTokenType.StartObject or JsonTokenType.StartArray)) return [];
+        // The reader does not hand out its input, but each bracket is a span of it.
+        var opening = reader.ValueSpan;
+        var start = reader.TokenStartIndex;
+        if (reader.Position.GetObject() is not null || !reader.TrySkip()) return [];
+        var distance = Unsafe.ByteOffset(in opening[0], in reader.ValueSpan[0]);
+        return distance != reader.TokenStartIndex - start ? []
+            : MemoryMarshal.CreateReadOnlySpan(in opening[0], (int)distance + 1);
+    }
+
+    private sealed record Known(byte[] Bytes, T? Part);
+}
