@@ -69,7 +69,7 @@ internal sealed class CriSession
         {
             return 128 + Native.SigKill;
         }
-        catch (Exception broken) when (broken is HttpRequestException or InvalidDataException or JsonException)
+        catch (Exception broken) when (broken is HttpRequestException or JsonException)
         {
             throw new IOException($"the session with containerd broke: {broken.Message}", broken);
         }
@@ -99,7 +99,7 @@ internal sealed class CriSession
         while (true)
         {
             await connection.ReadExactlyAsync(head, _ending.Token);
-            var frame = SpdyFrame.Read(head);
+            var frame = SpdyFrame.Read(head) ?? throw new IOException("containerd does not speak SPDY/3");
             var content = new byte[frame.Length];
             await connection.ReadExactlyAsync(content, _ending.Token);
             if (frame.Kind == SpdyFrameKind.Reply && --unacceptedCount == 0) accepted();

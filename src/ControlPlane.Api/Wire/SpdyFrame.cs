@@ -34,16 +34,15 @@ public readonly record struct SpdyFrame(SpdyFrameKind Kind, int StreamId, bool I
     private const uint ControlBit = 0x80000000;
     private const int LengthMask = 0xffffff;
 
-    /// <exception cref="InvalidDataException">It is of another version.</exception>
-    public static SpdyFrame Read(ReadOnlySpan<byte> head)
+    /// <returns>Null: it is of another version, which stands in its second byte.</returns>
+    public static SpdyFrame? Read(ReadOnlySpan<byte> head)
     {
         var first = BinaryPrimitives.ReadUInt32BigEndian(head);
         var second = BinaryPrimitives.ReadUInt32BigEndian(head[4..]);
         var isLast = (second >> 24 & 1) != 0;
         var length = (int)(second & LengthMask);
         if ((first & ControlBit) == 0) return new(SpdyFrameKind.Data, (int)first, isLast, length);
-        var version = (int)(first >> 16 & 0x7fff);
-        if (version != Version) throw new InvalidDataException($"a frame of SPDY/{version}; this server speaks SPDY/3");
+        if ((first >> 16 & 0x7fff) != Version) return null;
         return new((SpdyFrameKind)(first & 0xffff), 0, isLast, length);
     }
 

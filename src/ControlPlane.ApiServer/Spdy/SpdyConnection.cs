@@ -38,7 +38,8 @@ internal sealed class SpdyConnection(Stream transport) : IAsyncDisposable
             while (await transport.ReadAtLeastAsync(head, head.Length, throwOnEndOfStream: false, cancellationToken)
                 == head.Length)
             {
-                var frame = SpdyFrame.Read(head);
+                var frame = SpdyFrame.Read(head)
+                    ?? throw new InvalidDataException($"a frame of SPDY/{head[1]}; this server speaks SPDY/3");
                 if (frame.Kind == SpdyFrameKind.Data) await TakeDataAsync(frame, cancellationToken);
                 else if (!await TakeControlAsync(frame, cancellationToken)) return;
             }

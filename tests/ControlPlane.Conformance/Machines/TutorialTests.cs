@@ -169,9 +169,10 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
     private async Task ReachIntoPodsAsync(Kubectl kubectl, string store)
     {
         await UseTerminalAsync(kubectl, $"exec -it {_client} -- sh");
-        Assert.Contains($"nginx\n{store}.store", await kubectl.OkWithInputAsync(
-            "cat /proc/1/comm; curl -s localhost; exit\n",
-            $"debug {store} -i --image=tools --target=nginx -- sh".Split(' ')));
+        // The input stays open: at its end containerd ends the output too.
+        await using var debug = kubectl.Start($"debug {store} -i --image=tools --target=nginx -- sh".Split(' '));
+        debug.WriteLine("echo $(cat /proc/1/comm) serves $(curl -s localhost); exit");
+        await debug.WaitForLineAsync($"nginx serves {store}.store", Patience);
         await using var forward = kubectl.Start("port-forward", store, ":80");
         var line = await forward.WaitForLineAsync("Forwarding from 127.0.0.1:", Patience);
         Assert.StartsWith(store, await FetchAsync(line.Split(' ')[2]));

@@ -44,6 +44,6 @@ containerd)
 [plugins."io.containerd.grpc.v1.cri".registry.mirrors."docker.io"]
   endpoint = ["http://$registry"]
 END
-  keep containerd env NO_PROXY='*' containerd --log-level fatal --root "$folder.containerd" & ;;
+  keep containerd env NO_PROXY='*' containerd --root "$folder.containerd" 2>&1 | grep --line-buffered level=fatal & ;;
 esac
 keep agent "$@" --runtime "$runtime" --registries "docker.io=http://$registry"

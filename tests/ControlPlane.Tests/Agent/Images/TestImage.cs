@@ -30,6 +30,7 @@ internal sealed class TestImage
     /// <param name="pack">How layers are compressed; null: not at all.</param>
     public static TestImage Of(JsonObject program, IReadOnlyList<byte[]> layers, Func<byte[], byte[]>? pack = null)
     {
+        program["Env"] ??= new JsonArray("PATH=/usr/sbin:/usr/bin:/sbin:/bin");
         var config = Encoding.UTF8.GetBytes(new JsonObject
         {
             ["os"] = "linux",

@@ -1,0 +1,24 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+
+namespace ControlPlane.Tests.Agent.Running;
+
+public sealed class PodRunnerTests
+{
+    [Fact]
+    public async Task The_end_of_a_container_is_not_lost_when_the_disk_refuses_to_note_it()
+    {
+        await using var agent = new TestAgent();
+        await agent.Host.StartAsync(default);
+        var pod = agent.Api.AddPod("a", TestAgent.Sh($"until [ -e {agent.Shared}/end ]; do sleep 0.05; done"));
+        await agent.UntilAsync("a", "Running");
+        var obstacle = Directory.CreateDirectory($"{agent.Data}/pods/{pod.Metadata.Uid}/state.json.new");
+        File.WriteAllText($"{agent.Shared}/end", "");
+        await TestAgent.UntilAsync(() => agent.Dump("a").Contains("is tried again"), () => agent.Dump("a"));
+        obstacle.Delete();
+        // Any change brings the next try forward.
+        agent.Api.Patch(new(Pod.Resource, "default", "a"),
+            new() { ["status"] = new JsonObject { ["message"] = "look again" } }, "status");
+        await agent.UntilAsync("a", "Succeeded");
+    }
+}
