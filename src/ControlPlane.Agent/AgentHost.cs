@@ -283,11 +283,12 @@ public sealed class AgentHost : IAsyncDisposable
         return new(use, store, new(puller, sources, journal, options.Time), journal);
     }
 
-    private static StreamSettings StreamsOf(AgentOptions options) => new()
+    private StreamSettings StreamsOf(AgentOptions options) => new()
     {
         Client = options.Client,
         Servers = options.Servers,
         OnServersKnown = options.OnServersKnown,
+        OnHeard = _keeper.Heed,
         ConnectAsync = options.ConnectStreamAsync,
         Time = options.Time,
         Chance = options.Chance,

@@ -29,7 +29,7 @@ internal static class BuiltIns
     {
         var kinds = KindTable.Served.All;
         var custom = new CustomKinds(context);
-        var heartbeats = new Heartbeats(context);
+        var heartbeats = new Heartbeats(context, options.Nodes);
         var absences = new NodeAbsences();
         return
         [
@@ -38,6 +38,7 @@ internal static class BuiltIns
                 context, new(options.CaCertificate), options.Workers),
             new NamespaceDeletion(context, "namespace-controller", kinds),
             custom,
+            heartbeats,
             new DefinitionDeletion(context, "definition-controller"),
             new GarbageCollector(context, "garbage-collector-controller", options.Workers, kinds, custom),
             new AutoscalerController(context, "horizontal-pod-autoscaler", options.Workers),

@@ -91,7 +91,7 @@ internal sealed class ApiConnection : IDisposable
             new StreamReader(await answer.Content.ReadAsStreamAsync(cancellationToken), Encoding.UTF8, false, 1 << 16);
         while (await lines.ReadLineAsync(cancellationToken) is { } line)
         {
-            yield return JsonDocument.Parse(line).RootElement;
+            yield return JsonElement.Parse(line);
         }
     }
 

@@ -10,10 +10,11 @@ namespace ControlPlane.Benchmarks.Clusters;
 /// pods bound per second, the time from the create of a pod until it is bound, and processor time and memory of servers
 /// and agent.</summary>
 /// <remarks><c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- scale [--nodes 10000] [--pods
-/// 30000] [--connections 16] [--members 1] [--warm 0] [--rest 0]</c></remarks>
+/// 30000] [--connections 16] [--members 1] [--warm 0] [--rest 0] [--placement free|apart]</c></remarks>
 internal static class ScaleScenario
 {
     private const string PodsPath = "/api/v1/namespaces/default/pods";
+    private const int ProgressPods = 100_000;
 
     public static async Task<int> RunAsync(string[] words)
     {
@@ -26,10 +27,12 @@ internal static class ScaleScenario
         var warm = arguments.Number("warm", 0);
         // Seconds without pods in which the cost of heartbeats is measured.
         var rest = arguments.Number("rest", 0);
+        // Apart: no two pods on one node, by required anti-affinity across all namespaces.
+        var isApart = arguments.Word("placement", "free") == "apart";
         using var scratch = new Scratch();
-        await using var group = await ServerGroup.StartAsync(scratch, members);
+        await using var group = await ServerGroup.StartAsync(scratch, members, null, "--quota", "8Gi");
         using var connection = new ApiConnection(group.Url(0), scratch["seed/pki"], writers + 2, connectSecondsMax: 30);
-        using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(30));
+        using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(40));
         var stop = limit.Token;
         Console.WriteLine($"server at rest             {Mebibytes(group.Server(0).ResidentBytes())}");
 
@@ -39,8 +42,8 @@ internal static class ScaleScenario
         Console.WriteLine($"nodes registered           {nodes} in {clock.Elapsed.TotalSeconds:0.0} "
             + $"s ({nodes / clock.Elapsed.TotalSeconds:0} nodes/s)");
         if (rest > 0) await RestAsync(group, nodes, TimeSpan.FromSeconds(rest), stop);
-        if (warm > 0) await BindAsync(group, connection, "w", warm, writers, stop);
-        await BindAsync(group, connection, "p", pods, writers, stop);
+        if (warm > 0) await BindAsync(group, connection, "w", warm, writers, isApart, stop);
+        await BindAsync(group, connection, "p", pods, writers, isApart, stop);
 
         clock.Restart();
         while (true)
@@ -52,8 +55,9 @@ internal static class ScaleScenario
         }
 
         Console.WriteLine($"pods running               {clock.Elapsed.TotalSeconds:0.0} s later");
-        Console.WriteLine($"memory                     server {Mebibytes(group.Server(0).ResidentBytes())}, "
-            + $"agent {Mebibytes(group.Agent!.ResidentBytes())}");
+        Console.WriteLine($"memory                     {Memory(group)}");
+        using var lost = await connection.GetAsync("/api/v1/events?fieldSelector=reason%3DNodeNotReady", stop);
+        Console.WriteLine($"events of lost nodes       {lost.RootElement.GetProperty("items").GetArrayLength()}");
         return 0;
     }
 
@@ -64,16 +68,15 @@ internal static class ScaleScenario
         var (servers, agent) = ProcessorTime(group);
         await Task.Delay(time, stop);
         var (serversLater, agentLater) = ProcessorTime(group);
-        // Four renewals in the 40 seconds after which a server calls a node lost.
+        // Four signs of life in the 40 seconds after which a server calls a node lost.
         var beats = nodes * time.TotalSeconds / 10;
         Console.WriteLine($"heartbeats                 {beats / time.TotalSeconds:0} a second; servers "
             + $"{(serversLater - servers).TotalMicroseconds / beats:0.0} µs, agent "
-            + $"{(agentLater - agent).TotalMicroseconds / beats:0.0} µs of CPU each; "
-            + $"server {Mebibytes(group.Server(0).ResidentBytes())}, agent {Mebibytes(group.Agent!.ResidentBytes())}");
+            + $"{(agentLater - agent).TotalMicroseconds / beats:0.0} µs of CPU each; {Memory(group)}");
     }
 
     private static async Task BindAsync(ServerGroup group,
-        ApiConnection connection, string prefix, int pods, int writers, CancellationToken stop)
+        ApiConnection connection, string prefix, int pods, int writers, bool isApart, CancellationToken stop)
     {
         using var start = await connection.GetAsync(PodsPath + "?limit=1", stop);
         var revision = start.RootElement.GetProperty("metadata").GetProperty("resourceVersion").GetString()!;
@@ -87,7 +90,12 @@ internal static class ScaleScenario
             for (int number; (number = Interlocked.Increment(ref next)) < pods;)
             {
                 Volatile.Write(ref started[number], Stopwatch.GetTimestamp());
-                var status = await connection.PostAsync(PodsPath, Pod(prefix, number), stop);
+                var status = await connection.PostAsync(PodsPath, Pod(prefix, number, isApart), stop);
+                if (number % ProgressPods == 0 && number > 0)
+                {
+                    Console.WriteLine($"  {number} after {clock.Elapsed.TotalSeconds:0} s; {Memory(group)}");
+                }
+
                 if (status != HttpStatusCode.Created)
                 {
                     throw new InvalidOperationException($"pod {number} was refused with {status}");
@@ -139,10 +147,20 @@ internal static class ScaleScenario
         throw new InvalidOperationException($"the watch ended after {times.Count} pods");
     }
 
+    private static string Memory(ServerGroup group) =>
+        $"server {Mebibytes(group.Server(0).ResidentBytes())}, agent {Mebibytes(group.Agent!.ResidentBytes())}";
+
     private static string Mebibytes(long bytes) => $"{bytes / 1048576.0:0} MiB";
 
-    private static string Pod(string prefix, int number) => $$$$$"""
-        {"apiVersion":"v1","kind":"Pod","metadata":{"name":"{{{{{prefix}}}}}{{{{{number}}}}}","labels":{"app":"scale"}},"spec":{"containers":[{"name":"c","image":"busybox","command":["sleep","3600"],
-        "resources":{"requests":{"cpu":"{{{{{100 + number % 7 * 100}}}}}m","memory":"{{{{{64 << number % 4}}}}}Mi"}}}]}}
+    private static string Pod(string prefix, int number, bool isApart) => $$"""
+        {"apiVersion":"v1","kind":"Pod","metadata":{"name":"{{prefix}}{{number}}","labels":{"app":"{{prefix}}"} },
+        "spec":{ {{(isApart ? Apart(prefix) : "")}}
+        "containers":[{"name":"c","image":"busybox","command":["sleep","3600"],
+        "resources":{"requests":{"cpu":"{{100 + number % 7 * 100}}m","memory":"{{64 << number % 4}}Mi"} } }]} }
+        """;
+
+    private static string Apart(string app) => $$"""
+        "affinity":{"podAntiAffinity":{"requiredDuringSchedulingIgnoredDuringExecution":[{"namespaceSelector":{},
+        "topologyKey":"kubernetes.io/hostname","labelSelector":{"matchLabels":{"app":"{{app}}"} } }]} },
         """;
 }

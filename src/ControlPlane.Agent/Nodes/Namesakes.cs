@@ -1,7 +1,10 @@
+using System.Text;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Patches;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using Microsoft.Extensions.Logging;
@@ -61,11 +64,29 @@ internal sealed class Namesakes(IResourceClient client, TimeProvider time, ILogg
             node, patience.TotalSeconds);
         for (var end = time.GetUtcNow() + patience; time.GetUtcNow() < end;)
         {
+            await TouchAsync(node, cancellationToken);
             await Task.Delay(LookInterval, time, cancellationToken);
             if ((await LeaseOfAsync(node, cancellationToken))?.RenewTime != first?.RenewTime) return true;
         }
 
         return false;
+    }
+
+    // In a large cluster an agent renews its lease seldom, unless the leader has seen it touched (ADR 53).
+    private async Task TouchAsync(string node, CancellationToken cancellationToken)
+    {
+        var now = Timestamps.FormatMicro(time.GetUtcNow());
+        var patch = $$$$"""{"metadata":{"annotations":{"controlplane.dev/asked-at":"{{{{now}}}}"}}}""";
+        try
+        {
+            await client.PatchAsync(new(Lease.Resource, NodeKeeper.LeaseNamespace, node), null, PatchKind.Merge,
+                Encoding.UTF8.GetBytes(patch), WriteQuery.Default, cancellationToken);
+        }
+        catch (ApiException refusal) when (refusal.IsNotFound)
+        {
+            // The leader asks for a deleted lease by itself.
+            return;
+        }
     }
 
     private async Task<LeaseSpec?> LeaseOfAsync(string node, CancellationToken cancellationToken)

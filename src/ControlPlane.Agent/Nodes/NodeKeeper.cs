@@ -6,7 +6,9 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Patches;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Wire;
 using ControlPlane.Client;
 using Microsoft.Extensions.Logging;
 
@@ -21,10 +23,13 @@ internal sealed class NodeKeeper : IAsyncDisposable
     // Enough to fill a server's write batches, few enough not to crowd out others.
     private const int WorkersMax = 48;
 
+    // A status costs a server about as much as this many renewals.
+    private const int RenewalsPerStatusMin = 10;
+
     private readonly IResourceClient _client;
     private readonly TimeProvider _time;
     private readonly NodeKeeperOptions _options;
-    private readonly IReadOnlyList<NodeIdentity> _nodes;
+    private readonly IReadOnlyList<KeptNode> _nodes;
     private readonly Func<NodePressure> _pressure;
     private readonly Action<Node> _seen;
     private readonly Namesakes _namesakes;
@@ -43,7 +48,7 @@ internal sealed class NodeKeeper : IAsyncDisposable
         _client = client;
         _time = time;
         _options = options;
-        _nodes = nodes;
+        _nodes = [.. nodes.Select(node => new KeptNode(node))];
         _pressure = pressure;
         _seen = seen;
         _pace = new(options.GracePeriod);
@@ -74,6 +79,16 @@ internal sealed class NodeKeeper : IAsyncDisposable
         before.Changed.TrySetResult();
     }
 
+    /// <summary>The leader has taken a beat in the place of renewals (ADR 53). Any thread may call this.</summary>
+    public void Heed(BeatAnswer answer)
+    {
+        var refused = answer.Refused.ToHashSet();
+        for (var index = 0; index < Math.Min(answer.Count, _nodes.Count - answer.First); index++)
+        {
+            _nodes[answer.First + index].Heard = refused.Contains(index) ? null : answer;
+        }
+    }
+
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
@@ -83,7 +98,7 @@ internal sealed class NodeKeeper : IAsyncDisposable
 
     private async Task KeepAsync(int worker, int workers, CancellationToken cancellationToken)
     {
-        var mine = _nodes.Where((_, index) => index % workers == worker).Select(node => new KeptNode(node)).ToList();
+        var mine = _nodes.Where((_, index) => index % workers == worker).ToList();
         try
         {
             foreach (var kept in mine) await RegisterAsync(kept, cancellationToken);
@@ -113,8 +128,10 @@ internal sealed class NodeKeeper : IAsyncDisposable
             {
                 // Node k of n is due at k/n of the interval.
                 var due = round + (pace.Interval * ((index + offset) / nodes.Count));
+                // One timer serves many nodes that have nothing to do.
+                if (index > 0 && due - _time.GetUtcNow() < pace.Interval / 4 && IsExcused(nodes[index], due)) continue;
                 if (!await WaitUntilAsync(due, pace, cancellationToken)) return;
-                await RenewAsync(nodes[index], cancellationToken);
+                if (!IsExcused(nodes[index], due)) await RenewAsync(nodes[index], cancellationToken);
             }
 
             // After a long absence of the server the rounds that were missed are not made up for.
@@ -122,6 +139,20 @@ internal sealed class NodeKeeper : IAsyncDisposable
             if (now > round + (2 * pace.Interval)) round = now - pace.Interval;
         }
     }
+
+    /// <summary>Whether a beat stands for the renewal that is due. If answers stop, the next renewal comes within three
+    /// intervals of the last beat that was heard, and the grace has four.</summary>
+    private bool IsExcused(KeptNode kept, DateTimeOffset due)
+    {
+        if (kept.Heard is not { } heard) return false;
+        if (heard.SentAt > kept.RenewedAt) kept.RenewedAt = kept.LookedAt = heard.SentAt;
+        return due - heard.SentAt < 2 * _pace.Interval && due - kept.LeaseWrittenAt < LeaseIntervalOf(kept)
+            && !kept.HasFailed && kept.Pressure == _pressure();
+    }
+
+    // Nodes that registered together do not come back together.
+    private TimeSpan LeaseIntervalOf(KeptNode kept) => kept.Heard is not { } heard ? TimeSpan.Zero
+        : Saturating.Seconds(heard.LeaseSeconds * (kept.Spread ??= 0.5 + _options.Chance.NextDouble()));
 
     /// <returns>False when the pace has changed meanwhile.</returns>
     private async Task<bool> WaitUntilAsync(DateTimeOffset due, Pace pace, CancellationToken cancellationToken)
@@ -232,8 +263,9 @@ internal sealed class NodeKeeper : IAsyncDisposable
             var wasSilent = kept.HasFailed || _time.GetUtcNow() - kept.RenewedAt >= _pace.GracePeriod;
             await RenewLeaseAsync(kept, cancellationToken);
             wasSilent = wasSilent || await IsCalledUnreadyAsync(kept, cancellationToken);
+            var statusAge = _time.GetUtcNow() - kept.StatusWrittenAt;
             if (wasSilent || kept.Pressure != _pressure()
-                || _time.GetUtcNow() - kept.StatusWrittenAt >= _options.StatusInterval)
+                || (statusAge >= _options.StatusInterval && statusAge / RenewalsPerStatusMin >= LeaseIntervalOf(kept)))
             {
                 // After a silence the control plane may have called the node unknown: say at once that it is ready.
                 await WriteStatusAsync(kept, isTransition: wasSilent, cancellationToken);
@@ -279,7 +311,8 @@ internal sealed class NodeKeeper : IAsyncDisposable
 
     private async Task RenewLeaseAsync(KeptNode kept, CancellationToken cancellationToken)
     {
-        var now = Timestamps.FormatMicro(_time.GetUtcNow());
+        kept.LeaseWrittenAt = _time.GetUtcNow();
+        var now = Timestamps.FormatMicro(kept.LeaseWrittenAt);
         var key = new ResourceKey(Lease.Resource, LeaseNamespace, kept.Identity.Name);
         var seconds = (int)_pace.GracePeriod.TotalSeconds;
         if (kept.LeaseSeconds == seconds)
@@ -367,6 +400,14 @@ internal sealed class NodeKeeper : IAsyncDisposable
 
         /// <summary>The duration its lease was written with; null: there is none.</summary>
         public int? LeaseSeconds { get; set; }
+
+        public DateTimeOffset LeaseWrittenAt { get; set; }
+
+        /// <summary>The leader's last answer to a beat. Null: there was none, or it wants the lease renewed.</summary>
+        public BeatAnswer? Heard { get; set; }
+
+        /// <summary>Its factor on the mean time between renewals, 0.5 to 1.5. Null: not drawn yet.</summary>
+        public double? Spread { get; set; }
 
         /// <summary>The last renewal did not reach the API.</summary>
         public bool HasFailed { get; set; }

@@ -5,14 +5,15 @@ using System.Net.WebSockets;
 using System.Text.Json;
 using ControlPlane.Agent.Sessions;
 using ControlPlane.Agent.Usage;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Streams;
 
-/// <summary>The stream to one server: says hello, answers requests for logs and figures, and comes back after every
-/// cut.</summary>
+/// <summary>The stream to one server: says hello, sends beats, answers requests for logs and figures, and comes back
+/// after every cut.</summary>
 internal sealed class AgentStreamConnection : IAsyncDisposable
 {
     // Names in one message: a name has 253 characters at most, and servers take 1 MiB.
@@ -79,7 +80,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
                     _settings.Logger.LogInformation("log stream to {Server} is open again", _address.Authority);
                 }
 
-                await session.RunAsync(cancellationToken);
+                await session.RunAsync(BeatAsync, _settings.OnHeard, cancellationToken);
                 throw new WebSocketException(
                     socket.CloseStatusDescription is { Length: > 0 } reason
                         ? $"the server closed it: {reason}"
@@ -114,6 +115,22 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         }
     }
 
+    /// <summary>Says four times within the server's grace that the nodes are alive, until the session ends.</summary>
+    private async Task BeatAsync(Session session, AgentSettings server, CancellationToken cancellationToken)
+    {
+        var interval = Saturating.TimerWait(Saturating.Seconds(server.NodeGraceSeconds / 4));
+        while (interval > TimeSpan.Zero)
+        {
+            foreach (var (index, nodes) in _nodes.Chunk(NodesMax).Index())
+            {
+                var beat = new NodeBeat(_settings.Time.GetUtcNow(), index * NodesMax, nodes);
+                await session.SendAsync(new() { Beat = beat }, cancellationToken);
+            }
+
+            await Task.Delay(interval, _settings.Time, cancellationToken);
+        }
+    }
+
     /// <summary>Opens a <see cref="PodSession"/>. It does not end with the stream on which it was asked for.</summary>
     private async Task ServeSessionAsync(string key)
     {
@@ -143,13 +160,20 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         private readonly SemaphoreSlim _sending = new(1, 1);
         private readonly CancellationTokenSource _ending = new();
         private readonly ConcurrentDictionary<int, Request> _requests = new();
+        private Task? _beating;
 
-        public async Task RunAsync(CancellationToken cancellationToken)
+        public async Task RunAsync(Func<Session, AgentSettings, CancellationToken, Task> beat,
+            Action<BeatAnswer> onHeard, CancellationToken cancellationToken)
         {
             var buffer = new byte[MessageSizeMaxBytes];
             while (await ReceiveAsync(buffer, cancellationToken) is { } message)
             {
-                if (message.Settings is { } settings) onSettings(settings);
+                if (message.Settings is { } settings)
+                {
+                    onSettings(settings);
+                    _beating ??= beat(this, settings, _ending.Token);
+                }
+                else if (message.Heard is { } heard) onHeard(heard);
                 else if (message.OpenLog is { } log)
                 {
                     Open(log.Id, "reading the log", open => logs.ServeAsync(
@@ -181,6 +205,8 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         public async ValueTask DisposeAsync()
         {
             await _ending.CancelAsync();
+            // A broken socket has ended the reading too, which tells of it.
+            if (_beating is not null) await _beating.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             foreach (var request in _requests.Values) await request.Serving;
             _ending.Dispose();
             _sending.Dispose();

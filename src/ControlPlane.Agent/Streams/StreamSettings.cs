@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Net.WebSockets;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Wire;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Streams;
@@ -19,6 +20,9 @@ internal sealed record StreamSettings
 
     /// <summary>Opens a WebSocket with the agent's credentials; null: without any.</summary>
     public required Func<Uri, CancellationToken, Task<WebSocket>>? ConnectAsync { get; init; }
+
+    /// <summary>Told the answers to beats, on any thread.</summary>
+    public required Action<BeatAnswer> OnHeard { get; init; }
 
     public required TimeProvider Time { get; init; }
 

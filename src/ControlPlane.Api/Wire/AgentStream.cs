@@ -20,6 +20,12 @@ public sealed record AgentStreamMessage
     /// <summary>Server, first: how agents are to behave here.</summary>
     public AgentSettings? Settings { get; init; }
 
+    /// <summary>Agent, four times within the grace: these nodes are alive.</summary>
+    public NodeBeat? Beat { get; init; }
+
+    /// <summary>Server: it leads a large cluster, and takes a beat in the place of renewed leases.</summary>
+    public BeatAnswer? Heard { get; init; }
+
     /// <summary>Server: start sending a log.</summary>
     public LogRequest? OpenLog { get; init; }
 
@@ -42,6 +48,17 @@ public sealed record AgentHello(IReadOnlyList<string> Nodes, bool IsMore = false
 /// <param name="NodeGraceSeconds">Silence after which this server calls a node lost. Agents renew four times within
 /// it.</param>
 public sealed record AgentSettings(double NodeGraceSeconds);
+
+/// <summary>A sign of life that is not written to the store (ADR 53).</summary>
+/// <param name="SentAt">By the agent's clock. The server only gives it back.</param>
+/// <param name="First">The place of the first of these among the agent's nodes. The server only gives it back.</param>
+public sealed record NodeBeat(DateTimeOffset SentAt, int First, IReadOnlyList<string> Nodes);
+
+/// <param name="Count">The number of nodes in the beat.</param>
+/// <param name="Refused">Places in the beat of nodes that must renew their lease all the same.</param>
+/// <param name="LeaseSeconds">The mean time after which the others renew theirs.</param>
+public sealed record BeatAnswer(
+    DateTimeOffset SentAt, int First, int Count, IReadOnlyList<int> Refused, double LeaseSeconds);
 
 public sealed record StreamReference(int Id);
 

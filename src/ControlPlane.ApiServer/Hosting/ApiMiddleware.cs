@@ -160,12 +160,6 @@ internal sealed partial class ApiMiddleware(
     private async Task AnswerUnknownAsync(HttpContext http, string path)
     {
         var parts = path.Split('/', StringSplitOptions.RemoveEmptyEntries);
-        if (parts is ["api", "v1", "namespaces", _, "pods", _, "attach"])
-        {
-            throw ApiErrors.NotServed("pods/attach is not served by this version; what containers write can be read"
-                + " with logs, and exec starts a shell in them");
-        }
-
         if (parts is ["api", ..]
             || (parts is ["apis", var group, _, ..] && kinds.Latest.All.Any(resource => resource.Group == group)))
         {

@@ -104,7 +104,8 @@ public sealed class ApiServerHost : IAsyncDisposable
             // Known only once the server listens, read only by requests after that.
             var advertised = options.AdvertisedAddress ?? "";
             var bootstrap = new Bootstrap(pipeline, () => advertised, logging.CreateLogger<Bootstrap>());
-            var connections = new AgentConnections(options.Time, options.NodeLoss.GracePeriod);
+            var connections =
+                new AgentConnections(options.Time, options.NodeLoss.GracePeriod) { HearBeat = options.HearBeat };
             var agents = new AgentStreamEndpoint(connections, stopping.Token);
             var logs = new AgentLogs(pipeline, connections);
             var sessions = new AgentSessions(pipeline, connections, options.Time, stopping.Token);
@@ -201,6 +202,9 @@ public sealed class ApiServerHost : IAsyncDisposable
         // anything, and it starts fast.
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listen(kestrel, options, authenticator));
+        // Sockets complete on the thread pool already. With Kestrel's own queues between them and us, a watch waited
+        // behind all requests for each piece that it sent, and fell seconds behind a flood of writes.
+        builder.WebHost.UseSockets(sockets => sockets.UnsafePreferInlineScheduling = true);
         builder.Services.AddSingleton<IHostLifetime, NoSignals>();
         builder.Services.AddSingleton(logging);
         builder.Services.AddRoutingCore();

@@ -3,6 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Forms;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Security;
@@ -67,6 +68,9 @@ public sealed record ApiServerOptions
 
     /// <summary>The same for writes.</summary>
     public int WriteCountMax { get; init; } = 200;
+
+    /// <summary>Takes the beats of agents, on any thread. Without an answer they renew their leases.</summary>
+    public Func<NodeBeat, BeatAnswer?>? HearBeat { get; init; }
 
     public ResourceRegistry Registry { get; init; } = KindTable.Served;
 

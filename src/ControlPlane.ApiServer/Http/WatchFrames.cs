@@ -25,7 +25,12 @@ internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, 
         $"{{\"kind\":\"{resource.Kind.Kind}List\",\"apiVersion\":\"{resource.Kind.ApiVersion}\""
             + ",\"metadata\":{},\"items\":null}\n"));
 
+    // Over HTTP/2 other requests come in between after each piece, else after a turn. With smaller ones, the writes
+    // among these make more events than the watch has sent.
+    private const int PieceSizeBytes = 256 * 1024, PiecesPerTurn = 4;
+
     private bool _hasColumns;
+    private int _pieceCount;
 
     /// <summary>Writes an event; a large one goes out piece by piece. Flushes once there is enough to send.</summary>
     /// <param name="revision">The event's own.</param>
@@ -37,7 +42,9 @@ internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, 
         if (bytes.Length > Pieces.SizeBytes) await output.WriteInPiecesAsync(bytes, cancellationToken);
         else output.Write(bytes.Span);
         End(output);
-        await output.SendWhenFullAsync(cancellationToken);
+        if (output.UnflushedBytes < PieceSizeBytes) return;
+        await output.SendAsync(cancellationToken);
+        if (++_pieceCount % PiecesPerTurn == 0) await Task.Yield();
     }
 
     private void Begin(IBufferWriter<byte> output, WatchEventType type, int size, long revision)

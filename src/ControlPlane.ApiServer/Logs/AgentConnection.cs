@@ -32,7 +32,9 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
             {
                 if (type == WebSocketMessageType.Text)
                 {
-                    Handle(JsonSerializer.Deserialize(buffer.WrittenSpan, AgentStreamJson.Default.AgentStreamMessage));
+                    await HandleAsync(
+                        JsonSerializer.Deserialize(buffer.WrittenSpan, AgentStreamJson.Default.AgentStreamMessage),
+                        cancellationToken);
                 }
                 else await HandleBytesAsync(buffer.WrittenMemory, cancellationToken);
                 buffer.ResetWrittenCount();
@@ -101,17 +103,29 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
         }
     }
 
-    private void Handle(AgentStreamMessage? message)
+    // Otherwise any agent could answer for the logs of another's pods, or keep a dead node alive.
+    private void RequireOwn(IReadOnlyList<string>? nodes)
     {
+        if (nodes is null || nodes.Any(string.IsNullOrEmpty)) throw new InvalidDataException("a node has no name");
+        if (scope is { } own && nodes.FirstOrDefault(node => !own.Covers(node)) is { } foreign)
+        {
+            throw new InvalidDataException(
+                $"this agent may not speak for node {foreign}: its certificate is for {own}");
+        }
+    }
+
+    private async Task HandleAsync(AgentStreamMessage? message, CancellationToken cancellationToken)
+    {
+        if (message?.Beat is { } beat)
+        {
+            RequireOwn(beat.Nodes);
+            var heard = connections.HearBeat?.Invoke(beat);
+            if (heard is not null) await SendAsync(new() { Heard = heard }, cancellationToken);
+        }
+
         if (message?.Hello is { } hello)
         {
-            // Otherwise any agent could answer for the logs of another's pods.
-            if (scope is { } own && hello.Nodes.FirstOrDefault(node => !own.Covers(node)) is { } foreign)
-            {
-                throw new InvalidDataException($"this agent may not speak for node {foreign}: its"
-                    + $" certificate is for {own}");
-            }
-
+            RequireOwn(hello.Nodes);
             connections.Register(this, hello.Nodes, hello.IsMore);
         }
 

@@ -10,6 +10,9 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
     /// <summary>The settings that every agent gets when it dials.</summary>
     public AgentSettings Settings { get; } = new(nodeGracePeriod.TotalSeconds);
 
+    /// <summary>See <c>ApiServerOptions.HearBeat</c>.</summary>
+    public Func<NodeBeat, BeatAnswer?>? HearBeat { get; init; }
+
     private readonly ConcurrentDictionary<string, AgentConnection> _byNode = new(StringComparer.Ordinal);
     private TaskCompletionSource _changed = NewSource();
 

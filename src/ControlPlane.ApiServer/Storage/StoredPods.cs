@@ -10,6 +10,7 @@ internal static class StoredPods
     /// <summary>The node that the pod is bound to, or "".</summary>
     public static string NodeName(ReadOnlySpan<byte> json)
     {
+        if (json.IndexOf("\"nodeName\""u8) < 0) return "";
         var reader = new Utf8JsonReader(json);
         return JsonSearch.Enter(ref reader, "spec"u8) && JsonSearch.Enter(ref reader, "nodeName"u8)
             ? reader.GetString() ?? ""

@@ -278,6 +278,8 @@ public sealed class ApiConnection : IDisposable
         {
             // Watches are many and long: they share connections over HTTP/2, and over 1.1 each has its own.
             EnableMultipleHttp2Connections = true,
+            // A busy server hears late that a watch was read. With the usual 64 KiB it would wait for that.
+            InitialHttp2StreamWindowSize = 2 << 20,
             ConnectTimeout = TimeSpan.FromSeconds(5),
             // A peer that vanished without a word is noticed by unanswered pings, not by the next write.
             KeepAlivePingDelay = TimeSpan.FromSeconds(15),

@@ -1,7 +1,9 @@
 using System.Collections.Concurrent;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Views;
+using ControlPlane.Api.Wire;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Leases;
 using ControlPlane.Controllers.Runtime;
@@ -10,36 +12,94 @@ namespace ControlPlane.Controllers.Nodes;
 
 /// <summary>When each node was last heard of, by our own clock: a node whose clock is wrong is not taken for dead, and
 /// a new leader, who has heard nothing yet, grants every node its grace again.</summary>
-internal sealed class Heartbeats
+internal sealed class Heartbeats : IController
 {
-    private readonly ConcurrentDictionary<string, DateTimeOffset> _heard = [];
+    private readonly ConcurrentDictionary<string, Pulse> _pulses = [];
     private readonly TimeProvider _time;
+    private readonly NodeOptions _options;
+    private readonly Informer _nodes;
 
-    public Heartbeats(ControllerContext context)
+    public Heartbeats(ControllerContext context, NodeOptions options)
     {
-        _time = context.Time;
+        (_time, _options, _nodes) = (context.Time, options, context.Informers.For(Node.Resource));
         context.Informers.For(Lease.Resource).OnChange(OnLease);
-        context.Informers.For(Node.Resource).OnChange(OnNode);
+        _nodes.OnChange(OnNode);
     }
 
-    /// <summary>Null: never.</summary>
-    public DateTimeOffset? LastOf(string node) => _heard.TryGetValue(node, out var time) ? time : null;
+    public string Name => "node-heartbeat-controller";
+
+    /// <summary>A node that the informer has listed and not handed out yet counts as heard now.</summary>
+    public DateTimeOffset? LastOf(string node) => _pulses.GetValueOrDefault(node)?.HeardAt ?? _time.GetUtcNow();
+
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        _options.Beats?.LeadTo(this);
+        await Task.Delay(Timeout.InfiniteTimeSpan, _time, cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        _options.Beats?.LeadTo(null);
+    }
+
+    /// <summary>Takes a beat in the place of renewed leases (ADR 53).</summary>
+    /// <returns>Null: the cluster is small enough for every node to renew its lease.</returns>
+    public BeatAnswer? Hear(NodeBeat beat)
+    {
+        var leaseSeconds = _nodes.Cache.Count / _options.RenewalsPerSecondMax;
+        if (Saturating.Seconds(leaseSeconds) <= _options.GracePeriod / 4) return null;
+        var (now, refused) = (_time.GetUtcNow(), new List<int>());
+        for (var index = 0; index < beat.Nodes.Count; index++)
+        {
+            if (_pulses.TryGetValue(beat.Nodes[index], out var pulse)) pulse.HeardAt = now;
+            if (pulse is not { IsReady: true, IsLeaseWanted: false }) refused.Add(index);
+        }
+
+        return new(beat.SentAt, beat.First, beat.Nodes.Count, refused, leaseSeconds);
+    }
 
     private void OnLease(CacheChange change)
     {
-        if (change.New is { Namespace: NodeLeases.Namespace } renewed) _heard[renewed.Name] = _time.GetUtcNow();
+        // A node that becomes known after its lease counts as heard then.
+        if (change.Latest.Namespace != NodeLeases.Namespace || !_pulses.TryGetValue(change.Latest.Name, out var pulse))
+        {
+            return;
+        }
+
+        // An agent that wants the node's name touches the lease, and waits whether a living one renews it.
+        pulse.IsLeaseWanted = change.New is null
+            || (change.Old is not null && change.Old.As<Lease>().Spec == change.New.As<Lease>().Spec);
+        if (!pulse.IsLeaseWanted) pulse.HeardAt = _time.GetUtcNow();
     }
 
     private void OnNode(CacheChange change)
     {
-        if (change.New is null) _heard.TryRemove(change.Latest.Name, out _);
+        if (change.New?.As<Node>() is not { } node)
+        {
+            _pulses.TryRemove(change.Latest.Name, out _);
+            return;
+        }
+
+        var pulse = _pulses.GetOrAdd(change.New.Name, _ => new() { HeardAt = _time.GetUtcNow() });
+        pulse.IsReady = node.IsReady;
         // Only the node itself moves its heartbeat time; a condition that this server wrote, or a
         // label that a client set, is no sign of life.
-        else if (change.Old is null || HeartbeatOf(change.Old.As<Node>()) != HeartbeatOf(change.New.As<Node>()))
-        {
-            _heard[change.New.Name] = _time.GetUtcNow();
-        }
+        if (change.Old is null || HeartbeatOf(change.Old.As<Node>()) == HeartbeatOf(node)) return;
+        pulse.HeardAt = _time.GetUtcNow();
     }
 
     private static DateTimeOffset? HeartbeatOf(Node node) => node.Status.Conditions.Find("Ready")?.LastHeartbeatTime;
+
+    private sealed class Pulse
+    {
+        // One word, because several threads write it.
+        private long _heardAtTicks;
+
+        public DateTimeOffset HeardAt
+        {
+            get => new(Volatile.Read(ref _heardAtTicks), TimeSpan.Zero);
+            set => Volatile.Write(ref _heardAtTicks, value.UtcTicks);
+        }
+
+        public bool IsReady { get; set; }
+
+        public bool IsLeaseWanted { get; set; }
+    }
 }

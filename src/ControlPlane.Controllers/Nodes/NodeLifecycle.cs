@@ -33,6 +33,7 @@ internal static class NodeLifecycle
         var allowance = pool.Allowance;
         foreach (var (node, conditions) in nodes)
         {
+            if (conditions == node.Status.Conditions && NodeTaints.IsUntroubled(node)) continue;
             var isNew = NodeTaints.Trouble(conditions) is not null && !NodeTaints.IsGivenUp(node);
             var mayGiveUp = isNew && allowance-- > 0;
             plan.Consider(node, () =>

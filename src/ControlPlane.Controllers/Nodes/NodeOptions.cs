@@ -16,6 +16,13 @@ public sealed record NodeOptions
         DefaultToleration = Saturating.Seconds(times.UnreachableTolerationSeconds),
     };
 
+    /// <summary>Null: only leases and status are signs of life.</summary>
+    public BeatListener? Beats { get; init; }
+
+    /// <summary>In a cluster whose nodes would renew more leases than this, beats take the place of the rest. Too
+    /// large: the store does little else. Too small: leases of small clusters look stale.</summary>
+    public double RenewalsPerSecondMax { get; init; } = 50;
+
     /// <summary>Between two looks at all nodes.</summary>
     public TimeSpan SweepPeriod { get; init; } = TimeSpan.FromSeconds(5);
 

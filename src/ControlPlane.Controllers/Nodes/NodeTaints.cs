@@ -66,6 +66,11 @@ internal static class NodeTaints
         _ => NotReady,
     };
 
+    /// <summary>Whether a node needs none of our taints, has none, and drives no pod off: nearly every node.</summary>
+    public static bool IsUntroubled(Node node) => !node.Spec.Unschedulable
+        && node.Status.Conditions.All(condition => condition.IsTrue == (condition.Type == "Ready"))
+        && !node.Spec.Taints.Any(taint => taint.Effect == NoExecute || Ours.Contains(taint.Key));
+
     /// <summary>Whether pods are being driven off.</summary>
     public static bool IsGivenUp(Node node) => GivenUpAt(node) is not null;
 

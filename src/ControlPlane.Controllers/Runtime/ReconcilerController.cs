@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
+using System.Text;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
@@ -15,6 +16,8 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
     // Own writes come back within milliseconds, or within 15 s when a watch is made again. A decision made before that
     // would be made again, and refused by the store. Should one never come back, work goes on.
     private static readonly TimeSpan OwnWritesPatience = TimeSpan.FromMinutes(1);
+
+    private static readonly byte[] KindName = Encoding.UTF8.GetBytes(T.Resource.Kind.Kind);
 
     private readonly TReconciler _reconciler;
     private readonly Informer _primary;
@@ -126,7 +129,8 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
 
     private void WakeOwner(ResourceObject? owned, TimeSpan delay)
     {
-        if (owned is null) return;
+        // Five controllers own pods, and a pod concerns one of them at most.
+        if (owned is null || owned.Json.Span.IndexOf(KindName) < 0) return;
         foreach (var owner in Lineage.Read(owned.Json.Span).Owners)
         {
             if (!owner.IsController || owner.Kind != T.Resource.Kind.Kind || owner.ApiVersion != T.Resource.Kind.ApiVersion) continue;

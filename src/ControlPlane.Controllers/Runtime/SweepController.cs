@@ -12,6 +12,9 @@ internal sealed class SweepController : IController
     // A wave of changes, such as a thousand nodes that register, is a few sweeps and not a thousand.
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(100);
 
+    // Some ten times what a look at one object takes, so that sweeps of a large cluster leave the processor to others.
+    private static readonly TimeSpan PausePerObject = TimeSpan.FromMicroseconds(50);
+
     private readonly ControllerContext _context;
     private readonly TimeSpan _period;
     private readonly Func<World, Plan> _sweep;
@@ -21,7 +24,7 @@ internal sealed class SweepController : IController
     private TaskCompletionSource _woken = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <param name="period">Between two looks when nothing wakes it.</param>
-    /// <param name="reads">The kinds the world holds.</param>
+    /// <param name="reads">The kinds the world holds; first the one of which it looks at every object.</param>
     /// <param name="sweep">Pure; its plan's steps concern unrelated objects, so a refused one does not hold back the
     /// others.</param>
     /// <param name="wakes">A kind whose changes ask for a look at once, or null.</param>
@@ -48,7 +51,8 @@ internal sealed class SweepController : IController
             {
                 var woken = Woken();
                 var again = await SweepAsync(cancellationToken);
-                await Task.Delay(PauseMin, _context.Time, cancellationToken);
+                var pause = PausePerObject * _informers[0].Cache.Count;
+                await Task.Delay(pause > PauseMin ? pause : PauseMin, _context.Time, cancellationToken);
                 await WaitAsync(woken, again < _period ? again.Value : _period, cancellationToken);
             }
         }

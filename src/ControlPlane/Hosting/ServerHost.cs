@@ -28,7 +28,7 @@ internal sealed class ServerHost : IAsyncDisposable
     private EtcdHost? _etcd;
 
     private ServerHost(OpenedStore opened, ApiServerHost api, PkiFolder identity, ServerSettings settings,
-        ConsoleLog log)
+        BeatListener beats, ConsoleLog log)
     {
         _opened = opened;
         _api = api;
@@ -37,9 +37,10 @@ internal sealed class ServerHost : IAsyncDisposable
         PluginHost NewPluginHost(ControllerContext context) => new(
             context, Path.Combine(settings.DataFolder, "plugins"),
             path => AdminKubeConfig.Write(path, [Url], Identity));
+        var nodes = NodeOptions.Of(settings.NodeLoss) with { Beats = beats };
         var controllers = new ControllerRuntime(
             api.Client,
-            new ControllerOptions { CaCertificate = identity.AuthorityPem, Nodes = NodeOptions.Of(settings.NodeLoss) },
+            new ControllerOptions { CaCertificate = identity.AuthorityPem, Nodes = nodes },
             logger: log,
             others: [context => new SchedulingLoop(context), NewPluginHost]);
         _collection = QuietCollection.RunAsync(_stopping.Token);
@@ -86,9 +87,10 @@ internal sealed class ServerHost : IAsyncDisposable
         {
             await loading;
             ServerHost? running = null;
-            var api = await ListenAsync(
-                settings, identity, opened.Store, host => running?.NewDashboardLink(host), log, cancellationToken);
-            var server = running = new ServerHost(opened, api, identity, settings, log);
+            var beats = new BeatListener();
+            var api = await ListenAsync(settings, identity, opened.Store, beats,
+                host => running?.NewDashboardLink(host), log, cancellationToken);
+            var server = running = new ServerHost(opened, api, identity, settings, beats, log);
             try
             {
                 if (settings.EtcdListen is not null && opened.Member is { } member)
@@ -182,8 +184,8 @@ internal sealed class ServerHost : IAsyncDisposable
     }
 
     private static async Task<ApiServerHost> ListenAsync(
-        ServerSettings settings, PkiFolder identity, IReplicatedStore store,
-            Func<string, Uri?> dashboardLink, ConsoleLog log, CancellationToken cancellationToken)
+        ServerSettings settings, PkiFolder identity, IReplicatedStore store, BeatListener beats,
+        Func<string, Uri?> dashboardLink, ConsoleLog log, CancellationToken cancellationToken)
     {
         try
         {
@@ -196,6 +198,7 @@ internal sealed class ServerHost : IAsyncDisposable
                 Nodes = identity.Nodes,
                 DashboardLink = dashboardLink,
                 NodeLoss = settings.NodeLoss,
+                HearBeat = beats.Hear,
                 AllowedOrigins = settings.AllowedOrigins,
                 Yaml = new YamlCodec(),
                 AdvertisedAddress = settings.Advertise,

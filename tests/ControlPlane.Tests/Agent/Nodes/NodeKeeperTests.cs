@@ -14,10 +14,10 @@ public sealed class NodeKeeperTests
 {
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(40);
     private readonly FakeTimeProvider _time = new(new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero));
-    private readonly TestApi _api;
     private readonly List<(NodeKeeper Keeper, WatchedClock Clock)> _living = [];
 
-    public NodeKeeperTests() => _api = new(_time);
+    // On the machine's clock: it gathers writes of leases for a moment, and the test's clock waits for these writes.
+    private readonly TestApi _api = new();
 
     [Fact]
     public async Task A_node_that_was_suspended_longer_than_its_lease_says_at_once_that_it_is_ready()
@@ -102,6 +102,26 @@ public sealed class NodeKeeperTests
         await PassAsync(() => other.WhenRegistered.IsCompletedSuccessfully);
         Assert.InRange(_time.GetUtcNow() - crashedAt, Grace, 2 * Grace);
         Assert.Equal("agent-2", OwnerOfNode());
+    }
+
+    [Fact]
+    public async Task A_lease_rests_while_beats_are_heard_and_is_renewed_within_the_grace_when_answers_stop()
+    {
+        await using var keeper = Keeper("agent-1");
+        keeper.Start();
+        await PassAsync(() => keeper.WhenRegistered.IsCompletedSuccessfully);
+        var (start, before) = (_time.GetUtcNow(), Renewals());
+        await PassAsync(() =>
+        {
+            keeper.Heed(new(_time.GetUtcNow(), 0, 1, [], LeaseSeconds: 1000));
+            return _time.GetUtcNow() >= start + (2 * Grace);
+        });
+        Assert.Equal(before, Renewals());
+
+        var lastHeard = _time.GetUtcNow();
+        await PassAsync(() => Renewals() > before);
+        Assert.InRange(_time.GetUtcNow() - lastHeard, TimeSpan.Zero, Grace * 3 / 4);
+        Assert.Equal(0, StatusWrites());
     }
 
     private NodeKeeper Keeper(string agentId)
