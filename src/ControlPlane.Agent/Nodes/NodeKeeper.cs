@@ -147,7 +147,20 @@ internal sealed class NodeKeeper : IAsyncDisposable
         if (kept.Heard is not { } heard) return false;
         if (heard.SentAt > kept.RenewedAt) kept.RenewedAt = kept.LookedAt = heard.SentAt;
         return due - heard.SentAt < 2 * _pace.Interval && due - kept.LeaseWrittenAt < LeaseIntervalOf(kept)
-            && !kept.HasFailed && kept.Pressure == _pressure();
+            && !kept.HasFailed && !HasOtherPressure(kept);
+    }
+
+    private bool HasOtherPressure(KeptNode kept)
+    {
+        try
+        {
+            return kept.Pressure != _pressure();
+        }
+        catch (Exception unreadable) when (unreadable is IOException or UnauthorizedAccessException)
+        {
+            // The disk cannot be asked now. Renewals must go on all the same.
+            return false;
+        }
     }
 
     // Nodes that registered together do not come back together.
@@ -264,7 +277,7 @@ internal sealed class NodeKeeper : IAsyncDisposable
             await RenewLeaseAsync(kept, cancellationToken);
             wasSilent = wasSilent || await IsCalledUnreadyAsync(kept, cancellationToken);
             var statusAge = _time.GetUtcNow() - kept.StatusWrittenAt;
-            if (wasSilent || kept.Pressure != _pressure()
+            if (wasSilent || HasOtherPressure(kept)
                 || (statusAge >= _options.StatusInterval && statusAge / RenewalsPerStatusMin >= LeaseIntervalOf(kept)))
             {
                 // After a silence the control plane may have called the node unknown: say at once that it is ready.

@@ -1,5 +1,4 @@
 using ControlPlane.Scheduler.Columns;
-using ControlPlane.Scheduler.Kernels;
 using ControlPlane.Scheduler.Packing;
 
 namespace ControlPlane.Scheduler.Rounds;
