@@ -13,7 +13,7 @@ internal sealed class ControlGroup
     private const string Family = "controlplane";
 
     // Kubernetes' own: a container that reaches its limit of processor time pauses for the rest of this time.
-    private const long PeriodMicroseconds = 100_000;
+    public const long PeriodMicroseconds = 100_000;
 
     // The kernel takes no less.
     private const long QuotaMinMicroseconds = 1_000;
@@ -28,6 +28,14 @@ internal sealed class ControlGroup
     {
         (_root, _name) = (root, name);
         _isUnified = File.Exists(Path.Combine(root, "cgroup.controllers"));
+    }
+
+    /// <summary>The processor time that a limit of CPU allows in each period.</summary>
+    public static long QuotaMicroseconds(Quantity processors)
+    {
+        // More than the machine has is no limit, and the kernel refuses very large numbers.
+        var wanted = Math.Min(processors.MilliValue, Environment.ProcessorCount * 1000L);
+        return Math.Max(QuotaMinMicroseconds, wanted * PeriodMicroseconds / 1000);
     }
 
     /// <summary>Makes the group.</summary>
@@ -59,9 +67,7 @@ internal sealed class ControlGroup
 
         if (limits.TryGetValue("cpu", out var processors))
         {
-            // More than the machine has is no limit, and the kernel refuses very large numbers.
-            var wanted = Math.Min(processors.MilliValue, Environment.ProcessorCount * 1000L);
-            var quota = Math.Max(QuotaMinMicroseconds, wanted * PeriodMicroseconds / 1000);
+            var quota = QuotaMicroseconds(processors);
             if (_isUnified)
             {
                 Write("cpu", "cpu.max", string.Create(CultureInfo.InvariantCulture, $"{quota} {PeriodMicroseconds}"));

@@ -13,8 +13,6 @@ namespace ControlPlane.Agent.Oci;
 /// <param name="data">The agent's folder, absolute.</param>
 internal sealed class CriConfigs(string data)
 {
-    private const long PeriodMicroseconds = 100_000, QuotaMinMicroseconds = 1_000;
-
     /// <summary>They mark what belongs to this agent: containerd may serve others too.</summary>
     public Dictionary<string, string> Labels { get; } = new() { ["controlplane.dev/agent"] = data };
 
@@ -75,12 +73,11 @@ internal sealed class CriConfigs(string data)
     private static RunLimits LimitsOf(Container container)
     {
         Quantity Limit(string name) => Quantity.Parse(container.Resources?.Limits?.GetValueOrDefault(name) ?? "0");
-        var cpuMilli = Math.Min(Limit("cpu").MilliValue, Environment.ProcessorCount * 1000L);
         return new()
         {
             MemoryBytes = Limit("memory").Value,
-            CpuPeriod = PeriodMicroseconds,
-            CpuQuota = cpuMilli == 0 ? 0 : Math.Max(QuotaMinMicroseconds, cpuMilli * PeriodMicroseconds / 1000),
+            CpuPeriod = ControlGroup.PeriodMicroseconds,
+            CpuQuota = Limit("cpu").IsZero ? 0 : ControlGroup.QuotaMicroseconds(Limit("cpu")),
         };
     }
 
