@@ -102,6 +102,7 @@ internal sealed class ReplicaCore
         AskForReads();
         _membership.Advance(_effects);
         if (!_effects.IsEmpty) CarryOut();
+        SaveSnapshotIfDue();
         _reads.Complete(_node.Applied, _state.View);
         CompleteCallers();
     }
@@ -461,7 +462,6 @@ internal sealed class ReplicaCore
         foreach (var lease in _state.TouchedLeases) _leases.Follow(lease, _state.View.GetLease(lease));
         _state.ForgetTouchedLeases();
         _rim.Publish(_state.View);
-        SaveSnapshotIfDue();
     }
 
     private void Answer(IReadOnlyList<Answer> answers)
@@ -514,6 +514,7 @@ internal sealed class ReplicaCore
     private void Reply((ReplicaId Peer, ulong Incarnation, ulong Ask) asker, LogIndex? index) =>
         _rim.Send(new PeerMessage.AnswerRead(_node.Self, asker.Peer, asker.Incarnation, asker.Ask, index));
 
+    // Asked in every turn: one may have become due while the last was written, and no further entry need come.
     private void SaveSnapshotIfDue()
     {
         if (!_snapshots.IsDue) return;

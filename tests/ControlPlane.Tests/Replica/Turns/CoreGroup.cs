@@ -95,6 +95,9 @@ internal sealed class CoreGroup
         /// <summary>While true, nothing that is written becomes durable.</summary>
         public bool IsDiskHeld { get; set; }
 
+        /// <summary>Gets the news of saved snapshots instead of the member. Null: the member gets it.</summary>
+        public List<TurnInput>? HeldSnapshots { get; set; }
+
         /// <summary>Hands in a command; its outcome when there is one.</summary>
         public Func<ProposalOutcome?> Propose(Command command)
         {
@@ -150,7 +153,7 @@ internal sealed class CoreGroup
             Inbox.Add(new TurnInput.SnapshotSent(message.To, Delivered: false));
 
         void IReplicaRim.SaveSnapshot(ReplicaImage image) =>
-            Inbox.Add(new TurnInput.SnapshotSaved(image.Mark, image.View.LiveBytes));
+            (HeldSnapshots ?? Inbox).Add(new TurnInput.SnapshotSaved(image.Mark, image.View.LiveBytes));
 
         void IReplicaRim.CompactLog(LogIndex newBase)
         {

@@ -27,6 +27,20 @@ public sealed class SlowDiskTests
     }
 
     [Fact]
+    public void A_snapshot_that_became_due_while_the_last_was_written_follows_without_a_further_write()
+    {
+        var group = new CoreGroup(1, TurnOptions.Usual with { SnapshotEntries = 10 });
+        group.TickUntil(() => group.Members[0].Core.Node.IsReady);
+        var held = group.Leader.HeldSnapshots = [];
+        for (var number = 0; number < 30; number++) group.Leader.Propose(Always(Put("a", $"{number}")));
+
+        group.Leader.Inbox.Add(Assert.Single(held));
+        group.Settle();
+
+        Assert.Equal(2, held.Count);
+    }
+
+    [Fact]
     public void A_leader_whose_disk_is_full_hands_over_and_writes_go_on_elsewhere()
     {
         var full = _group.Leader;
