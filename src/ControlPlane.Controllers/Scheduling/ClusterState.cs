@@ -406,20 +406,25 @@ internal sealed class ClusterState
         else
         {
             // Its place in the order may change with it.
-            if (pod is not null) Move(pod, SchedulingPhase.Uncounted, null);
-            else pod = New(item, view);
-            pod.Renew(item, ClassOf(view));
-            Move(pod, SchedulingPhase.Waiting, null);
+            if (pod is not null)
+            {
+                Move(pod, SchedulingPhase.Uncounted, null);
+                pod.Renew(item, ClassOf(view));
+            }
+
+            Move(pod ?? New(item, view), SchedulingPhase.Waiting, null);
         }
     }
 
     /// <summary>Takes over the new state of a pod that has a node.</summary>
     private void Follow(ScheduledPod pod, ResourceObject item)
     {
+        var (before, now) = (pod.Pod.As<Pod>().Metadata, item.As<Pod>().Metadata);
         pod.Renew(item);
         FollowLeaving(pod);
         // Its labels may be others, and when it is being deleted it counts no more for some.
-        if (_classes.Neighbours.Count > 0) Reclassify(pod);
+        var isSame = ReferenceEquals(before.Labels, now.Labels) && before.IsBeingDeleted == now.IsBeingDeleted;
+        if (!isSame && _classes.Neighbours.Count > 0) Reclassify(pod);
     }
 
     private void FollowLeaving(ScheduledPod pod)

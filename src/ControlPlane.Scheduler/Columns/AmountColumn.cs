@@ -1,4 +1,5 @@
 using System.Numerics;
+using System.Runtime.CompilerServices;
 
 namespace ControlPlane.Scheduler.Columns;
 
@@ -9,8 +10,8 @@ internal sealed class AmountColumn
     // Fine enough to tell nodes apart, and small enough that the sum over 64 resources fits into 32 bits.
     private const int ShortBits = 24;
 
-    // More than any node has, and less than nothing.
-    private const int ShortLimit = 1 << (ShortBits + 1);
+    /// <summary>More than any node has; below zero, less than nothing.</summary>
+    public const int ShortLimit = 1 << (ShortBits + 1);
 
     private readonly bool _isScaled;
     private int _shift;
@@ -26,6 +27,9 @@ internal sealed class AmountColumn
 
     public int[] Short { get; private set; }
 
+    /// <summary>The bits by which an amount is moved to the left to become a short one.</summary>
+    public int Shift => _shift;
+
     public void Set(int row, long amount)
     {
         Exact[row] = amount;
@@ -35,6 +39,7 @@ internal sealed class AmountColumn
     public void Add(int row, long change) => Set(row, Exact[row] + change);
 
     /// <summary>An amount as <see cref="Short"/> holds it.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public int ShortOf(long amount) => _shift < 0
         ? (int)Math.Clamp(amount >> -_shift, -ShortLimit, ShortLimit)
         : (int)Math.Clamp(amount, -(ShortLimit >> _shift), ShortLimit >> _shift) << _shift;

@@ -133,6 +133,8 @@ public sealed class NodeTable
     /// <summary>The most that one node has of a resource, used or free.</summary>
     public long LargestOf(int resource) => _allocatable[resource].Take(RowCount).Append(0).Max();
 
+    internal RowSieve Sieve => field ??= new(this);
+
     /// <summary>The GPUs one by one.</summary>
     internal GpuColumn Gpus { get; } = new();
 

@@ -13,6 +13,7 @@ public sealed class Topology
     private int[] _sums = [];
     private bool[] _marks = [];
     private int _factsSeen = -1;
+    private (int FactsVersion, bool IsTrue) _byNode = (-1, false);
 
     internal Topology(NodeTable table, string label) => (_table, Label) = (table, label);
 
@@ -25,6 +26,23 @@ public sealed class Topology
         {
             DomainOfRows();
             return _domains.Count;
+        }
+    }
+
+    /// <summary>Whether every node is a domain of its own, as by its host name.</summary>
+    internal bool IsByNode
+    {
+        get
+        {
+            if (_byNode.FactsVersion == _table.FactsVersion) return _byNode.IsTrue;
+            var nodeCounts = Zeros();
+            foreach (var domain in DomainOfRows())
+            {
+                if (domain != None) nodeCounts[domain]++;
+            }
+
+            _byNode = (_table.FactsVersion, nodeCounts.Count(1) == _table.NodeCount);
+            return _byNode.IsTrue;
         }
     }
 

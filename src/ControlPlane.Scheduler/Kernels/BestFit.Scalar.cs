@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace ControlPlane.Scheduler.Kernels;
 
 /// <summary>The definition of <see cref="BestFit"/>.</summary>
@@ -13,6 +15,20 @@ internal static class BestFitScalar
             if ((eligible[row >> 3] >> (row & 7) & 1) == 0 || !demand.Fits(row)) continue;
             var score = isSpreading ? ~demand.FreeOf(row) : demand.FreeOf(row);
             if (score < bestScore) (best, bestScore) = (row, score);
+        }
+
+        return best;
+    }
+
+    /// <summary>The same among a few rows, which are in order.</summary>
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    public static int Choose(Demand demand, ReadOnlySpan<int> rows, bool isSpreading)
+    {
+        var (best, bestScore, flip) = (BestFit.None, int.MaxValue, isSpreading ? -1 : 0);
+        foreach (var row in rows)
+        {
+            var score = demand.FreeOf(row) ^ flip;
+            if (score < bestScore && demand.Fits(row)) (best, bestScore) = (row, score);
         }
 
         return best;

@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace ControlPlane.Scheduler.Kernels;
 
 /// <summary>The amounts that a pod asks for, beside those that the nodes have free: one dimension for each resource,
@@ -23,6 +25,7 @@ internal readonly ref struct Demand(ReadOnlySpan<long[]> free, ReadOnlySpan<long
     public bool IsExact => isExact;
 
     /// <summary>Whether a row has enough of everything.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool Fits(int row)
     {
         for (var dimension = 0; dimension < Free.Length; dimension++)
@@ -35,8 +38,11 @@ internal readonly ref struct Demand(ReadOnlySpan<long[]> free, ReadOnlySpan<long
 
     /// <summary>The free amounts of a row, brought to a common size and added. What the pod takes of them is the same
     /// everywhere.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public int FreeOf(int row)
     {
+        // Nearly every pod asks for CPU, memory and a place among the pods.
+        if (ShortFree is [var first, var second, var third]) return first[row] + second[row] + third[row];
         var sum = 0;
         foreach (var column in ShortFree) sum += column[row];
         return sum;

@@ -11,5 +11,11 @@ public sealed class AwayRule(PodSet pods, Topology topology, bool isTheirs) : Ne
 {
     protected override bool NeedsDomain => false;
 
+    internal override void Close(Span<byte> rows)
+    {
+        if (Topology.IsByNode) Pods.CloseOwnRows(rows);
+        else base.Close(rows);
+    }
+
     protected override (int Least, int Most) BoundsOf(ReadOnlySpan<int> counts) => (0, 0);
 }

@@ -19,6 +19,12 @@ public sealed class PodSet
         else _countOn[row] = count;
     }
 
+    /// <summary>Clears the bits of the rows that have one of these pods.</summary>
+    internal void CloseOwnRows(Span<byte> rows)
+    {
+        foreach (var row in _countOn.Keys) RowBits.Set(rows, row, false);
+    }
+
     /// <summary>The number of these pods in each domain. Valid until the topology counts again.</summary>
     internal Span<int> CountIn(Topology topology)
     {

@@ -24,6 +24,7 @@ internal sealed class FillTable(int cpuMilli, int memoryMib)
     private static readonly double[] Decay = DecayOf(1024);
 
     private readonly double[] _left = new double[(Cells + 2) * (Cells + 2)];
+    private readonly List<(double Cpu, double Memory, double Group, double Count)> _pods = [];
     private readonly int[] _values = new int[CellCount];
     private readonly float _cpuScale = (Side - 1f) / cpuMilli;
     private readonly float _memoryScale = (Side - 1f) / memoryMib;
@@ -39,7 +40,7 @@ internal sealed class FillTable(int cpuMilli, int memoryMib)
     /// <param name="part">The CPU of such a node, as a part of that of the largest.</param>
     public void Learn(IReadOnlyList<PodSize> mix, double cpuWeight, double part)
     {
-        var pods = new List<(double Cpu, double Memory, double Group, double Count)>();
+        _pods.Clear();
         foreach (var size in mix)
         {
             var cpu = (double)size.CpuMilli * Cells / cpuMilli;
@@ -47,7 +48,7 @@ internal sealed class FillTable(int cpuMilli, int memoryMib)
             if (cpu + memory <= 0) continue;
             // Tiny pods come in groups that fill a cell.
             var group = Math.Max(1, 1 / Math.Max(cpu, memory));
-            pods.Add((cpu, memory, group, size.SeenCount / group));
+            _pods.Add((cpu, memory, group, size.SeenCount / group));
         }
 
         for (var cpuFree = 0; cpuFree <= Cells; cpuFree++)
@@ -55,7 +56,7 @@ internal sealed class FillTable(int cpuMilli, int memoryMib)
             for (var memoryFree = 0; memoryFree <= Cells; memoryFree++)
             {
                 var (weights, sum) = (0.0, 0.0);
-                foreach (var (cpu, memory, group, count) in pods)
+                foreach (var (cpu, memory, group, count) in _pods)
                 {
                     if (cpu > cpuFree + 1e-9 || memory > memoryFree + 1e-9) continue;
                     var left = LeftAt(

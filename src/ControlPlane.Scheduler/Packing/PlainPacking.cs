@@ -34,6 +34,9 @@ internal sealed class PlainPacking
     private readonly NodeTable _table;
     private readonly KeptPlainNodes _kept;
     private readonly Dictionary<(int Cpu, int Memory), PodSize> _sizes = [];
+
+    // The most frequent sizes, in that order.
+    private readonly List<PodSize> _mix = [];
     private List<(int Cpu, int Memory)> _nodeSizes = [];
     private List<FillTable> _tables = [];
     private byte[] _tableOf = [];
@@ -123,6 +126,25 @@ internal sealed class PlainPacking
         return best;
     }
 
+    /// <summary>The same among the rows that a <see cref="RowSieve"/> has left.</summary>
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    public int Choose(PodShape pod, PlainPackingState state, in Demand demand, ReadOnlySpan<int> rows)
+    {
+        var (best, bestScore) = (BestFit.None, long.MaxValue);
+        if (_movesOf != pod) Measure(pod);
+        var (cells, tables, moves, values) = (_cellOf, _tableOf, _moves, _values);
+        foreach (var row in rows)
+        {
+            // A row with too little room may come to lie below the first cell.
+            var after = cells[row] - moves[tables[row]];
+            if (after < 0 || Growth(values[after], values[cells[row]]) + demand.FreeOf(row) >= bestScore) continue;
+            var score = demand.Fits(row) ? ScoreOf(pod, state, demand, row) : long.MaxValue;
+            if (score < bestScore) (best, bestScore) = (row, score);
+        }
+
+        return best;
+    }
+
     /// <summary>The score of a row that has room. The least is the best.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public long ScoreOf(PodShape pod, PlainPackingState state, in Demand demand, int row)
@@ -133,8 +155,9 @@ internal sealed class PlainPacking
 
     // Below zero: less stays empty than before.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private long GrowthOf(int row) =>
-        (long)((_values[_cellOf[row] - _moves[_tableOf[row]]] - _values[_cellOf[row]]) >> GrowthBits) << FreeBits;
+    private long GrowthOf(int row) => Growth(_values[_cellOf[row] - _moves[_tableOf[row]]], _values[_cellOf[row]]);
+
+    private static long Growth(int after, int before) => (long)((after - before) >> GrowthBits) << FreeBits;
 
     private void Measure(PodShape pod)
     {
@@ -209,8 +232,16 @@ internal sealed class PlainPacking
 
     private void Learn(List<FillTable> tables)
     {
-        List<PodSize> mix = [.. _sizes.Values.OrderByDescending(size => size.SeenCount).Take(MixMax)];
-        foreach (var table in tables) table.Learn(mix, CpuWeight(), table.CpuMilli / _largest.Cpu);
+        _mix.Clear();
+        foreach (var size in _sizes.Values)
+        {
+            var place = _mix.Count;
+            while (place > 0 && _mix[place - 1].SeenCount < size.SeenCount) place--;
+            _mix.Insert(place, size);
+            if (_mix.Count > MixMax) _mix.RemoveAt(MixMax);
+        }
+
+        foreach (var table in tables) table.Learn(_mix, CpuWeight(), table.CpuMilli / _largest.Cpu);
         CopyValues();
     }
 

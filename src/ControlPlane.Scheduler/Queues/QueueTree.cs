@@ -219,7 +219,7 @@ public sealed class QueueTree
             for (var node = queue; node is not null; node = node.Parent)
             {
                 if (node.Used.Length <= slot) node.Used = Longer(node.Used, slot);
-                node.Used[slot] += podCount * (Int128)amount;
+                node.Used[slot] += Math.BigMul(podCount, amount);
             }
         }
 

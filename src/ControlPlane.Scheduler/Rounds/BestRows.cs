@@ -38,7 +38,7 @@ internal sealed class BestRows
             || (table.ChangeCount - _lookedAt) * look.RowsPerChange >= table.RowCount;
         var isCurrent = _seenAt == _lookedAt;
         _lookedAt = table.ChangeCount;
-        if (isRare) return look.Choose(eligible, 0, table.RowCount, out _);
+        if (isRare) return look.ChooseOfAll(table, eligible);
         if (isCurrent) FollowChanges(table, look, eligible);
         else for (var chunk = 0; chunk < _rows.Length; chunk++) LookAt(chunk, table, look, eligible);
         _seenAt = table.ChangeCount;

@@ -11,9 +11,7 @@ namespace ControlPlane.Scheduler.Rounds;
 /// class and node, not once a pod. A class belongs to one table.</summary>
 public sealed class PodClass
 {
-    private byte[] _eligible = [];
-    private byte[] _preferred = [];
-    private int _factsSeen = -1;
+    private AdmittedRows? _admitted;
     private long _noRoomAt;
     private (long Capacity, bool IsPossible) _possible;
 
@@ -100,7 +98,7 @@ public sealed class PodClass
 
     internal PodShape Shape { get; }
 
-    /// <summary>Finds the best of <see cref="PreferredRows"/>.</summary>
+    /// <summary>Finds the best of <see cref="AdmittedRows.Preferred"/>.</summary>
     internal BestRows BestPreferred { get; } = new();
 
     /// <summary>Finds the best of <see cref="EligibleRows"/>.</summary>
@@ -113,24 +111,16 @@ public sealed class PodClass
     /// <summary>The same for the short amounts.</summary>
     internal int[][] ShortColumns { get; }
 
-    /// <summary>The number of rows that are eligible but not preferred.</summary>
-    internal int AvoidedCount { get; private set; }
-
-    /// <summary>One bit a row: whether the constraints admit the node. Brought up to date with the table
-    /// first.</summary>
-    internal ReadOnlySpan<byte> EligibleRows(NodeTable table)
+    /// <summary>The nodes that the constraints admit, brought up to date with the table.</summary>
+    internal AdmittedRows AdmittedIn(NodeTable table)
     {
-        Renew(table);
-        return _eligible;
+        _admitted ??= AdmittedRows.Of(table, Constraints);
+        _admitted.Renew(table);
+        return _admitted;
     }
 
-    /// <summary>One bit a row: eligible, and without a taint that asks such pods to go elsewhere if they can. Brought
-    /// up to date with the table first.</summary>
-    internal ReadOnlySpan<byte> PreferredRows(NodeTable table)
-    {
-        Renew(table);
-        return _preferred;
-    }
+    /// <summary>The same, one bit a row.</summary>
+    internal ReadOnlySpan<byte> EligibleRows(NodeTable table) => AdmittedIn(table).Eligible;
 
     /// <summary>One bit a row: the node takes such pods if it has room.</summary>
     internal byte[] OpenRows(NodeTable table)
@@ -152,29 +142,5 @@ public sealed class PodClass
         var version = table.RoomVersion;
         foreach (var rule in Neighbours.Rules) version += rule.Pods.Version;
         return version;
-    }
-
-    private void Renew(NodeTable table)
-    {
-        if (_factsSeen == table.FactsVersion) return;
-        var needed = BestFit.Padded(table.RowCount) / 8;
-        if (_eligible.Length < needed)
-        {
-            Array.Resize(ref _eligible, needed * 2);
-            Array.Resize(ref _preferred, needed * 2);
-        }
-
-        foreach (var row in table.Unseen(ref _factsSeen)) Look(table, row);
-    }
-
-    private void Look(NodeTable table, int row)
-    {
-        var facts = table.FactsOf(row);
-        var isEligible = facts is not null && Constraints.Refusal(facts) is null;
-        var isPreferred = isEligible && !Constraints.Avoids(facts!);
-        var wasAvoided = RowBits.Has(_eligible, row) && !RowBits.Has(_preferred, row);
-        RowBits.Set(_eligible, row, isEligible);
-        RowBits.Set(_preferred, row, isPreferred);
-        AvoidedCount += (isEligible && !isPreferred ? 1 : 0) - (wasAvoided ? 1 : 0);
     }
 }

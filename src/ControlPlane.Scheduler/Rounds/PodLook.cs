@@ -1,3 +1,5 @@
+using System.Runtime.InteropServices;
+using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Kernels;
 using ControlPlane.Scheduler.Packing;
 
@@ -9,18 +11,31 @@ namespace ControlPlane.Scheduler.Rounds;
 /// <param name="state">Of packing.</param>
 internal readonly ref struct PodLook(PodClass pod, Demand demand, PlainPacking? packing, PlainPackingState state)
 {
+    // Vectors read so many rows in the time that one row takes alone.
+    private const int RowsPerCandidate = 4;
+
     public Demand Demand { get; } = demand;
 
     /// <summary>Two looks in one state give a node the same score, as long as its free amounts are the same.</summary>
     public PlainPackingState State => state;
 
-    /// <summary>The number of rows that <see cref="Choose"/> reads in the time of one <see cref="ScoreOf"/>.</summary>
-    public int RowsPerChange => packing is null ? 32 : 8;
+    /// <summary>The number of rows that a look at all of them passes in the time of one <see cref="ScoreOf"/>.</summary>
+    public int RowsPerChange => packing is null ? 64 : 32;
 
     /// <summary>The score that <see cref="Choose"/> gives a row. <see cref="long.MaxValue"/>: it has no room.</summary>
     public long ScoreOf(int row) => !Demand.Fits(row) ? long.MaxValue
         : packing is not null ? packing.ScoreOf(pod.Shape, state, Demand, row)
         : pod.IsSpreading ? ~Demand.FreeOf(row) : Demand.FreeOf(row);
+
+    /// <summary>Chooses among all rows.</summary>
+    public int ChooseOfAll(NodeTable table, ReadOnlySpan<byte> eligible)
+    {
+        var left = table.Sieve.Sift(pod.Dimensions, eligible, out var count);
+        if (packing is not null) return packing.Choose(pod.Shape, state, Demand, table.Sieve.List(left));
+        return count * RowsPerCandidate > table.RowCount
+            ? Choose(MemoryMarshal.AsBytes(left), 0, table.RowCount, out _)
+            : BestFitScalar.Choose(Demand, table.Sieve.List(left), pod.IsSpreading);
+    }
 
     /// <summary>Chooses among some rows.</summary>
     /// <param name="eligible">One bit a row.</param>

@@ -17,8 +17,16 @@ public static class Round
         NodePacking? packing = null)
     {
         table.TrimChanges();
-        tree.Begin();
         var chooser = new RowChooser(table, packing);
+        if (lines is [{ Pods.IsEmpty: false, Gangs.Count: 0 } only] && !QueueTree.IsLimited(only.Queue))
+        {
+            // No share needs to be computed.
+            only.Begin(0);
+            PlaceRest(tree, only, chooser, placementsMax);
+            return;
+        }
+
+        tree.Begin();
         var openCount = 0;
         for (var index = 0; index < lines.Count; index++)
         {

@@ -50,7 +50,7 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
 
     private int Choose(PodClass wanted)
     {
-        var preferred = wanted.PreferredRows(table);
+        var admitted = wanted.AdmittedIn(table);
         var dimensions = wanted.Dimensions;
         var (free, shortFree, isExact) = (wanted.Columns, wanted.ShortColumns, true);
         Span<long> request = stackalloc long[dimensions.Length];
@@ -59,7 +59,7 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
         {
             var (resource, amount) = dimensions[dimension];
             var column = table.FreeColumn(resource);
-            (free[dimension], shortFree[dimension]) = (column.Exact, column.Short);
+            if (free[dimension] != column.Exact) (free[dimension], shortFree[dimension]) = (column.Exact, column.Short);
             (request[dimension], shortRequest[dimension]) = (amount, column.ShortOf(amount));
             isExact &= column.IsWhole(amount);
         }
@@ -69,10 +69,10 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
             : null;
         var look = new PodLook(wanted, new(free, request, shortFree, shortRequest, isExact),
             plain, plain?.StateFor(wanted.Shape) ?? default);
-        var row = Best(wanted, look, preferred, isPreferred: true);
+        var row = Best(wanted, look, admitted.Preferred, isPreferred: true);
         // Only when none of those has room is a node taken that would rather be spared (PreferNoSchedule).
-        return row == BestFit.None && wanted.AvoidedCount > 0
-            ? Best(wanted, look, wanted.EligibleRows(table), isPreferred: false)
+        return row == BestFit.None && admitted.AvoidedCount > 0
+            ? Best(wanted, look, admitted.Eligible, isPreferred: false)
             : row;
     }
 
@@ -104,7 +104,7 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
             var others = space.AsSpan(length, length);
             open.CopyTo(others);
             if (isPacking) packing!.Gpus.Spare(others);
-            row = look.Choose(others, 0, table.RowCount, out _);
+            row = look.ChooseOfAll(table, others);
         }
 
         if (isPacking && row == BestFit.None) row = packing!.Gpus.Choose(wanted.Shape, open, out _chosenGpus);

@@ -1,0 +1,104 @@
+using System.Collections.Immutable;
+using System.Numerics;
+using System.Runtime.InteropServices;
+
+namespace ControlPlane.Scheduler.Columns;
+
+/// <summary>Rules out, 64 at a time, rows that cannot be the best for a pod: those with too little CPU or memory, and
+/// those that equal the row before them, which wins the tie. A packed cluster has mostly full nodes and empty ones, so
+/// few rows are left to be scored. All classes of pods share it.</summary>
+internal sealed class RowSieve(NodeTable table)
+{
+    private RoomLevels? _cpu;
+    private RoomLevels? _memory;
+
+    // Rows that have as much of everything as the row before them, free and in all.
+    private ulong[] _twins = [];
+    private ulong[] _left = [];
+    private int[] _rows = [];
+    private long _changesSeen = -1;
+
+    /// <summary>The eligible rows that may be the best, one bit each. Valid until the next call.</summary>
+    /// <param name="count">Out: their number.</param>
+    public ReadOnlySpan<ulong> Sift(ImmutableArray<ResourceAmount> requests, ReadOnlySpan<byte> eligible, out int count)
+    {
+        Follow();
+        var cpu = _cpu!.RowsWith(NodeTable.AmountOf(requests, NodeTable.CpuResource));
+        var memory = _memory!.RowsWith(NodeTable.AmountOf(requests, NodeTable.MemoryResource));
+        var left = _left.AsSpan(0, (table.RowCount + 63) / 64);
+        eligible[..((table.RowCount + 7) / 8)].CopyTo(MemoryMarshal.AsBytes(left));
+        var (twins, found) = (_twins, 0);
+        for (var word = 0; word < left.Length; word++)
+        {
+            var open = left[word] & cpu[word] & memory[word];
+            found += BitOperations.PopCount(left[word] = open & ~(twins[word] & (open << 1)));
+        }
+
+        count = found;
+        return left;
+    }
+
+    /// <summary>The rows that <see cref="Sift"/> has left, in order. Valid until the next call.</summary>
+    public ReadOnlySpan<int> List(ReadOnlySpan<ulong> left)
+    {
+        if (_rows.Length <= left.Length * 64) _rows = new int[(_left.Length + 1) * 64];
+        var count = 0;
+        for (var word = 0; word < left.Length; word++)
+        {
+            var (open, at, first) = (left[word], count, word * 64);
+            count += BitOperations.PopCount(open);
+
+            // Four at a time, whether the word has so many or not: the next word overwrites the surplus. A loop that
+            // ends after a different number each time costs a wrongly predicted branch for each word.
+            do
+            {
+                var four = _rows.AsSpan(at, 4);
+                four[0] = first + BitOperations.TrailingZeroCount(open);
+                four[1] = first + BitOperations.TrailingZeroCount(open &= open - 1);
+                four[2] = first + BitOperations.TrailingZeroCount(open &= open - 1);
+                four[3] = first + BitOperations.TrailingZeroCount(open &= open - 1);
+                at += 4;
+            }
+            while ((open &= open - 1) != 0);
+        }
+
+        return _rows.AsSpan(0, count);
+    }
+
+    private void Follow()
+    {
+        if (table.RowCount > _twins.Length * 64 || _cpu?.IsValid != true || _memory?.IsValid != true)
+        {
+            // With room for an eighth more nodes.
+            var wordCount = (table.RowCount / 56) + 1;
+            _cpu = new(table.FreeColumn(NodeTable.CpuResource), wordCount);
+            _memory = new(table.FreeColumn(NodeTable.MemoryResource), wordCount);
+            (_twins, _left, _changesSeen) = (new ulong[wordCount], new ulong[wordCount], -1);
+        }
+
+        var twins = MemoryMarshal.AsBytes(_twins.AsSpan());
+        foreach (var row in table.ChangedSince(_changesSeen))
+        {
+            _cpu.Follow(row);
+            _memory.Follow(row);
+            if (row > 0) RowBits.Set(twins, row, IsTwin(row));
+            if (row + 1 < table.RowCount) RowBits.Set(twins, row + 1, IsTwin(row + 1));
+        }
+
+        _changesSeen = table.ChangeCount;
+    }
+
+    private bool IsTwin(int row)
+    {
+        for (var resource = 0; resource < table.ResourceCount; resource++)
+        {
+            if (table.FreeOf(row, resource) != table.FreeOf(row - 1, resource)
+                || table.AllocatableOf(row, resource) != table.AllocatableOf(row - 1, resource))
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+}

@@ -1,0 +1,55 @@
+using System.Runtime.CompilerServices;
+using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Kernels;
+
+namespace ControlPlane.Scheduler.Constraints;
+
+/// <summary>The nodes that some constraints admit. Classes that differ only in their requests share them, so a pod of
+/// a new size asks no node for its labels and taints.</summary>
+internal sealed class AdmittedRows(PlacementConstraints constraints)
+{
+    // By identity, and for as long as both table and constraints are in use.
+    private static readonly ConditionalWeakTable<NodeTable, ConditionalWeakTable<PlacementConstraints, AdmittedRows>>
+        Known = [];
+
+    private byte[] _eligible = [];
+    private byte[] _preferred = [];
+    private int _factsSeen = -1;
+
+    /// <summary>One bit a row: whether the constraints admit the node.</summary>
+    public ReadOnlySpan<byte> Eligible => _eligible;
+
+    /// <summary>One bit a row: eligible, and without a taint that asks such pods to go elsewhere if they can.</summary>
+    public ReadOnlySpan<byte> Preferred => _preferred;
+
+    /// <summary>The number of rows that are eligible but not preferred.</summary>
+    public int AvoidedCount { get; private set; }
+
+    public static AdmittedRows Of(NodeTable table, PlacementConstraints constraints) =>
+        Known.GetOrCreateValue(table).GetOrAdd(constraints, static asked => new(asked));
+
+    /// <summary>Follows the nodes that have changed.</summary>
+    public void Renew(NodeTable table)
+    {
+        if (_factsSeen == table.FactsVersion) return;
+        var needed = BestFit.Padded(table.RowCount) / 8;
+        if (_eligible.Length < needed)
+        {
+            Array.Resize(ref _eligible, needed * 2);
+            Array.Resize(ref _preferred, needed * 2);
+        }
+
+        foreach (var row in table.Unseen(ref _factsSeen)) Look(table, row);
+    }
+
+    private void Look(NodeTable table, int row)
+    {
+        var facts = table.FactsOf(row);
+        var isEligible = facts is not null && constraints.Refusal(facts) is null;
+        var isPreferred = isEligible && !constraints.Avoids(facts!);
+        var wasAvoided = RowBits.Has(_eligible, row) && !RowBits.Has(_preferred, row);
+        RowBits.Set(_eligible, row, isEligible);
+        RowBits.Set(_preferred, row, isPreferred);
+        AvoidedCount += (isEligible && !isPreferred ? 1 : 0) - (wasAvoided ? 1 : 0);
+    }
+}
