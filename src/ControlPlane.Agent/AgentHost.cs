@@ -16,6 +16,7 @@ using ControlPlane.Agent.Simulation;
 using ControlPlane.Agent.Streams;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Agent.Volumes;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Client.Informers;
@@ -48,6 +49,7 @@ public sealed class AgentHost : IAsyncDisposable
     private readonly ImageCollector? _collector;
     private readonly ShortageWatch? _shortages;
     private readonly NetworkWatch? _networkWatch;
+    private readonly PodTrimmer _trimmer = new();
     private readonly CancellationTokenSource _stopping = new();
 
     // Pods of an earlier agent that the API has not been asked about yet.
@@ -75,8 +77,8 @@ public sealed class AgentHost : IAsyncDisposable
             ?? new SimulatedRuntime(_deadlines, options.Time, options.SimulatedRunTime);
         _collector = isSimulated ? null : CollectorOf(options);
         _status = new(options.Client,
-            _deadlines, options.Time, _runtime.Scheme, address, _runtime.AddressOf, isSimulated ? 64 : 8,
-            options.Logger, options.Chance);
+            _deadlines, options.Time, _runtime.Scheme, address, _runtime.AddressOf,
+            Math.Clamp(_nodes.Length, PodReports.CountMax, 16 * PodReports.CountMax), options.Logger, options.Chance);
         _probes = _machine is null ? null : new(new ProcessProber(_machine.Entry, options.Time), options.Time);
         _runner = new(_runtime, _status, _journal, _deadlines, options.Time, options.Logger, _probes);
         NodePressure Pressure() =>
@@ -91,6 +93,7 @@ public sealed class AgentHost : IAsyncDisposable
             options.Client, Pod.Resource, new(FieldSelector: ours), indexes: [], time: options.Time,
             chance: options.Chance)
         {
+            KeepsNamesOnly = true,
             OnInterrupted = interruption => options.Logger.LogWarning(
                 "watch of pods interrupted: {Reason}; pods run on, trying again", interruption.Message),
         };
@@ -229,7 +232,8 @@ public sealed class AgentHost : IAsyncDisposable
 
         // Of a pod that ended before this agent's time there is nothing to do, unless it waits to be let go.
         if (pod.IsFinished && !pod.Metadata.IsBeingDeleted && _runner.Find(pod.Metadata.Uid) is null) return;
-        _runner.Observe(pod);
+        _runner.Observe(_machine is null && _runner.Find(pod.Metadata.Uid) is { State: not null } actor
+            ? _trimmer.Trim(pod, actor.Pod) : pod);
     }
 
     private IMachineRuntime RuntimeOf(AgentOptions options, MachineNetwork network)

@@ -33,6 +33,7 @@ internal sealed class PodRunner : IAsyncDisposable
     private readonly ProbeKeeper? _probes;
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task[] _workers;
+    private volatile PodState? _lastReady;
 
     /// <param name="probes">Null: no probes, and what runs counts as ready.</param>
     public PodRunner(IContainerRuntime runtime, StatusWriter status,
@@ -172,6 +173,7 @@ internal sealed class PodRunner : IAsyncDisposable
             actor.Unsaved = state;
             var decision = PodMachine.Decide(pod, state, _time.GetUtcNow());
             state = PodStatusDocument.MarkConditions(pod, decision.State, _time.GetUtcNow());
+            if (state.Conditions != decision.State.Conditions) state = ShareConditions(state);
             Keep(actor, pod, state);
             actor.Unsaved = null;
             mustDecide = false;
@@ -209,6 +211,18 @@ internal sealed class PodRunner : IAsyncDisposable
             _actors.TryRemove(actor.Uid, out _);
             _runtime.Forget(pod);
         }
+    }
+
+    // Pods that became ready in the same second have equal conditions, which are half of a state's memory.
+    private PodState ShareConditions(PodState state)
+    {
+        if (!state.Conditions["Ready"].IsTrue) return state;
+        if (_lastReady?.Conditions is { } known && known.SequenceEqual(state.Conditions))
+        {
+            return state with { Conditions = known };
+        }
+
+        return _lastReady = state;
     }
 
     // The time of a preStop hook is part of the grace: the kill does not wait for it.

@@ -1,12 +1,11 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
-using System.Text;
+using System.Text.Json;
 using System.Threading.Channels;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client;
 using Microsoft.Extensions.Logging;
@@ -21,7 +20,7 @@ internal sealed class StatusWriter : IAsyncDisposable
     // A refusal that trying again soon cannot change, such as a missing permission.
     private static readonly TimeSpan RefusedRetryInterval = TimeSpan.FromSeconds(30);
 
-    // Unbounded, but a pod is in it at most once.
+    // Unbounded, but a pod is in it, or with one writer, at most once: an older status never overtakes a newer.
     private readonly Channel<PodActor> _unwritten = Channel.CreateUnbounded<PodActor>();
     private readonly IResourceClient _client;
     private readonly Deadlines _deadlines;
@@ -82,33 +81,18 @@ internal sealed class StatusWriter : IAsyncDisposable
     {
         try
         {
-            await foreach (var actor in _unwritten.Reader.ReadAllAsync(cancellationToken))
+            while (true)
             {
-                await actor.Writing.WaitAsync(cancellationToken);
-                actor.UnmarkUnwritten();
-                TimeSpan? retryAfter;
-                try
-                {
-                    retryAfter = await TryWriteAsync(actor, cancellationToken);
-                }
-                finally
-                {
-                    actor.Writing.Release();
-                }
-
-                if (retryAfter is { } wait)
+                // A pod wakes one reader. With WaitToReadAsync it would wake them all.
+                var actor = await _unwritten.Reader.ReadAsync(cancellationToken);
+                actor.BeginWrite();
+                if (await TryWriteAsync(actor, cancellationToken) is { } wait)
                 {
                     // It stays pending while it waits for its next try.
-                    if (actor.MarkUnwritten())
-                    {
-                        _deadlines.Add(_time.GetUtcNow() + wait, () => _unwritten.Writer.TryWrite(actor));
-                    }
-                    else Interlocked.Decrement(ref _pending);
+                    _deadlines.Add(_time.GetUtcNow() + wait, () => _unwritten.Writer.TryWrite(actor));
                 }
-                else
-                {
-                    Interlocked.Decrement(ref _pending);
-                }
+                else if (actor.TryEndWrite()) Interlocked.Decrement(ref _pending);
+                else _unwritten.Writer.TryWrite(actor);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
@@ -133,13 +117,12 @@ internal sealed class StatusWriter : IAsyncDisposable
         {
             if (!actor.IsForeign)
             {
-                var status = Encoding.UTF8.GetBytes(
-                    PodStatusDocument.Render(pod, state, _scheme, _address, _addressOf(pod, _address)).ToJsonString());
+                var status = JsonSerializer.SerializeToUtf8Bytes(
+                    PodStatusDocument.Render(pod, state, _scheme, _address, _addressOf(pod, _address)));
                 var digest = BinaryPrimitives.ReadUInt128LittleEndian(SHA256.HashData(status));
                 if (actor.WrittenStatus != digest || IsContradicted(pod, state))
                 {
-                    await _client.PatchAsync(
-                        key, "status", PatchKind.StrategicMerge, status, WriteQuery.Default, cancellationToken);
+                    await _client.ReportAsync(key, status, cancellationToken);
                     actor.WrittenStatus = digest;
                 }
             }

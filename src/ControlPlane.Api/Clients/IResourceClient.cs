@@ -35,6 +35,11 @@ public interface IResourceClient
 
     Task<ResourceObject> PatchAsync(ResourceKey key, string? subresource, PatchKind kind, ReadOnlyMemory<byte> patch, WriteQuery query, CancellationToken cancellationToken);
 
+    /// <summary>A strategic merge patch of a pod's status whose answer the caller does not need. Over HTTP, reports
+    /// that are made at the same time share a request (<see cref="PodReports"/>).</summary>
+    Task ReportAsync(ResourceKey pod, ReadOnlyMemory<byte> patch, CancellationToken cancellationToken) =>
+        PatchAsync(pod, "status", PatchKind.StrategicMerge, patch, WriteQuery.Default, cancellationToken);
+
     /// <summary>The object as it was deleted, or as it waits for its finalizers.</summary>
     Task<ResourceObject> DeleteAsync(ResourceKey key, DeleteQuery query, CancellationToken cancellationToken);
 

@@ -1,25 +1,111 @@
+using System.Numerics;
+using System.Runtime.Intrinsics;
+using System.Text;
 using System.Text.Json;
 
 namespace ControlPlane.Api.Documents;
 
-/// <summary>Finds single values in an object's bytes without parsing the rest.</summary>
+/// <summary>Finds single values in an object's bytes without parsing the rest. It checks nothing: the bytes must be
+/// JSON that a parser has accepted.</summary>
 public static class JsonSearch
 {
-    /// <summary>Moves a reader from the start of an object to the value of one of its members. A reader that has not
-    /// begun is begun.</summary>
-    /// <returns>False when the reader is on no object, or the object has no such member.</returns>
-    public static bool Enter(ref Utf8JsonReader reader, ReadOnlySpan<byte> name)
+    /// <summary>The bytes of a member's value, with its quotes or brackets.</summary>
+    /// <returns>Empty when the bytes are no object, or it has no such member.</returns>
+    public static ReadOnlySpan<byte> Find(ReadOnlySpan<byte> json, ReadOnlySpan<byte> name)
     {
-        if (reader.TokenType == JsonTokenType.None && !reader.Read()) return false;
-        if (reader.TokenType != JsonTokenType.StartObject) return false;
-        while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
+        var rest = From(json, name);
+        return rest[..LengthOf(rest)];
+    }
+
+    /// <summary>The same for a member of a member, such as <c>spec.nodeName</c>.</summary>
+    public static ReadOnlySpan<byte> Find(
+        ReadOnlySpan<byte> json, ReadOnlySpan<byte> section, ReadOnlySpan<byte> name) =>
+        Find(From(json, section), name);
+
+    /// <summary>The text of a value that was found; "" when it is absent or of another type.</summary>
+    public static string TextOf(ReadOnlySpan<byte> value)
+    {
+        if (value is not [(byte)'"', .. var text, _]) return "";
+        if (!text.Contains((byte)'\\')) return Encoding.UTF8.GetString(text);
+        var reader = new Utf8JsonReader(value);
+        reader.Read();
+        return reader.GetString()!;
+    }
+
+    /// <summary>The place in the bytes behind a value that was found in them.</summary>
+    public static int EndOf(ReadOnlySpan<byte> json, ReadOnlySpan<byte> value)
+    {
+        Invariant.That(json.Overlaps(value, out var start));
+        return start + value.Length;
+    }
+
+    // The bytes from the member's value on.
+    private static ReadOnlySpan<byte> From(ReadOnlySpan<byte> json, ReadOnlySpan<byte> name)
+    {
+        if (SkipSpace(json) is not [(byte)'{', .. var rest]) return [];
+        while ((rest = SkipSpace(rest)) is [(byte)'"', ..])
         {
-            var isIt = reader.ValueTextEquals(name);
-            reader.Read();
-            if (isIt) return true;
-            reader.Skip();
+            var (length, isEscaped) = (1, false);
+            for (; rest[length] != '"'; length++)
+            {
+                if (rest[length] == '\\') (length, isEscaped) = (length + 1, true);
+            }
+
+            var isIt = isEscaped ? Says(rest[..(length + 1)], name) : rest[1..length].SequenceEqual(name);
+            rest = SkipSpace(rest[(length + 1)..]);
+            if (isIt) return rest;
+            rest = rest[LengthOf(rest)..];
         }
 
-        return false;
+        return [];
+    }
+
+    private static bool Says(ReadOnlySpan<byte> quoted, ReadOnlySpan<byte> text)
+    {
+        var reader = new Utf8JsonReader(quoted);
+        return reader.Read() && reader.ValueTextEquals(text);
+    }
+
+    // Commas and colons count as space: their places are known to be right.
+    private static ReadOnlySpan<byte> SkipSpace(ReadOnlySpan<byte> json)
+    {
+        var at = 0;
+        while (at < json.Length && json[at] is <= (byte)' ' or (byte)',' or (byte)':') at++;
+        return json[at..];
+    }
+
+    // Of the value that the bytes begin with.
+    private static int LengthOf(ReadOnlySpan<byte> json)
+    {
+        if (json.IsEmpty) return 0;
+        if (json[0] is not ((byte)'"' or (byte)'{' or (byte)'[')) return json.IndexOfAny(",} \t\r\n"u8);
+        var (depth, isInText, escaped) = (0, false, -1);
+        for (var block = 0; block < json.Length; block += Vector256<byte>.Count)
+        {
+            for (var marks = MarksOf(json[block..]); marks != 0; marks &= marks - 1)
+            {
+                var at = block + BitOperations.TrailingZeroCount(marks);
+                if (at == escaped) continue;
+                var mark = (char)json[at];
+                if (mark == '"') isInText = !isInText;
+                else if (mark == '\\') escaped = at + 1;
+                else if (!isInText) depth += mark is '{' or '[' ? 1 : mark is '}' or ']' ? -1 : 0;
+                if (depth == 0 && !isInText) return at + 1;
+            }
+        }
+
+        return json.Length;
+    }
+
+    // One bit for each of the first 32 bytes that may be a quote, a bracket or a backslash.
+    private static uint MarksOf(ReadOnlySpan<byte> json)
+    {
+        if (json.Length < Vector256<byte>.Count) return (1U << json.Length) - 1;
+        var bytes = Vector256.Create(json);
+
+        // With this bit set, [ \ ] become { | }, which stand side by side.
+        var distance = (bytes | Vector256.Create((byte)0x20)) - Vector256.Create((byte)'{');
+        return (Vector256.LessThan(distance, Vector256.Create((byte)3))
+            | Vector256.Equals(bytes, Vector256.Create((byte)'"'))).ExtractMostSignificantBits();
     }
 }

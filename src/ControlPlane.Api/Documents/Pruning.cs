@@ -6,10 +6,24 @@ namespace ControlPlane.Api.Documents;
 /// moves all that stand behind it, and a request of a few megabytes keeps a processor busy for minutes.</summary>
 internal static class Pruning
 {
+    // So few are moved faster than they are added anew.
+    private const int FewMembers = 16;
+
     /// <summary>Removes the members for which <paramref name="isLeaving"/> is true; the others keep their
     /// order.</summary>
     public static void RemoveAll(this JsonObject members, Func<string, JsonNode?, bool> isLeaving)
     {
+        if (members.Count <= FewMembers)
+        {
+            for (var index = members.Count - 1; index >= 0; index--)
+            {
+                var (name, value) = members.GetAt(index);
+                if (isLeaving(name, value)) members.RemoveAt(index);
+            }
+
+            return;
+        }
+
         var kept = new List<KeyValuePair<string, JsonNode?>>(members.Count);
         foreach (var member in members)
         {

@@ -4,7 +4,6 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Documents;
 
@@ -30,8 +29,8 @@ public static class StoredForm
 
     /// <summary>The bytes that every stored object of a kind begins with, up to the first member of its
     /// metadata.</summary>
-    public static byte[] HeadOf(GroupVersionKind kind) =>
-        Encoding.UTF8.GetBytes($"{{\"apiVersion\":\"{kind.ApiVersion}\",\"kind\":\"{kind.Kind}\",\"metadata\":{{");
+    public static byte[] HeadOf(string apiVersion, string kind) =>
+        Encoding.UTF8.GetBytes($"{{\"apiVersion\":\"{apiVersion}\",\"kind\":\"{kind}\",\"metadata\":{{");
 
     /// <summary>Encodes a clean document; <c>metadata.resourceVersion</c> is left out.</summary>
     public static byte[] Encode(JsonObject document)

@@ -86,7 +86,8 @@ internal static class StrategicListMerge
     }
 
     /// <summary>Equal values have equal spellings.</summary>
-    public static string Spelling(JsonNode? node) => node?.ToJsonString() ?? "null";
+    public static string Spelling(JsonNode? node) =>
+        node.TextOrNull() is { } text ? $"\"{text}\"" : node?.ToJsonString() ?? "null";
 
     private static JsonArray MergeElements(JsonArray original, List<JsonObject> changes, HashSet<string> deleted,
         string key, SchemaField field)

@@ -41,8 +41,9 @@ internal static class StrategicMergePatch
         }
 
         RetainKeys(target, patch);
-        var merged = MergeOrderedLists(target, patch, schema);
         var changes = patch.ToList();
+        var merged = changes.Exists(change => IsDirective(change.Key))
+            ? MergeOrderedLists(target, patch, schema) : null;
         // Frees the values from their parent in one go.
         patch.Clear();
         HashSet<string>? removed = null;
@@ -52,7 +53,7 @@ internal static class StrategicMergePatch
             {
                 DeleteFromPrimitiveList(target, name, value);
             }
-            else if (IsDirective(name) || merged.Contains(name)) continue;
+            else if (IsDirective(name) || merged?.Contains(name) == true) continue;
             else if (value is null) (removed ??= new(StringComparer.Ordinal)).Add(name);
             else MergeField(target, name, value, FieldOf(schema, name));
         }
@@ -70,7 +71,7 @@ internal static class StrategicMergePatch
         {
             case JsonObject members:
                 members.RemoveAll((name, member) => member is null || IsDirective(name));
-                foreach (var (_, member) in members) Plain(member!);
+                for (var index = 0; index < members.Count; index++) Plain(members.GetAt(index).Value!);
                 return members;
             case JsonArray items:
                 items.RemoveEach(element =>

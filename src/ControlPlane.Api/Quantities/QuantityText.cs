@@ -16,6 +16,7 @@ internal static class QuantityText
     // 28 integer digits already exceed the cap of 2^63 - 1 units, in any unit down to nano.
     private const int SignificantDigitsMax = 28;
 
+    private static readonly Int128 ScalableMax = Int128.MaxValue / 1024;
     private static readonly string[] DecimalSuffixes = ["n", "u", "m", "", "k", "M", "G", "T", "P", "E"];
     private static readonly string[] BinarySuffixes = ["", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"];
 
@@ -139,7 +140,7 @@ internal static class QuantityText
         for (; power < 0 && mantissa > 0; power++)
         {
             // Binary factors go first where they fit, so that 0.1Gi keeps every digit.
-            if (binaryPower > 0 && mantissa < Int128.MaxValue / 1024)
+            if (binaryPower > 0 && mantissa < ScalableMax)
             {
                 mantissa *= 1024;
                 binaryPower--;
@@ -157,7 +158,7 @@ internal static class QuantityText
         while (factorCount > 0 || binaryPower > 0)
         {
             // The cap of 2^63 - 1 units is applied by the caller; anything this large is beyond it.
-            if (mantissa > Int128.MaxValue / 1024) return isNegative ? Int128.MinValue + 1 : Int128.MaxValue;
+            if (mantissa > ScalableMax) return isNegative ? Int128.MinValue + 1 : Int128.MaxValue;
             if (binaryPower > 0)
             {
                 mantissa *= 1024;

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 
 namespace ControlPlane.Api.Resources;
@@ -20,6 +21,10 @@ public interface IResource<TSelf> : IResource where TSelf : class, IResource<TSe
 
     /// <summary>Source-generated (de)serialisation of the view.</summary>
     static abstract JsonTypeInfo<TSelf> TypeInfo { get; }
+
+    /// <summary>Makes the view of an object. Others call <see cref="ResourceObject.As"/>, which keeps it.</summary>
+    static virtual TSelf Read(ResourceObject item) => JsonSerializer.Deserialize(item.Json.Span, TSelf.TypeInfo)
+        ?? throw new JsonException($"{item.Name}: empty document");
 
     Manifest IResource.ToManifest() => Manifest.From((TSelf)this);
 }

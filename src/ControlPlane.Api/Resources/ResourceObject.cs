@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Resources;
 
@@ -10,6 +11,12 @@ public sealed class ResourceObject(ResourceDescriptor resource, string? @namespa
     long resourceVersion, ReadOnlyMemory<byte> json)
 {
     private object? _view;
+    private bool _lacksVersion;
+
+    /// <summary>An object that shares its bytes with the store, where they hold no resourceVersion.</summary>
+    public static ResourceObject FromStored(
+        ResourceKey key, string uid, long resourceVersion, ReadOnlyMemory<byte> stored) =>
+        new(key.Resource, key.Namespace, key.Name, uid, resourceVersion, stored) { _lacksVersion = true };
 
     public ResourceDescriptor Resource => resource;
 
@@ -23,8 +30,12 @@ public sealed class ResourceObject(ResourceDescriptor resource, string? @namespa
     /// <summary>The revision of the last change; <c>metadata.resourceVersion</c> in JSON.</summary>
     public long ResourceVersion => resourceVersion;
 
-    /// <summary>Compact UTF-8 JSON, resourceVersion included. Owned by this object, never written to.</summary>
-    public ReadOnlyMemory<byte> Json => json;
+    /// <summary>Compact UTF-8 JSON, resourceVersion included. In a server each call makes a copy.</summary>
+    public ReadOnlyMemory<byte> Json =>
+        _lacksVersion ? StoredForm.WithResourceVersion(json.Span, resourceVersion) : json;
+
+    /// <summary>The JSON without a copy, for readers that need no resourceVersion: that may be missing.</summary>
+    public ReadOnlyMemory<byte> Content => json;
 
     public ResourceKey Key => new(resource, @namespace, name);
 
@@ -34,12 +45,11 @@ public sealed class ResourceObject(ResourceDescriptor resource, string? @namespa
     public T As<T>() where T : class, IResource<T>
     {
         if (_view is T made) return made;
-        var view = JsonSerializer.Deserialize(json.Span, T.TypeInfo)
-            ?? throw new JsonException($"{name}: empty document");
+        var view = T.Read(this);
         _view = view;
         return view;
     }
 
     /// <summary>A fresh mutable copy of the document.</summary>
-    public JsonObject ToDocument() => (JsonObject)JsonNode.Parse(json.Span)!;
+    public JsonObject ToDocument() => (JsonObject)JsonNode.Parse(Json.Span)!;
 }

@@ -102,7 +102,7 @@ internal sealed class JsonDocumentParser(ICollection<string> duplicates, string?
         var result = new JsonObject();
         while (reader.Read() && reader.TokenType != JsonTokenType.EndObject)
         {
-            var name = reader.GetString()!;
+            var name = SharedTexts.Read(ref reader);
             reader.Read();
             _path.Push(name);
             var value = Node(ref reader);

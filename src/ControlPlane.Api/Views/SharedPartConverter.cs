@@ -11,26 +11,15 @@ namespace ControlPlane.Api.Views;
 /// <remarks>For properties only: as the converter of a type it would call itself.</remarks>
 public class SharedPartConverter<T> : JsonConverter<T>
 {
-    private const int SlotCount = 1024, SizeMaxBytes = 8 * 1024;
-
-    private readonly Known?[] _known = new Known?[SlotCount];
+    private readonly SharedParts<T> _parts = new();
 
     public override T? Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
     {
         var ahead = reader;
         var bytes = SkipOver(ref ahead);
-        if (bytes.Length is 0 or > SizeMaxBytes) return Parse(ref reader, options);
-        var hash = new HashCode();
-        hash.AddBytes(bytes);
-        // Races are harmless: a slot holds one part or another, and what is returned was compared.
-        ref var slot = ref _known[hash.ToHashCode() & (SlotCount - 1)];
-        if (slot is { } known && bytes.SequenceEqual(known.Bytes))
-        {
-            reader = ahead;
-            return known.Part;
-        }
-
-        return (slot = new(bytes.ToArray(), Parse(ref reader, options))).Part;
+        if (!_parts.TryFind(bytes, out var part)) return _parts.Keep(bytes, Parse(ref reader, options));
+        reader = ahead;
+        return part;
     }
 
     public override void Write(Utf8JsonWriter writer, T value, JsonSerializerOptions options) =>
@@ -51,6 +40,4 @@ public class SharedPartConverter<T> : JsonConverter<T>
         return distance != reader.TokenStartIndex - start ? []
             : MemoryMarshal.CreateReadOnlySpan(in opening[0], (int)distance + 1);
     }
-
-    private sealed record Known(byte[] Bytes, T? Part);
 }

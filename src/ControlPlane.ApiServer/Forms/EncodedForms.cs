@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
 
@@ -10,6 +11,10 @@ internal sealed class EncodedForms(ResourceObject source)
     private byte[]? _protobuf;
     private Encoded? _metadata;
     private Encoded? _row;
+    private StrongBox<ReadOnlyMemory<byte>>? _json;
+
+    /// <summary>The whole object as JSON.</summary>
+    public ReadOnlyMemory<byte> Json => (_json ??= new(source.Json)).Value;
 
     /// <summary>The object as it goes into a watch event of a form; a Table is only its row.</summary>
     /// <param name="now">For ages; an event shared by watchers shows the age at its first encoding.</param>
@@ -27,7 +32,7 @@ internal sealed class EncodedForms(ResourceObject source)
 
         return form.Media == MediaKind.Protobuf
             ? _protobuf ??= ProtobufTranscoder.TryEncode(source.ToDocument()) ?? []
-            : source.Json;
+            : Json;
     }
 
     // One slot is enough: in practice every watcher of a kind asks for the same form. The pair is one object, so that a

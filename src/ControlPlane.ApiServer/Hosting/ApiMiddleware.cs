@@ -1,3 +1,4 @@
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Definitions;
@@ -22,6 +23,7 @@ internal sealed partial class ApiMiddleware(
     PageOrigins origins,
     ServedKinds kinds,
     ResourceEndpoint resources,
+    ReportEndpoint reports,
     DiscoveryEndpoint discovery,
     ServerEndpoint server,
     AnswerWriter answers,
@@ -53,6 +55,14 @@ internal sealed partial class ApiMiddleware(
                 if (target.IsConnection) origins.RequireLeave(http);
                 if (IsStream(target, verb)) await resources.ServeAsync(http, target, verb, caller);
                 else await limits.ServeAsync(http, caller, () => resources.ServeAsync(http, target, verb, caller));
+                return;
+            }
+
+            if (path == PodReports.Path)
+            {
+                Authorize(caller, ReportEndpoint.Access, null);
+                origins.RequireLeave(http);
+                await limits.ServeAsync(http, caller, () => reports.ServeAsync(http, caller));
                 return;
             }
 

@@ -283,7 +283,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             answers,
             new WatchEndpoint(pipeline, answers, stopping),
             new SelfReviews(options.Authorizer),
-            new NodeRestriction(store),
+            new NodeRestriction(store, pipeline.Context.Values),
             subresources);
         return new ApiMiddleware(
             authenticator,
@@ -291,6 +291,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             new PageOrigins(options.AllowedOrigins),
             pipeline.Context.Kinds,
             resources,
+            new ReportEndpoint(pipeline, bodies),
             new DiscoveryEndpoint(pipeline.Context.Kinds, address),
             new ServerEndpoint(
                 options, store, pipeline.Feeds, bootstrap, counters,

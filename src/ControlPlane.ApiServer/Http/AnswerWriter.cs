@@ -50,7 +50,7 @@ internal sealed class AnswerWriter(IYamlCodec? yaml, TimeProvider time)
 
     public Task WriteAsync(HttpContext http, int code, ResourceObject answer, AnswerForm form)
     {
-        var output = new ArrayBufferWriter<byte>(answer.Json.Length + 256);
+        var output = new ArrayBufferWriter<byte>(answer.Content.Length + 256);
         switch (form.Shape)
         {
             case AnswerShape.Table:

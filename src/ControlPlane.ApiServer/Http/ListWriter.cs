@@ -26,7 +26,7 @@ internal sealed class ListWriter(
         Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
     };
 
-    private readonly byte[] _stored = StoredForm.HeadOf(resource.Kind);
+    private readonly byte[] _stored = StoredForm.HeadOf(resource.Kind.ApiVersion, resource.Kind.Kind);
 
     public Task WriteAsync(PipeWriter output, CancellationToken cancellationToken) => form switch
     {

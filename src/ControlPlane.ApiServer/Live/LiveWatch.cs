@@ -39,7 +39,8 @@ internal sealed class LiveWatch(LiveContext context)
             foreach (var record in snapshot.Records.OrderBy(record => record.Modified))
             {
                 yield return Event(
-                    WatchEventType.Added, StoredObjects.ToObject(selection.Resource, record), record.Modified.Value);
+                    WatchEventType.Added, StoredObjects.ToObject(selection.Resource, record).Json,
+                    record.Modified.Value);
             }
 
             afterRevision = snapshot.Revision;
@@ -63,7 +64,7 @@ internal sealed class LiveWatch(LiveContext context)
             while (pending.Count < ChangesMax && Read(cursor, changes)) changes.ForEach(pending.Add);
             if (pending.Count == 0 && cursor.HasEnded) yield break;
             if (pending.Count == 0) await cursor.WaitAsync();
-            foreach (var change in pending.Drain()) yield return Event(change.Type, change.Object, change.Revision);
+            foreach (var change in pending.Drain()) yield return Event(change.Type, change.Forms.Json, change.Revision);
         }
     }
 
@@ -142,8 +143,8 @@ internal sealed class LiveWatch(LiveContext context)
 
     private static LiveEvent Bookmark(long revision) => new("BOOKMARK", revision.ToString(), LiveObject.None);
 
-    private static LiveEvent Event(WatchEventType type, ResourceObject source, long revision) =>
+    private static LiveEvent Event(WatchEventType type, ReadOnlyMemory<byte> json, long revision) =>
         new(
             type switch { WatchEventType.Added => "ADDED", WatchEventType.Modified => "MODIFIED", _ => "DELETED" },
-            revision.ToString(), new LiveObject(source.Json));
+            revision.ToString(), new LiveObject(json));
 }

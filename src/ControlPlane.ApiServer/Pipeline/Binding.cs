@@ -1,4 +1,6 @@
+using System.Buffers;
 using System.Collections.Immutable;
+using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
@@ -17,12 +19,23 @@ namespace ControlPlane.ApiServer.Pipeline;
 /// condition.</summary>
 internal sealed class Binding(PipelineContext context, PodBinding binding, bool isDryRun) : Write([])
 {
+    // Far below the size that the store takes.
+    private const int SplicedSizeMax = 256 * 1024;
+
+    // JSON escapes none of them.
+    private static readonly SearchValues<char> NameCharacters =
+        SearchValues.Create("abcdefghijklmnopqrstuvwxyz0123456789-.");
+
     public override ApiException Overtaken() => ApiErrors.StaleConflict(Pod.Resource, binding.Name);
 
     protected override Transaction? Prepare(StoreView view)
     {
-        var record = view.Find(Pod.Resource, binding.Namespace, binding.Name)
-            ?? throw ApiErrors.NotFound(Pod.Resource, binding.Name);
+        var record = context.Require(view, new(Pod.Resource, binding.Namespace, binding.Name));
+        if (!isDryRun && Splice(record.Value.Span) is { } bound)
+        {
+            return Transaction.PutIf(record.Key, record.Modified, bound);
+        }
+
         var pod = StoredObjects.ToDocument(record);
         var metadata = pod.Metadata();
         if (binding.Uid.Length > 0 && binding.Uid != metadata.Text("uid"))
@@ -66,6 +79,30 @@ internal sealed class Binding(PipelineContext context, PodBinding binding, bool 
         var claims = ClaimPlacement.Take(view, pod, binding.NodeName);
         var stored = WriteSteps.Encode(pod, Pod.Resource);
         return isDryRun ? null : Transaction.PutIf(record.Key, record.Modified, stored).With(claims);
+    }
+
+    /// <summary>The same bytes without a parse, for the usual pod: it only gains a node and a condition.</summary>
+    /// <returns>Null for any other pod, and where the binding may have to be refused.</returns>
+    private byte[]? Splice(ReadOnlySpan<byte> pod)
+    {
+        var isPlain = binding is { Annotations: null, NodeName.Length: > 0 }
+            && !binding.NodeName.AsSpan().ContainsAnyExcept(NameCharacters)
+            && pod.Length + binding.NodeName.Length < SplicedSizeMax
+            && pod.IndexOf("nodeName\":"u8) < 0 && pod.IndexOf("conditions"u8) < 0
+            && pod.IndexOf("deletionTimestamp"u8) < 0 && pod.IndexOf("persistentVolumeClaim"u8) < 0;
+        if (!isPlain || StoredMetadata.Uid(pod) != binding.Uid) return null;
+        var spec = JsonSearch.Find(pod, "spec"u8);
+        var status = JsonSearch.Find(pod, "status"u8);
+        if (!spec.StartsWith("{\""u8) || !status.StartsWith("{\""u8)) return null;
+        var (inSpec, inStatus) = (JsonSearch.EndOf(pod, spec) - 1, JsonSearch.EndOf(pod, status) - 1);
+        return inStatus < inSpec ? null :
+        [
+            .. pod[..inSpec], .. ",\"nodeName\":\""u8, .. Encoding.UTF8.GetBytes(binding.NodeName), .. "\""u8,
+            .. pod[inSpec..inStatus],
+            .. ""","conditions":[{"type":"PodScheduled","status":"True","lastProbeTime":null,"""u8,
+            .. Encoding.UTF8.GetBytes($"\"lastTransitionTime\":\"{Timestamps.Format(context.Now)}\"}}]"),
+            .. pod[inStatus..],
+        ];
     }
 
     private ApiException Conflict(string detail) => ApiErrors.Conflict(Pod.Resource, binding.Name, detail);

@@ -13,7 +13,7 @@ namespace ControlPlane.ApiServer.Security;
 /// <summary>Keeps an agent to what belongs to its nodes: their Node objects and leases, the pods bound to them, the
 /// Secrets, ConfigMaps and claims that those pods use, and the volumes that are folders of these nodes. The authorizer
 /// has allowed the verb on the kind; this looks at the object.</summary>
-internal sealed class NodeRestriction(IReplicatedStore store)
+internal sealed class NodeRestriction(IReplicatedStore store, ValueCheck values)
 {
     /// <summary>The query parameter by which an agent names the pod that needs a Secret, ConfigMap or claim.</summary>
     public const string PodParameter = "pod";
@@ -32,11 +32,9 @@ internal sealed class NodeRestriction(IReplicatedStore store)
                 break;
             case "pods":
                 // A pod that is gone is answered with 404 by the request itself.
-                if (await PodAsync(key.Namespace!, key.Name, cancellationToken) is { } record
-                    && !scope.Covers(StoredPods.NodeName(record.Value.Span)))
+                if (await PodAsync(key.Namespace!, key.Name, cancellationToken) is { } record)
                 {
-                    throw ApiErrors.Forbidden(
-                        key.Resource, key.Name, $"the pod is not bound to {scope}, the node of this agent");
+                    CheckBound(scope, key, record);
                 }
 
                 break;
@@ -68,6 +66,14 @@ internal sealed class NodeRestriction(IReplicatedStore store)
         }
     }
 
+    /// <summary>Checks a stored pod that an agent reads or changes.</summary>
+    /// <exception cref="ApiException">403.</exception>
+    public static void CheckBound(NodeScope scope, ResourceKey key, Store.Record pod)
+    {
+        if (scope.Covers(StoredPods.NodeName(pod.Value.Span))) return;
+        throw ApiErrors.Forbidden(key.Resource, key.Name, $"the pod is not bound to {scope}, the node of this agent");
+    }
+
     /// <summary>Checks an object that an agent creates.</summary>
     /// <exception cref="ApiException">403.</exception>
     public static void CheckCreated(NodeScope scope, ResourceDescriptor resource, JsonObject document)
@@ -90,8 +96,11 @@ internal sealed class NodeRestriction(IReplicatedStore store)
     // asked of the group once more.
     private async ValueTask<Store.Record?> PodAsync(string @namespace, string name, CancellationToken cancellationToken)
     {
-        var record = store.Latest.Find(Pod.Resource, @namespace, name);
+        var record = Find(store.Latest);
         if (record is not null && StoredPods.NodeName(record.Value.Span).Length > 0) return record;
-        return (await store.ReadAsync(cancellationToken)).Find(Pod.Resource, @namespace, name);
+        return Find(await store.ReadAsync(cancellationToken));
+
+        Store.Record? Find(Store.States.StoreView view) =>
+            view.Find(Pod.Resource, @namespace, name) is { } found ? values.Check(Pod.Resource, found) : null;
     }
 }

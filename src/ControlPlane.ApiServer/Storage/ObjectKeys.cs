@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Storage;
@@ -84,6 +85,6 @@ public static class ObjectKeys
         if (!resource.IsNamespaced) return (null, Encoding.UTF8.GetString(path));
         var slash = path.IndexOf((byte)'/');
         Invariant.That(slash > 0);
-        return (Encoding.UTF8.GetString(path[..slash]), Encoding.UTF8.GetString(path[(slash + 1)..]));
+        return (SharedTexts.Of(path[..slash]), Encoding.UTF8.GetString(path[(slash + 1)..]));
     }
 }

@@ -35,7 +35,7 @@ internal static class Spellings
     /// <param name="other">A kind that <see cref="IsOther"/> is true for.</param>
     public static ResourceObject Respell(ResourceObject item, ResourceDescriptor other)
     {
-        var json = StoredForm.WithResourceVersion(Respell(item.Json.Span, other), item.ResourceVersion);
+        var json = StoredForm.WithResourceVersion(Respell(item.Content.Span, other), item.ResourceVersion);
         return new ResourceObject(other, item.Namespace, item.Name, item.Uid, item.ResourceVersion, json);
     }
 

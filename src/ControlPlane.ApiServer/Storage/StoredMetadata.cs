@@ -8,34 +8,18 @@ namespace ControlPlane.ApiServer.Storage;
 public static class StoredMetadata
 {
     /// <summary>The bytes of the metadata object, braces included; empty when there is none.</summary>
-    public static ReadOnlySpan<byte> Slice(ReadOnlySpan<byte> json)
-    {
-        var reader = new Utf8JsonReader(json);
-        if (!reader.Read() || reader.TokenType != JsonTokenType.StartObject) return default;
-        while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
-        {
-            var isMetadata = reader.ValueTextEquals("metadata"u8);
-            reader.Read();
-            var start = (int)reader.TokenStartIndex;
-            reader.Skip();
-            if (isMetadata) return json[start..(int)reader.BytesConsumed];
-        }
-
-        return default;
-    }
+    public static ReadOnlySpan<byte> Slice(ReadOnlySpan<byte> json) => JsonSearch.Find(json, "metadata"u8);
 
     /// <summary>The object's uid, or "" when it has none.</summary>
-    public static string Uid(ReadOnlySpan<byte> json)
-    {
-        var reader = new Utf8JsonReader(Slice(json));
-        return JsonSearch.Enter(ref reader, "uid"u8) ? reader.GetString() ?? "" : "";
-    }
+    public static string Uid(ReadOnlySpan<byte> json) =>
+        JsonSearch.TextOf(JsonSearch.Find(json, "metadata"u8, "uid"u8));
 
     /// <summary>The object's labels, or null when it has none.</summary>
     public static IReadOnlyDictionary<string, string>? Labels(ReadOnlySpan<byte> json)
     {
-        var reader = new Utf8JsonReader(Slice(json));
-        if (!JsonSearch.Enter(ref reader, "labels"u8) || reader.TokenType != JsonTokenType.StartObject) return null;
+        if (JsonSearch.Find(json, "metadata"u8, "labels"u8) is not ([(byte)'{', ..] and var found)) return null;
+        var reader = new Utf8JsonReader(found);
+        reader.Read();
         var labels = new Dictionary<string, string>(StringComparer.Ordinal);
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {

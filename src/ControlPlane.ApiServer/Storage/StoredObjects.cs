@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Resources;
 using ControlPlane.Store;
 using ControlPlane.Store.States;
@@ -10,18 +9,11 @@ namespace ControlPlane.ApiServer.Storage;
 public static class StoredObjects
 {
     /// <summary>The object a record holds, as clients read it.</summary>
-    public static ResourceObject ToObject(ResourceDescriptor resource, Record record) =>
-        ToObject(resource, record.Key.Span, record.Value.Span, record.Modified.Value);
-
-    /// <summary>The object of a stored value at a revision that may differ from its record's: the last state of a
-    /// deleted object.</summary>
-    public static ResourceObject ToObject(
-        ResourceDescriptor resource, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long revision)
+    public static ResourceObject ToObject(ResourceDescriptor resource, Record record)
     {
-        var (@namespace, name) = ObjectKeys.NameOf(resource, key);
-        return new ResourceObject(
-            resource, @namespace, name, StoredMetadata.Uid(value), revision,
-            StoredForm.WithResourceVersion(value, revision));
+        var (@namespace, name) = ObjectKeys.NameOf(resource, record.Key.Span);
+        return ResourceObject.FromStored(new(resource, @namespace, name),
+            StoredMetadata.Uid(record.Value.Span), record.Modified.Value, record.Value);
     }
 
     /// <summary>A mutable copy of the stored document, without resourceVersion.</summary>

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 
@@ -8,14 +7,8 @@ namespace ControlPlane.ApiServer.Storage;
 internal static class StoredPods
 {
     /// <summary>The node that the pod is bound to, or "".</summary>
-    public static string NodeName(ReadOnlySpan<byte> json)
-    {
-        if (json.IndexOf("\"nodeName\""u8) < 0) return "";
-        var reader = new Utf8JsonReader(json);
-        return JsonSearch.Enter(ref reader, "spec"u8) && JsonSearch.Enter(ref reader, "nodeName"u8)
-            ? reader.GetString() ?? ""
-            : "";
-    }
+    public static string NodeName(ReadOnlySpan<byte> json) => json.IndexOf("nodeName"u8) < 0
+        ? "" : JsonSearch.TextOf(JsonSearch.Find(json, "spec"u8, "nodeName"u8));
 
     /// <summary>Whether the pod takes files, variables or registry credentials from a Secret or ConfigMap, or mounts a
     /// claim.</summary>

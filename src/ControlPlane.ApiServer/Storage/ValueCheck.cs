@@ -56,7 +56,7 @@ internal sealed partial class ValueCheck(ILogger logger)
         var print = PrintOf(record);
         ref var remembered = ref _whole[print % RememberedCount];
         if (Volatile.Read(ref remembered) == print) return record;
-        var head = _heads.GetOrAdd(resource, static one => StoredForm.HeadOf(one.Kind));
+        var head = _heads.GetOrAdd(resource, static one => StoredForm.HeadOf(one.Kind.ApiVersion, one.Kind.Kind));
         if (ObjectKeys.IsOf(resource, record.Key.Span))
         {
             if (record.Value.Span.StartsWith(head) && IsWhole(record.Value.Span))

@@ -18,6 +18,8 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
     // Over HTTP each binding is a request; so many at once fill a connection and leave room for others.
     private const int BindingsAtOnce = 32;
 
+    private readonly ReportSender _reports = new(connection);
+
     /// <summary>The connection all requests go through.</summary>
     public ApiConnection Connection => connection;
 
@@ -112,6 +114,12 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
                 + WriteParameters(query), patch, contentType, cancellationToken: cancellationToken));
     }
 
+    public async Task ReportAsync(ResourceKey pod, ReadOnlyMemory<byte> patch, CancellationToken cancellationToken)
+    {
+        if (await _reports.TrySendAsync(pod, patch, cancellationToken)) return;
+        await PatchAsync(pod, "status", PatchKind.StrategicMerge, patch, WriteQuery.Default, cancellationToken);
+    }
+
     public async Task<ResourceObject> DeleteAsync(
         ResourceKey key, DeleteQuery query, CancellationToken cancellationToken)
     {
@@ -200,7 +208,7 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
                 {
                     var start = (int)reader.TokenStartIndex;
                     reader.Skip();
-                    items.Add(ObjectBytes.Parse(resource, page[start..(int)reader.BytesConsumed]));
+                    items.Add(ObjectBytes.Parse(resource, page[start..(int)reader.BytesConsumed], isChecked: true));
                 }
             }
             else

@@ -1,6 +1,7 @@
 using System.Buffers.Text;
 using System.Text;
 using System.Text.Json;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Client.Http;
@@ -10,8 +11,9 @@ namespace ControlPlane.Client.Http;
 internal static class ObjectBytes
 {
     /// <param name="json">One JSON object; the result owns the array.</param>
+    /// <param name="isChecked">A parser has read it to its end, as a part of a list or of an event.</param>
     /// <exception cref="JsonException">Not an object of the API.</exception>
-    public static ResourceObject Parse(ResourceDescriptor resource, byte[] json)
+    public static ResourceObject Parse(ResourceDescriptor resource, byte[] json, bool isChecked = false)
     {
         var reader = new Utf8JsonReader(json);
         if (!reader.Read() || reader.TokenType != JsonTokenType.StartObject)
@@ -31,6 +33,7 @@ internal static class ObjectBytes
             if (isMetadata && reader.TokenType == JsonTokenType.StartObject)
             {
                 Metadata(ref reader, ref name, ref @namespace, ref uid, ref resourceVersion);
+                if (isChecked && hasVersion && hasKind) break;
             }
             else reader.Skip();
         }
@@ -67,7 +70,7 @@ internal static class ObjectBytes
     private static string? Text(ref Utf8JsonReader reader)
     {
         reader.Read();
-        return reader.TokenType == JsonTokenType.String ? reader.GetString() : null;
+        return reader.TokenType == JsonTokenType.String ? SharedTexts.Read(ref reader) : null;
     }
 
     private static byte[] WithKind(GroupVersionKind kind, byte[] json, bool hasVersion, bool hasKind)

@@ -82,7 +82,7 @@ internal static class WatchReader
                     System.Net.HttpStatusCode.InternalServerError, "in a watch", json));
             }
 
-            var item = ObjectBytes.Parse(resource, json.ToArray());
+            var item = ObjectBytes.Parse(resource, json.ToArray(), isChecked: true);
             return type switch
             {
                 "ADDED" => new(WatchEventType.Added, item, item.ResourceVersion),

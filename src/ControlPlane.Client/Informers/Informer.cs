@@ -69,6 +69,10 @@ public sealed class Informer
     /// <summary>Called with what interrupted the informer; it goes on by itself. For logs.</summary>
     public Action<Exception>? OnInterrupted { get; init; }
 
+    /// <summary>The cache keeps only name, uid and resourceVersion of an object. A handler that subscribed before the
+    /// start gets each new state whole, and keeps what it needs.</summary>
+    public bool KeepsNamesOnly { get; init; }
+
     /// <summary>Completes when the first list is in the cache and its changes were handed out.</summary>
     public Task WhenSynced(CancellationToken cancellationToken) => _synced.Task.WaitAsync(cancellationToken);
 
@@ -190,7 +194,7 @@ public sealed class Informer
     private void Replace(ResourceList list)
     {
         var before = _cache;
-        var after = before.Replace(list.Items, list.Revision);
+        var after = before.Replace([.. list.Items.Select(item => Kept(item, null))], list.Revision);
         var changes = new List<CacheChange>();
         foreach (var item in list.Items)
         {
@@ -233,11 +237,18 @@ public sealed class Informer
             var change = step.Type == WatchEventType.Deleted
                 ? new CacheChange(old, null)
                 : new CacheChange(old, item);
-            cache = cache.With(change, step.Revision);
+            cache = cache.With(change.IsDeleted ? change : new(old, Kept(item, old)), step.Revision);
             changes.Add(change);
         }
 
         Publish(cache, changes);
+    }
+
+    private ResourceObject Kept(ResourceObject item, ResourceObject? old)
+    {
+        if (!KeepsNamesOnly) return item;
+        var named = old?.Uid == item.Uid ? old : item;
+        return new(Resource, named.Namespace, named.Name, named.Uid, item.ResourceVersion, default);
     }
 
     private void Publish(ObjectCache cache, List<CacheChange> changes)

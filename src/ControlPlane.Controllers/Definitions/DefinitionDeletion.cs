@@ -84,7 +84,7 @@ internal sealed class DefinitionDeletion : KeyedController<string>
             var plan = new Plan();
             foreach (var item in objects.Items)
             {
-                if (!Lineage.Read(item.Json.Span).IsBeingDeleted) plan.Delete(item, DeletePropagation.Background);
+                if (!Lineage.Read(item.Content.Span).IsBeingDeleted) plan.Delete(item, DeletePropagation.Background);
             }
 
             if (plan.Steps.Count == 0) return false;

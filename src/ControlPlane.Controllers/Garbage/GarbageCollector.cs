@@ -48,7 +48,7 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
     protected override async Task<Verdict> WorkOnAsync(ResourceKey key, CancellationToken cancellationToken)
     {
         if (InformerOf(key.Resource.Kind)?.Cache.Get(key.Namespace, key.Name) is not { } item) return Verdict.Done();
-        var lineage = Lineage.Read(item.Json.Span);
+        var lineage = Lineage.Read(item.Content.Span);
         var owners = new List<OwnerState>();
         // An object that waits for its own dependents is decided by them alone.
         if (!lineage.IsBeingDeleted)
@@ -88,8 +88,8 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
 
     private void Follow(CacheChange change)
     {
-        var now = change.New is null ? Lineage.None : Lineage.Read(change.New.Json.Span);
-        var before = change.Old is null ? Lineage.None : Lineage.Read(change.Old.Json.Span);
+        var now = change.New is null ? Lineage.None : Lineage.Read(change.New.Content.Span);
+        var before = change.Old is null ? Lineage.None : Lineage.Read(change.Old.Content.Span);
         var isReplaced = change.New is not null && change.Old is not null && change.New.Uid != change.Old.Uid;
         var isSame = change.Old is not null && change.New is not null && !isReplaced && now.Says(before);
         // Most changes are of a status, which garbage collection does not read.
@@ -113,7 +113,7 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
         foreach (var owner in before.Owners)
         {
             if (OwnerInCache(owner, change.Old) is { } waiting
-                && Lineage.Read(waiting.Json.Span) is { WaitsForDependents: true } or { WaitsForOrphaning: true })
+                && Lineage.Read(waiting.Content.Span) is { WaitsForDependents: true } or { WaitsForOrphaning: true })
             {
                 Queue.Add(waiting.Key);
             }
@@ -146,7 +146,7 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
             if (owner.Namespace is not null && !kind.IsNamespaced) continue;
             var list = await Context.Client.ListAsync(kind, new(owner.Namespace), cancellationToken);
             dependents.AddRange(list.Items
-                .Where(item => Lineage.Read(item.Json.Span).Owners.Any(reference => reference.Uid == owner.Uid)));
+                .Where(item => Lineage.Read(item.Content.Span).Owners.Any(reference => reference.Uid == owner.Uid)));
         }
 
         return dependents;
@@ -194,7 +194,7 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
         _absent[uid] = true;
     }
 
-    private static OwnerState StateOf(ResourceObject owner) => Lineage.Read(owner.Json.Span).WaitsForDependents
+    private static OwnerState StateOf(ResourceObject owner) => Lineage.Read(owner.Content.Span).WaitsForDependents
         ? OwnerState.Waiting : OwnerState.Present;
 
     private ResourceObject? OwnerInCache(Lineage.Owner owner, ResourceObject dependent)

@@ -38,7 +38,7 @@ internal static class GarbageDecision
         var plan = new Plan();
         foreach (var dependent in dependents)
         {
-            Untie(plan, dependent, Lineage.Read(dependent.Json.Span), owner => owner.Uid == item.Uid);
+            Untie(plan, dependent, Lineage.Read(dependent.Content.Span), owner => owner.Uid == item.Uid);
         }
 
         return RemoveFinalizer(plan, item, lineage, Lineage.OrphanFinalizer);
@@ -47,7 +47,7 @@ internal static class GarbageDecision
     private static Plan WaitFor(ResourceObject item, Lineage lineage, IReadOnlyList<ResourceObject> dependents)
     {
         var isBlocked = dependents.Any(dependent =>
-            Lineage.Read(dependent.Json.Span).Owners.Any(owner => owner.Uid == item.Uid && owner.BlocksDeletion));
+            Lineage.Read(dependent.Content.Span).Owners.Any(owner => owner.Uid == item.Uid && owner.BlocksDeletion));
         // The dependents are woken by the same change and see that their owner waits for them.
         return isBlocked ? new() : RemoveFinalizer(new(), item, lineage, Lineage.ForegroundFinalizer);
     }

@@ -15,7 +15,7 @@ internal static class NamespaceContent
     public static Plan Empty(Namespace @namespace, IReadOnlyList<ResourceObject> content, DateTimeOffset now)
     {
         var plan = new Plan();
-        var remaining = content.Select(item => (Item: item, Lineage: Lineage.Read(item.Json.Span))).ToList();
+        var remaining = content.Select(item => (Item: item, Lineage: Lineage.Read(item.Content.Span))).ToList();
         foreach (var (item, lineage) in remaining)
         {
             if (!lineage.IsBeingDeleted) plan.Delete(item, DeletePropagation.Background);

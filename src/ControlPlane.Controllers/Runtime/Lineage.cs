@@ -43,8 +43,8 @@ internal sealed record Lineage(ImmutableArray<Lineage.Owner> Owners, ImmutableAr
     public static Lineage Read(ReadOnlySpan<byte> json)
     {
         // Three vectorised searches cost less than the first tokens of a parse.
-        if (json.IndexOf("\"ownerReferences\""u8) < 0 && json.IndexOf("\"finalizers\""u8) < 0
-            && json.IndexOf("\"deletionTimestamp\""u8) < 0) return None;
+        if (json.IndexOf("ownerReferences"u8) < 0 && json.IndexOf("finalizers"u8) < 0
+            && json.IndexOf("deletionTimestamp"u8) < 0) return None;
         var reader = new Utf8JsonReader(json);
         if (!reader.Read() || reader.TokenType != JsonTokenType.StartObject) return None;
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)

@@ -146,7 +146,7 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
             // Deterministic names: ours is there already, from a moment our cache has not seen. A stranger's under our
             // name is a refusal.
             var found = await client.GetAsync(new(create.Resource, @namespace, name), cancellationToken);
-            if (Lineage.Read(found.Json.Span).ControllerUid != ControllerUidOf(create.Document)) throw;
+            if (Lineage.Read(found.Content.Span).ControllerUid != ControllerUidOf(create.Document)) throw;
             attempt.Wrote(found);
         }
     }

@@ -130,8 +130,8 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
     private void WakeOwner(ResourceObject? owned, TimeSpan delay)
     {
         // Five controllers own pods, and a pod concerns one of them at most.
-        if (owned is null || owned.Json.Span.IndexOf(KindName) < 0) return;
-        foreach (var owner in Lineage.Read(owned.Json.Span).Owners)
+        if (owned is null || owned.Content.Span.IndexOf(KindName) < 0) return;
+        foreach (var owner in Lineage.Read(owned.Content.Span).Owners)
         {
             if (!owner.IsController || owner.Kind != T.Resource.Kind.Kind || owner.ApiVersion != T.Resource.Kind.ApiVersion) continue;
             Queue.AddAfter(new(T.Resource.IsNamespaced ? owned.Namespace : null, owner.Name), delay);

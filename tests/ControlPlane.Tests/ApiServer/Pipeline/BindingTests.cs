@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Admission;
@@ -48,6 +49,24 @@ public sealed class BindingTests(ServerFixture server) : IClassFixture<ServerFix
         Assert.True(code == 201, answer?.ToJsonString());
         Assert.Equal("Success", answer!["status"]!.ToString());
         Assert.Equal(409, (await server.SendAsync("POST", path, Body)).Code);
+    }
+
+    [Fact]
+    public async Task A_pod_that_is_bound_without_a_parse_gets_the_same_bytes()
+    {
+        var home = await server.NewNamespaceAsync();
+        var uid = await CreatePodAsync(home, "a");
+        await CreatePodAsync(home, "b");
+
+        // A binding that names no uid takes the long way.
+        Assert.Equal([null, null], await server.Host.Client.BindAsync(
+            [new(home, "a", uid, "n1"), new(home, "b", "", "n1")], CancellationToken.None));
+
+        Assert.Equal(WithoutMetadataAndTimes("b"), WithoutMetadataAndTimes("a"));
+
+        string WithoutMetadataAndTimes(string name) => Regex.Replace(
+            System.Text.Encoding.UTF8.GetString(server.Store.Latest.Find(Pod.Resource, home, name)!.Value.Span),
+            "\"metadata\":{.*?}|[-0-9]{10}T[:0-9]{8}Z", "…");
     }
 
     // As in Kubernetes: a scheduler tells the agent more than the node, such as which GPUs.

@@ -26,6 +26,29 @@ public sealed class HttpResourceClientTests : IDisposable
     }
 
     [Fact]
+    public async Task Reports_that_come_while_one_is_under_way_share_the_next_request()
+    {
+        var slow = new Pipe();
+        _servers.AnswerStream("s", slow.Reader.AsStream()).Answer("s", HttpStatusCode.OK, """{"stored":[true,true]}""");
+        var reports = Task.WhenAll(
+            "abc".Select(name => _client.ReportAsync(new(Pods, "n", $"{name}"), "{}"u8.ToArray(), default)));
+
+        await slow.Writer.WriteAsync("""{"stored":[true]}"""u8.ToArray());
+        await slow.Writer.CompleteAsync();
+        await reports;
+
+        Assert.Equal([1, 2], _servers.Sent.Select(sent => JsonNode.Parse(sent.Body)!.AsArray().Count));
+    }
+
+    [Fact]
+    public async Task An_older_server_gets_a_report_as_a_patch()
+    {
+        _servers.Answer("s", HttpStatusCode.Forbidden, "").Answer("s", HttpStatusCode.OK, "{}");
+        await _client.ReportAsync(new(Pods, "n", "a"), "{}"u8.ToArray(), default);
+        Assert.StartsWith("PATCH https://s/api/v1/namespaces/n/pods/a/status", _servers.Asked[1]);
+    }
+
+    [Fact]
     public async Task A_list_is_fetched_by_pages_and_stands_at_the_revision_of_the_first()
     {
         _servers

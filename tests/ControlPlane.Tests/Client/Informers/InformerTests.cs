@@ -39,6 +39,20 @@ public sealed class InformerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task An_informer_that_keeps_names_only_hands_out_whole_objects()
+    {
+        _client.WillList(5, Pod("a", 3), Pod("b", 4), Pod("c", 5));
+        _client.WillWatch(Modified(Pod("a", 6)), Deleted(Pod("b", 7)));
+        var informer = new Informer(_client, Pods, indexes: [], time: _time) { KeepsNamesOnly = true };
+        informer.OnChange(change => Assert.False(change.New is { Json.IsEmpty: true }));
+        informer.OnChange(Record);
+        _run = informer.RunAsync(_stop.Token);
+
+        Assert.Equal(["+a@3", "+b@4", "+c@5", "a@3→6", "-b@4"], await SeenAsync(5));
+        Assert.Equal([("a", 0), ("c", 0)], informer.Cache.All().Select(pod => (pod.Name, pod.Json.Length)));
+    }
+
+    [Fact]
     public async Task A_cut_stream_resumes_after_the_last_event_and_a_bookmark_counts_as_one()
     {
         _client.WillList(5);

@@ -1,0 +1,36 @@
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using ControlPlane.Api.Documents;
+
+namespace ControlPlane.Api.Views;
+
+/// <summary>A small table of immutable parts of views that were read lately, by their bytes. Safe from any thread: a
+/// slot holds one part or another, and what is returned was compared.</summary>
+internal sealed class SharedParts<T>
+{
+    private const int SlotCount = 1024, SizeMaxBytes = 8 * 1024;
+
+    private readonly Known?[] _known = new Known?[SlotCount];
+
+    public bool TryFind(ReadOnlySpan<byte> json, out T? part)
+    {
+        part = default;
+        if (SlotOf(json) is not { } known || !json.SequenceEqual(known.Bytes)) return false;
+        part = known.Part;
+        return true;
+    }
+
+    public T? Keep(ReadOnlySpan<byte> json, T? part)
+    {
+        if (json.Length is > 0 and <= SizeMaxBytes) SlotOf(json) = new(json.ToArray(), part);
+        return part;
+    }
+
+    /// <summary>The part that the bytes hold, parsed only if it is not in the table. Of no bytes: none.</summary>
+    public T? Read(ReadOnlySpan<byte> json, JsonTypeInfo<T> type) => json.IsEmpty ? default
+        : TryFind(json, out var part) ? part : Keep(json, JsonSerializer.Deserialize(json, type));
+
+    private ref Known? SlotOf(ReadOnlySpan<byte> json) => ref _known[SharedTexts.HashOf(json) % SlotCount];
+
+    private sealed record Known(byte[] Bytes, T? Part);
+}

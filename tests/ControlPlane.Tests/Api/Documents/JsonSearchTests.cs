@@ -1,0 +1,56 @@
+using System.Text;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+
+namespace ControlPlane.Tests.Api.Documents;
+
+public sealed class JsonSearchTests
+{
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_search_finds_what_a_parser_finds(bool isIndented)
+    {
+        var chance = new Random(1);
+        var options = new JsonSerializerOptions
+        {
+            WriteIndented = isIndented,
+            Encoder = isIndented ? null : JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+        };
+        for (var round = 0; round < 2_000; round++)
+        {
+            var json = JsonSerializer.SerializeToUtf8Bytes(Members(3), options);
+            Assert.True(JsonSearch.Find(json, "absent"u8).IsEmpty);
+            foreach (var member in JsonElement.Parse(json).EnumerateObject())
+            {
+                var found = JsonSearch.Find(json, Encoding.UTF8.GetBytes(member.Name));
+                Assert.Equal(member.Value.GetRawText(), Encoding.UTF8.GetString(found));
+                Assert.Equal(member.Value.ValueKind == JsonValueKind.String ? member.Value.GetString() : "",
+                    JsonSearch.TextOf(found));
+            }
+        }
+
+        string Text() => chance.GetString("\"\\\\{}[]|,: aé\n", chance.Next(12));
+
+        JsonObject Members(int depth) =>
+            new(Enumerable.Range(0, chance.Next(6)).ToDictionary(index => Text() + index, _ => Value(depth - 1)));
+
+        JsonNode? Value(int depth) => chance.Next(depth > 0 ? 6 : 4) switch
+        {
+            0 => null,
+            1 => chance.Next() - 0.5,
+            2 or 3 => Text(),
+            4 => new JsonArray(Value(depth - 1), Value(depth - 1)),
+            _ => Members(depth),
+        };
+    }
+
+    [Theory]
+    [InlineData("""{"spec":{"a":{"node":"inner"}},"node":"outer"}""", "")]
+    [InlineData("""{"spec":[{"node":"listed"}]}""", "")]
+    [InlineData("""{"other":{"node":"other"},"spec":{"a":1,"node":"n"}}""", "n")]
+    public void A_search_stays_in_its_section(string json, string text) =>
+        Assert.Equal(text, JsonSearch.TextOf(JsonSearch.Find(Encoding.UTF8.GetBytes(json), "spec"u8, "node"u8)));
+}

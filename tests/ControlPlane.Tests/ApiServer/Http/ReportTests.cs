@@ -1,0 +1,83 @@
+using System.Text;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Client.Configuration;
+using ControlPlane.Client.Http;
+
+namespace ControlPlane.Tests.ApiServer.Http;
+
+/// <summary>The agent of node n1 reports on several pods at once.</summary>
+public sealed class ReportTests(ServerFixture server) : IClassFixture<ServerFixture>
+{
+    private const string Running = """{"status":{"phase":"Running"}}""";
+
+    [Fact]
+    public async Task Each_report_of_a_request_is_checked_like_a_patch()
+    {
+        var home = await server.NewNamespaceAsync();
+        (string Name, string Patch)[] reports =
+        [
+            ("right", """{"spec":{"nodeName":"n2"},"status":{"phase":"Running"}}"""),
+            ("theirs", Running),
+            ("typo", """{"status":{"phase":"Running","phaze":"x"}}"""),
+            ("was-made-anew", """{"metadata":{"uid":"old"},"status":{"phase":"Running"}}"""),
+            ("gone", Running),
+        ];
+        foreach (var (name, _) in reports[..^1]) await CreatePodAsync(home, name, name == "theirs" ? "n2" : "n1");
+        using var agent = server.Client(ServerFixture.NodeToken);
+
+        var body = reports.Select(one => $$"""{"namespace":"{{home}}","name":"{{one.Name}}","patch":{{one.Patch}}}""");
+        var (_, answer) = await ServerFixture.SendAsync(agent, "POST", PodReports.Path, $"[{string.Join(',', body)}]");
+
+        Assert.Equal("""{"stored":[true,false,false,false,false]}""", answer!.ToJsonString());
+        Assert.Equal(["n1 Running", "n2 Pending", "n1 Pending", "n1 Pending"], await PodsAsync(home));
+    }
+
+    [Theory]
+    [InlineData(null, "[]", 401)]
+    [InlineData(ServerFixture.NobodyToken, "[]", 403)]
+    [InlineData(ServerFixture.NodeToken, "{}", 400)]
+    [InlineData(ServerFixture.NodeToken, """[{"name":1},null]""", 400)]
+    [InlineData(ServerFixture.NodeToken, "[]", 200)]
+    public async Task Strangers_and_wrong_bodies_are_refused(string? token, string body, int code)
+    {
+        using var client = server.Client(token);
+        Assert.Equal(code, (await ServerFixture.SendAsync(client, "POST", PodReports.Path, body)).Code);
+    }
+
+    [Fact]
+    public async Task Many_pods_start_and_end_at_once_and_their_quota_stays_right()
+    {
+        const int count = 3 * PodReports.CountMax;
+        var home = await server.NewNamespaceAsync();
+        var quotas = $"/api/v1/namespaces/{home}/resourcequotas";
+        await server.SendAsync("POST", quotas, """{"metadata":{"name":"q"},"spec":{"hard":{"pods":"500"}}}""");
+        for (var number = 0; number < count; number++) await CreatePodAsync(home, $"p{number}", "n1");
+        using var connection = new ApiConnection(ClientConfig.ForToken($"{server.Address}", ServerFixture.NodeToken));
+        var agent = new HttpResourceClient(connection);
+
+        foreach (var (phase, used) in new[] { ("Running", count), ("Succeeded", 0) })
+        {
+            await Task.WhenAll(Enumerable.Range(0, count).Select(number => ReportAsync($"p{number}", phase)));
+            Assert.Equal(Enumerable.Repeat($"n1 {phase}", count), await PodsAsync(home));
+            var (_, quota) = await server.SendAsync("GET", $"{quotas}/q");
+            Assert.Equal($"{used}", quota.Text("status", "used", "pods"));
+        }
+
+        Assert.True((await Assert.ThrowsAsync<ApiException>(() => ReportAsync("gone", "Running"))).IsNotFound);
+
+        Task ReportAsync(string name, string phase) => agent.ReportAsync(new(Pod.Resource, home, name),
+            Encoding.UTF8.GetBytes(Running.Replace("Running", phase)), CancellationToken.None);
+    }
+
+    private async Task<IEnumerable<string>> PodsAsync(string home) =>
+        (await server.Host.Client.ListAsync(Pod.Resource, new(home), CancellationToken.None)).Items
+            .Select(item => item.As<Pod>()).Select(pod => $"{pod.Spec.NodeName} {pod.Status.Phase}");
+
+    private Task CreatePodAsync(string home, string name, string node) =>
+        server.SendAsync("POST", $"/api/v1/namespaces/{home}/pods", $$"""
+            {"metadata":{"name":"{{name}}"},"spec":{"nodeName":"{{node}}","containers":[{"name":"c","image":"i"}]} }
+            """);
+}
