@@ -15,6 +15,7 @@ internal static class ScaleScenario
 {
     private const string PodsPath = "/api/v1/namespaces/default/pods";
     private const int ProgressPods = 100_000;
+    private const int AppPods = 4_000;
 
     public static async Task<int> RunAsync(string[] words)
     {
@@ -27,7 +28,7 @@ internal static class ScaleScenario
         var warm = arguments.Number("warm", 0);
         // Seconds without pods in which the cost of heartbeats is measured.
         var rest = arguments.Number("rest", 0);
-        // Apart: no two pods on one node, by required anti-affinity across all namespaces.
+        // Apart: no two pods of an application on one node, by required anti-affinity across all namespaces.
         var isApart = arguments.Word("placement", "free") == "apart";
         using var scratch = new Scratch();
         await using var group = await ServerGroup.StartAsync(scratch, members, null, "--quota", "8Gi");
@@ -153,8 +154,9 @@ internal static class ScaleScenario
     private static string Mebibytes(long bytes) => $"{bytes / 1048576.0:0} MiB";
 
     private static string Pod(string prefix, int number, bool isApart) => $$"""
-        {"apiVersion":"v1","kind":"Pod","metadata":{"name":"{{prefix}}{{number}}","labels":{"app":"{{prefix}}"} },
-        "spec":{ {{(isApart ? Apart(prefix) : "")}}
+        {"apiVersion":"v1","kind":"Pod","metadata":{"name":"{{prefix}}{{number}}",
+        "labels":{"app":"{{prefix}}{{number / AppPods}}"} },
+        "spec":{ {{(isApart ? Apart($"{prefix}{number / AppPods}") : "")}}
         "containers":[{"name":"c","image":"busybox","command":["sleep","3600"],
         "resources":{"requests":{"cpu":"{{100 + number % 7 * 100}}m","memory":"{{64 << number % 4}}Mi"} } }]} }
         """;

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Neighbours;
@@ -8,6 +9,9 @@ public sealed class PodSet
     // Only rows that have some, so that the size depends on the pods and not on the nodes.
     private readonly Dictionary<int, int> _countOn = [];
 
+    // The same rows as bits, by block of sixteen.
+    private readonly Dictionary<int, int> _rowsIn = [];
+
     /// <summary>Raised with every change.</summary>
     internal long Version { get; private set; }
 
@@ -17,12 +21,16 @@ public sealed class PodSet
         var count = _countOn.GetValueOrDefault(row) + change;
         if (count == 0) _countOn.Remove(row);
         else _countOn[row] = count;
+        ref var bits = ref CollectionsMarshal.GetValueRefOrAddDefault(_rowsIn, row / 16, out _);
+        bits = count == 0 ? bits & ~(1 << (row % 16)) : bits | (1 << (row % 16));
+        if (bits == 0) _rowsIn.Remove(row / 16);
     }
 
     /// <summary>Clears the bits of the rows that have one of these pods.</summary>
     internal void CloseOwnRows(Span<byte> rows)
     {
-        foreach (var row in _countOn.Keys) RowBits.Set(rows, row, false);
+        var blocks = MemoryMarshal.Cast<byte, ushort>(rows);
+        foreach (var (block, bits) in _rowsIn) blocks[block] &= (ushort)~bits;
     }
 
     /// <summary>The number of these pods in each domain. Valid until the topology counts again.</summary>

@@ -133,11 +133,12 @@ internal sealed class PlainPacking
         var (best, bestScore) = (BestFit.None, long.MaxValue);
         if (_movesOf != pod) Measure(pod);
         var (cells, tables, moves, values) = (_cellOf, _tableOf, _moves, _values);
+        var asked = demand;
         foreach (var row in rows)
         {
             // A row with too little room may come to lie below the first cell.
             var after = cells[row] - moves[tables[row]];
-            if (after < 0 || Growth(values[after], values[cells[row]]) + demand.FreeOf(row) >= bestScore) continue;
+            if (after < 0 || Growth(values[after], values[cells[row]]) + asked.FreeOf(row) >= bestScore) continue;
             var score = demand.Fits(row) ? ScoreOf(pod, state, demand, row) : long.MaxValue;
             if (score < bestScore) (best, bestScore) = (row, score);
         }

@@ -13,8 +13,8 @@ internal sealed class TraceCluster
     // The traces say nothing of how many pods a node takes.
     private const int PodsMax = 1 << 20;
 
-    // A tenth of a GPU.
-    private const int WasteMilliMax = 100;
+    // A sixth of a GPU. Pods that waste less would take the places in the window of those that waste more.
+    private const int WasteMilliMax = 166;
 
     private readonly NodeTable _table = new();
     private readonly NodePacking? _packing;
