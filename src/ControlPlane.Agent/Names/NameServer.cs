@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using ControlPlane.Agent.Sockets;
 
 namespace ControlPlane.Agent.Names;
 
@@ -15,19 +16,20 @@ internal sealed class NameServer : IAsyncDisposable
     private readonly NameResolver _resolver;
     private readonly Socket _datagrams;
     private readonly Socket _connections;
-    private readonly SemaphoreSlim _seats = new(SeatCount);
+    private readonly SocketSeats _seats;
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _serving;
 
     /// <param name="udpPort">The port to take if it is free; 0: any. The same holds for TCP.</param>
-    public NameServer(NameResolver resolver, int udpPort, int tcpPort)
+    public NameServer(NameResolver resolver, int udpPort, int tcpPort, TimeProvider time)
     {
         _resolver = resolver;
+        _seats = new(SeatCount, time, _stopping.Token);
         _datagrams = Bind(SocketType.Dgram, ProtocolType.Udp, udpPort);
         _connections = Bind(SocketType.Stream, ProtocolType.Tcp, tcpPort);
         _connections.Listen();
         (Udp, Tcp) = ((IPEndPoint)_datagrams.LocalEndPoint!, (IPEndPoint)_connections.LocalEndPoint!);
-        _serving = Task.WhenAll(RepeatAsync(TakeDatagramAsync), RepeatAsync(TakeConnectionAsync));
+        _serving = Task.WhenAll(_seats.RepeatAsync(TakeDatagramAsync), _seats.RepeatAsync(TakeConnectionAsync));
     }
 
     public IPEndPoint Udp { get; }
@@ -38,7 +40,7 @@ internal sealed class NameServer : IAsyncDisposable
     {
         await _stopping.CancelAsync();
         await _serving;
-        for (var seat = 0; seat < SeatCount; seat++) await _seats.WaitAsync();
+        await _seats.CloseAsync();
         _datagrams.Dispose();
         _connections.Dispose();
         _stopping.Dispose();
@@ -59,17 +61,12 @@ internal sealed class NameServer : IAsyncDisposable
         return socket;
     }
 
-    private async Task RepeatAsync(Func<Task> take)
-    {
-        while (!_stopping.IsCancellationRequested) await QuietlyAsync(take);
-    }
-
     private async Task TakeDatagramAsync()
     {
         var buffer = new byte[NameResolver.DatagramSizeMaxBytes];
         var came = await _datagrams.ReceiveFromAsync(buffer, Udp, _stopping.Token);
-        if (!_seats.Wait(0)) return;
-        _ = InSeatAsync(async () =>
+        // A client without an answer asks again.
+        _seats.TryServe(async () =>
         {
             var answer = await _resolver.AnswerAsync(buffer[..came.ReceivedBytes], isTcp: false, _stopping.Token);
             if (answer is not null) await _datagrams.SendToAsync(answer, came.RemoteEndPoint, _stopping.Token);
@@ -81,8 +78,7 @@ internal sealed class NameServer : IAsyncDisposable
         var client = await _connections.AcceptAsync(_stopping.Token);
 
         // Idle connections leave half of the seats to datagrams.
-        if (_seats.CurrentCount > SeatCount / 2 && _seats.Wait(0)) _ = InSeatAsync(() => ConverseAsync(client));
-        else client.Dispose();
+        if (_seats.FreeCount <= SeatCount / 2 || !_seats.TryServe(() => ConverseAsync(client))) client.Dispose();
     }
 
     private async Task ConverseAsync(Socket client)
@@ -94,30 +90,6 @@ internal sealed class NameServer : IAsyncDisposable
             is { } answer)
         {
             await NameFrames.WriteAsync(stream, answer, ending.Token);
-        }
-    }
-
-    private async Task InSeatAsync(Func<Task> work)
-    {
-        try
-        {
-            await QuietlyAsync(work);
-        }
-        finally
-        {
-            _seats.Release();
-        }
-    }
-
-    private static async Task QuietlyAsync(Func<Task> work)
-    {
-        try
-        {
-            await work();
-        }
-        catch (Exception end) when (end is SocketException or IOException or OperationCanceledException)
-        {
-            // The client has gone, or the agent stops. A client without an answer asks again.
         }
     }
 }

@@ -164,7 +164,7 @@ internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal
                 var file = Path.Combine(data, "name-ports");
                 var last = File.Exists(file) ? File.ReadAllLines(file) : [];
                 int PortAt(int line) => ushort.TryParse(last.ElementAtOrDefault(line), out var port) ? port : 0;
-                _nameServer = new(_names, PortAt(0), PortAt(1));
+                _nameServer = new(_names, PortAt(0), PortAt(1), time);
                 File.WriteAllText(file, $"{_nameServer.Udp.Port}\n{_nameServer.Tcp.Port}\n");
             }
 

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
+using ControlPlane.Agent.Sockets;
 
 namespace ControlPlane.Agent.Networks;
 
@@ -15,13 +16,9 @@ internal sealed class PortRelay : IAsyncDisposable
     // A sender of datagrams keeps its target until both have been silent so long.
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(10);
 
-    // An agent that is out of descriptors must not spin.
-    private static readonly TimeSpan FailurePause = TimeSpan.FromMilliseconds(20);
-
     private readonly Socket _listener;
-    private readonly TimeProvider _time;
     private readonly ConcurrentDictionary<EndPoint, (Socket ToTarget, CancellationTokenSource Silence)> _senders = [];
-    private readonly SemaphoreSlim _seats = new(ClientsMax);
+    private readonly SocketSeats _seats;
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _serving;
     private byte[]? _datagram;
@@ -29,7 +26,7 @@ internal sealed class PortRelay : IAsyncDisposable
     /// <exception cref="SocketException">Another program has the port.</exception>
     public PortRelay(Forward forward, TimeProvider time)
     {
-        (Forward, _time) = (forward, time);
+        (Forward, _seats) = (forward, new(ClientsMax, time, _stopping.Token));
         var isTcp = forward.Protocol == Forward.Tcp;
         _listener = new(AddressFamily.InterNetwork, isTcp ? SocketType.Stream : SocketType.Dgram, default);
         try
@@ -46,7 +43,7 @@ internal sealed class PortRelay : IAsyncDisposable
             throw;
         }
 
-        _serving = Task.Run(() => ServeAsync(isTcp ? TakeConnectionAsync : TakeDatagramAsync));
+        _serving = Task.Run(() => _seats.RepeatAsync(isTcp ? TakeConnectionAsync : TakeDatagramAsync));
     }
 
     /// <summary>May be replaced by one with other targets; clients that are there keep theirs.</summary>
@@ -58,22 +55,13 @@ internal sealed class PortRelay : IAsyncDisposable
         _stopping.Cancel();
         _listener.Dispose();
         await _serving;
-        for (var seat = 0; seat < ClientsMax; seat++) await _seats.WaitAsync();
-    }
-
-    private async Task ServeAsync(Func<Task> take)
-    {
-        while (!_stopping.IsCancellationRequested)
-        {
-            if (!await TryAsync(take)) await TryAsync(() => Task.Delay(FailurePause, _time, _stopping.Token));
-        }
+        await _seats.CloseAsync();
     }
 
     private async Task TakeConnectionAsync()
     {
         var client = await _listener.AcceptAsync(_stopping.Token);
-        if (ChooseTarget() is { } target && _seats.Wait(0)) _ = InSeatAsync(() => ConnectAsync(client, target));
-        else client.Dispose();
+        if (ChooseTarget() is not { } target || !_seats.TryServe(() => ConnectAsync(client, target))) client.Dispose();
     }
 
     private async Task ConnectAsync(Socket accepted, IPEndPoint target)
@@ -85,7 +73,7 @@ internal sealed class PortRelay : IAsyncDisposable
 
         async Task CopyAsync(Socket from, Socket to)
         {
-            var isWhole = await TryAsync(async () =>
+            var isWhole = await SocketSeats.TryAsync(async () =>
             {
                 await new NetworkStream(from).CopyToAsync(new NetworkStream(to), _stopping.Token);
                 to.Shutdown(SocketShutdown.Send);
@@ -101,13 +89,12 @@ internal sealed class PortRelay : IAsyncDisposable
         var came = await _listener.ReceiveFromAsync(_datagram, _listener.LocalEndPoint!, _stopping.Token);
         if (!_senders.TryGetValue(came.RemoteEndPoint, out var sender))
         {
-            if (ChooseTarget() is not { } target || _seats.CurrentCount == 0) return;
+            if (ChooseTarget() is not { } target || _seats.FreeCount == 0) return;
             var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
             socket.Connect(target);
-            _seats.Wait();
             _senders[came.RemoteEndPoint] = sender =
                 (socket, CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token));
-            _ = InSeatAsync(() => AnswerAsync(came.RemoteEndPoint, sender.ToTarget, sender.Silence));
+            _seats.TryServe(() => AnswerAsync(came.RemoteEndPoint, sender.ToTarget, sender.Silence));
         }
 
         sender.Silence.CancelAfter(SilenceMax);
@@ -137,25 +124,4 @@ internal sealed class PortRelay : IAsyncDisposable
 
     private IPEndPoint? ChooseTarget() =>
         Forward.Targets is { IsEmpty: false } targets ? targets[Random.Shared.Next(targets.Length)] : null;
-
-    private async Task InSeatAsync(Func<Task> work)
-    {
-        await TryAsync(work);
-        _seats.Release();
-    }
-
-    /// <returns>False: one side has gone, or the relay stops.</returns>
-    private static async Task<bool> TryAsync(Func<Task> work)
-    {
-        try
-        {
-            await work();
-            return true;
-        }
-        catch (Exception end)
-            when (end is SocketException or IOException or OperationCanceledException or ObjectDisposedException)
-        {
-            return false;
-        }
-    }
 }

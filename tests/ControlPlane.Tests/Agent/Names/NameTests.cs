@@ -48,7 +48,7 @@ public sealed class NameTests
     [InlineData(false)]
     public async Task Another_name_is_passed_on_to_the_next_server_that_answers(bool isTcp)
     {
-        await using var outside = new NameServer(Resolver(), 0, 0);
+        await using var outside = new NameServer(Resolver(), 0, 0, TimeProvider.System);
         var resolver = new NameResolver(
             () => [new(IPAddress.Broadcast, 1), isTcp ? outside.Tcp : outside.Udp], new FakeTimeProvider());
         var question = Question("7.0.96.10.in-addr.arpa", RecordType.Ptr);
