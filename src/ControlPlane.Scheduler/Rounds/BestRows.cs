@@ -40,7 +40,7 @@ internal sealed class BestRows
         _lookedAt = table.ChangeCount;
         if (isRare) return look.ChooseOfAll(table, eligible);
         if (isCurrent) FollowChanges(table, look, eligible);
-        else for (var chunk = 0; chunk < _rows.Length; chunk++) LookAt(chunk, table, look, eligible);
+        else LookAtAll(table, look, look.Sift(table, eligible));
         _seenAt = table.ChangeCount;
         while (true)
         {
@@ -63,6 +63,12 @@ internal sealed class BestRows
             }
             else if (row == _rows[chunk]) _rows[chunk] = Unknown;
         }
+    }
+
+    // The sieve leaves the best of every 64 rows, and so of every chunk.
+    private void LookAtAll(NodeTable table, in PodLook look, ReadOnlySpan<byte> sifted)
+    {
+        for (var chunk = 0; chunk < _rows.Length; chunk++) LookAt(chunk, table, look, sifted);
     }
 
     private void LookAt(int chunk, NodeTable table, in PodLook look, ReadOnlySpan<byte> eligible) => _rows[chunk] =

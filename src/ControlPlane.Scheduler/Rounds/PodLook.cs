@@ -27,6 +27,10 @@ internal readonly ref struct PodLook(PodClass pod, Demand demand, PlainPacking? 
         : packing is not null ? packing.ScoreOf(pod.Shape, state, Demand, row)
         : pod.IsSpreading ? ~Demand.FreeOf(row) : Demand.FreeOf(row);
 
+    /// <summary>The eligible rows that pass the <see cref="RowSieve"/>.</summary>
+    public ReadOnlySpan<byte> Sift(NodeTable table, ReadOnlySpan<byte> eligible) =>
+        MemoryMarshal.AsBytes(table.Sieve.Sift(pod.Dimensions, eligible, out _));
+
     /// <summary>Chooses among all rows.</summary>
     public int ChooseOfAll(NodeTable table, ReadOnlySpan<byte> eligible)
     {

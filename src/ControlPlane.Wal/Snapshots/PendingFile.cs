@@ -5,10 +5,17 @@ namespace ControlPlane.Wal.Snapshots;
 /// <summary>A file that grows under a temporary name and takes its own at the end, or goes.</summary>
 internal sealed class PendingFile : IDisposable
 {
+    // The log shares the disk: its syncs would wait for seconds behind one sync of gigabytes.
+    private const long UnsyncedBytesMax = 8 << 20;
+
     private readonly IStorageDirectory _directory;
     private readonly string _name;
     private readonly IStorageFile _file;
     private bool _isSettled;
+    private long _syncedLength;
+
+    // Linux reports a failed write-back once; a later sync would say that all is well.
+    private IOException? _syncFailure;
 
     /// <exception cref="StorageFullException">It could not be made.</exception>
     public PendingFile(IStorageDirectory directory, string name)
@@ -42,21 +49,17 @@ internal sealed class PendingFile : IDisposable
         {
             throw new StorageFullException($"write {FullPath} at offset {Length}", exception);
         }
+
+        if (Length - _syncedLength >= UnsyncedBytesMax) Sync();
     }
 
     /// <summary>Syncs, takes the name, syncs the directory: after a crash there is the whole file or none.</summary>
     public void Settle(string name)
     {
-        try
-        {
-            _file.Sync();
-        }
-        catch (IOException exception)
-        {
-            // No promise depends on this file yet, so unlike a failed sync of the log this one costs only the snapshot.
-            throw new StorageFullException($"sync {FullPath}", exception);
-        }
+        Sync();
 
+        // No promise depends on this file yet, so unlike a failed sync of the log this one costs only the snapshot.
+        if (_syncFailure is not null) throw new StorageFullException($"sync {FullPath}", _syncFailure);
         try
         {
             _directory.Rename(_name, name);
@@ -82,6 +85,19 @@ internal sealed class PendingFile : IDisposable
         {
             // Left-overs are removed when the shelf is opened next; what is reported is the failure that led here.
             return;
+        }
+    }
+
+    private void Sync()
+    {
+        _syncedLength = Length;
+        try
+        {
+            _file.Sync();
+        }
+        catch (IOException exception)
+        {
+            _syncFailure ??= exception;
         }
     }
 }
