@@ -21,18 +21,13 @@ internal sealed class FillGame
 
     private readonly Trace _trace;
     private readonly TraceCluster _cluster;
-
-    // Learns from every pod that comes, and says which are to wait. The cluster learns only from those that choose a
-    // node: it would else keep gaps for pods that are held back.
-    private readonly TraceCluster _judge;
     private readonly double[] _asked = new double[3];
     private readonly double[] _used = new double[3];
     private readonly SortedDictionary<string, (double Asked, double Used)> _teams = new(StringComparer.Ordinal);
     private double _at100 = -1;
     private int _decisionCount;
 
-    private FillGame(Trace trace, PackingRule rule) =>
-        (_trace, _cluster, _judge) = (trace, new(trace.Nodes, rule), new(trace.Nodes, rule));
+    private FillGame(Trace trace, PackingRule rule) => (_trace, _cluster) = (trace, new(trace.Nodes, rule));
 
     /// <param name="seed">Gives the order of arrival.</param>
     /// <param name="windowMax">Pods that fit badly beside others wait until so many do; then the oldest chooses. What
@@ -55,7 +50,7 @@ internal sealed class FillGame
         {
             arrivalCount++;
             Add(arrived, _cluster.PartsOf(pod));
-            if (windowMax > 0 && _judge.Arrive(pod)) waiting.Enqueue((pod, arrivalCount));
+            if (_cluster.Arrive(pod) && windowMax > 0) waiting.Enqueue((pod, arrivalCount));
             else Place(pod);
             if (waiting.Count > windowMax) PlaceOldest();
             if (Counted(arrived) >= End) break;
@@ -81,7 +76,6 @@ internal sealed class FillGame
     {
         _decisionCount++;
         var parts = _cluster.PartsOf(pod);
-        _cluster.Arrive(pod);
         var isPlaced = _cluster.Place(pod) is not null;
         Add(_asked, parts);
         if (isPlaced) Add(_used, parts);
