@@ -28,6 +28,23 @@ public sealed class SnapshotShelfTests
     }
 
     [Fact]
+    public void A_large_snapshot_is_synced_as_it_grows_and_a_later_sync_does_not_hide_a_failed_one()
+    {
+        var disk = new FakeDisk();
+        var shelf = new SnapshotShelf(disk);
+        var syncCount = 0;
+        disk.OnOperation = (_, name) =>
+        {
+            if (name.StartsWith("sync", StringComparison.Ordinal) && ++syncCount == 1) throw new IOException("lost");
+        };
+
+        Assert.Throws<StorageFullException>(() => Write(shelf, 5, Content(9 << 20)));
+
+        Assert.Equal(2, syncCount);
+        Assert.Empty(disk.List());
+    }
+
+    [Fact]
     public void The_newest_and_one_before_it_are_kept()
     {
         var disk = new FakeDisk();
