@@ -7,7 +7,6 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
-using ControlPlane.Api.Views;
 using ControlPlane.ApiServer.Admission;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.Commands;

@@ -423,8 +423,11 @@ internal sealed class ClusterState
         pod.Renew(item);
         FollowLeaving(pod);
         // Its labels may be others, and when it is being deleted it counts no more for some.
-        var isSame = ReferenceEquals(before.Labels, now.Labels) && before.IsBeingDeleted == now.IsBeingDeleted;
-        if (!isSame && _classes.Neighbours.Count > 0) Reclassify(pod);
+        if (_classes.Neighbours.Count == 0) return;
+        if (before.IsBeingDeleted != now.IsBeingDeleted || !(before.Labels ?? []).SequenceEqual(now.Labels ?? []))
+        {
+            Reclassify(pod);
+        }
     }
 
     private void FollowLeaving(ScheduledPod pod)

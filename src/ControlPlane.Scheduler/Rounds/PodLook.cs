@@ -19,7 +19,7 @@ internal readonly ref struct PodLook(PodClass pod, Demand demand, PlainPacking? 
     /// <summary>Two looks in one state give a node the same score, as long as its free amounts are the same.</summary>
     public PlainPackingState State => state;
 
-    /// <summary>The number of rows that a look at all of them passes in the time of one <see cref="ScoreOf"/>.</summary>
+    /// <summary>The number of rows that a look at all passes in the time of one <see cref="ScoreOf"/>.</summary>
     public int RowsPerChange => packing is null ? 64 : 32;
 
     /// <summary>The score that <see cref="Choose"/> gives a row. <see cref="long.MaxValue"/>: it has no room.</summary>
