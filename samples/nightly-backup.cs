@@ -39,6 +39,9 @@ public sealed class NightlyBackups : IReconciler<NightlyBackup>
                 spec:
                   backoffLimit: 2
                   template:
+                    metadata:
+                      annotations:
+                        controlplane.dev/runtime: process # the folder and the programs are the machine's
                     spec:
                       restartPolicy: Never
                       containers:

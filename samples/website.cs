@@ -34,6 +34,7 @@ public sealed class Websites : IReconciler<Website>
                     website: {{site.Metadata.Name}}
                   annotations:
                     page: {{html}} # another page, another pod
+                    controlplane.dev/runtime: process # the machine's python3; without this line, the image's
                 spec:
                   hostNetwork: true
                   terminationGracePeriodSeconds: 1

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Three servers and one agent on loopback, data in a fresh folder; Ctrl-C ends them all.
 # usage: tests/three-servers.sh [FOLDER] [more agent arguments, e.g. --simulated-nodes 100]
+# Pods run programs of this machine, unless the arguments say --runtime images.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 folder=${1:-$(mktemp -d)}
@@ -21,6 +22,6 @@ for n in 1 2 3; do
     --node-monitor-grace-period 8s --default-not-ready-toleration-seconds 12 --default-unreachable-toleration-seconds 12 &
   state=
 done
-"$bin" agent --kubeconfig "$folder/kubeconfig-s1" --data "$folder/agent" "$@" &
+CONTROLPLANE_RUNTIME=process "$bin" agent --kubeconfig "$folder/kubeconfig-s1" --data "$folder/agent" "$@" &
 echo "export KUBECONFIG=$folder/kubeconfig-s1   # or kubeconfig-s2, kubeconfig-s3"
 wait

@@ -24,6 +24,8 @@ spec:
   completions: 2
   parallelism: 2
   template:
+    metadata:
+      annotations: {controlplane.dev/runtime: process}
     spec:
       schedulingGroup: {podGroupName: readers}
       restartPolicy: Never
@@ -51,6 +53,8 @@ spec:
   completions: 2
   parallelism: 2
   template:
+    metadata:
+      annotations: {controlplane.dev/runtime: process}
     spec:
       schedulingGroup: {podGroupName: writers}
       restartPolicy: Never

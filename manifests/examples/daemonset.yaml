@@ -8,6 +8,7 @@ spec:
     matchLabels: {app: watchman}
   template:
     metadata:
+      annotations: {controlplane.dev/runtime: process}
       labels: {app: watchman}
     spec:
       terminationGracePeriodSeconds: 1

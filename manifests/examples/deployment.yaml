@@ -10,6 +10,7 @@ spec:
       app: web
   template:
     metadata:
+      annotations: {controlplane.dev/runtime: process}
       labels:
         app: web
     spec:

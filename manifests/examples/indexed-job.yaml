@@ -10,6 +10,8 @@ spec:
   backoffLimit: 3
   ttlSecondsAfterFinished: 600
   template:
+    metadata:
+      annotations: {controlplane.dev/runtime: process}
     spec:
       restartPolicy: Never
       containers:

@@ -12,6 +12,8 @@ spec:
   jobTemplate:
     spec:
       template:
+        metadata:
+          annotations: {controlplane.dev/runtime: process}
         spec:
           restartPolicy: OnFailure
           containers:

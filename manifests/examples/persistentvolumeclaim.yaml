@@ -14,6 +14,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: writer
+  annotations: {controlplane.dev/runtime: process}
 spec:
   restartPolicy: Never
   containers:

@@ -4,6 +4,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   name: greeter
+  annotations: {controlplane.dev/runtime: process}
   labels:
     app: greeter
 spec:

@@ -16,6 +16,8 @@ spec:
   parallelism: 4
   completionMode: Indexed
   template:
+    metadata:
+      annotations: {controlplane.dev/runtime: process}
     spec:
       schedulingGroup: {podGroupName: training}
       restartPolicy: Never

@@ -5,6 +5,7 @@ metadata:
   name: sleeper
 template:
   metadata:
+    annotations: {controlplane.dev/runtime: process}
     labels:
       app: sleeper
   spec:

@@ -10,6 +10,7 @@ spec:
       app: pair
   template:
     metadata:
+      annotations: {controlplane.dev/runtime: process}
       labels:
         app: pair
     spec:

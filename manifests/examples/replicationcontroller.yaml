@@ -7,6 +7,7 @@ spec:
   replicas: 2
   template:
     metadata:
+      annotations: {controlplane.dev/runtime: process}
       labels:
         app: old-web
     spec:

@@ -12,6 +12,7 @@ spec:
       app: member
   template:
     metadata:
+      annotations: {controlplane.dev/runtime: process}
       labels:
         app: member
     spec:

@@ -30,6 +30,8 @@ spec:
   completions: 2
   parallelism: 2
   template:
+    metadata:
+      annotations: {controlplane.dev/runtime: process}
     spec:
       schedulingGroup: {podGroupName: fine-tuning-workers}
       restartPolicy: Never

@@ -14,6 +14,8 @@ spec:
   completions: 3
   parallelism: 2
   template:
+    metadata:
+      annotations: {controlplane.dev/runtime: process}   # the /bin/sh of the machine: no image is pulled
     spec:
       restartPolicy: Never
       containers:

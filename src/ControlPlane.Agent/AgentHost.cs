@@ -281,10 +281,10 @@ public sealed class AgentHost : IAsyncDisposable
         var use = options.Runtime switch
         {
             AgentRuntime.Images => ImageUse.Always,
-            AgentRuntime.Auto => ImageUse.WhenNeeded,
+            AgentRuntime.Auto => ImageUse.WherePossible,
             _ => ImageUse.Never,
         };
-        return new(use, store, new(puller, sources, journal, options.Time), journal);
+        return new(new(use, new(ImageAbility.Missing)), store, new(puller, sources, journal, options.Time), journal);
     }
 
     private StreamSettings StreamsOf(AgentOptions options) => new()

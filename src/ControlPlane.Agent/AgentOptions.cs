@@ -16,7 +16,8 @@ public enum AgentRuntime
     /// <summary>Plain processes of this machine, unless a pod asks for its images.</summary>
     Process,
 
-    /// <summary>The images of pods that name no program of this machine; plain processes for the others.</summary>
+    /// <summary>As <see cref="Images"/> where the agent can run images. Elsewhere pods with a command run it as a plain
+    /// process.</summary>
     Auto,
 
     /// <summary>The images of all pods, unless a pod asks for plain processes.</summary>

@@ -191,6 +191,9 @@ public sealed partial class BinaryProcess : IAsyncDisposable
             RedirectStandardInput = true,
         };
         foreach (var argument in arguments) start.ArgumentList.Add(argument);
+
+        // The pods of tests name programs of the machine. A test that wants images says --runtime, which wins.
+        start.Environment["CONTROLPLANE_RUNTIME"] = "process";
         foreach (var (name, value) in environment ?? new Dictionary<string, string>()) start.Environment[name] = value;
         return start;
     }

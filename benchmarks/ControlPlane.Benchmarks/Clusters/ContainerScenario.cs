@@ -33,8 +33,8 @@ internal sealed class ContainerScenario(Scratch scratch, string image, int count
 
     private async Task MeasureOursAsync()
     {
-        await using var dev = BinaryProcess.Start(
-            scratch.Folder, "dev", "--data", "data", "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0");
+        await using var dev = BinaryProcess.Start(scratch.Folder, "dev", "--runtime", "images",
+            "--data", "data", "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0");
         var ready = await dev.WaitForLineAsync("Ready: ", TimeSpan.FromMinutes(1));
         using var api = new ApiConnection(ready.Split(' ')[1], scratch["data/pki"], connectSecondsMax: 30);
         Console.WriteLine("controlplane: from the API call until a watch shows the pod running, with its network");

@@ -16,6 +16,7 @@ spec:
     matchLabels: {app: experiments}
   template:
     metadata:
+      annotations: {controlplane.dev/runtime: process}
       labels: {app: experiments}
     spec:
       nodeSelector: {controlplane.dev/simulated: "true"}   # so that the picture is the same on every machine

@@ -16,6 +16,7 @@ spec:
     matchLabels: {app: preview}
   template:
     metadata:
+      annotations: {controlplane.dev/runtime: process}
       labels: {app: preview}
     spec:
       nodeSelector: {controlplane.dev/simulated: "true"}   # so that the picture is the same on every machine

@@ -12,6 +12,8 @@ spec:
     spec:
       backoffLimit: 2
       template:
+        metadata:
+          annotations: {controlplane.dev/runtime: process}
         spec:
           restartPolicy: Never
           priorityClassName: batch

@@ -15,6 +15,7 @@ spec:
     rollingUpdate: {maxUnavailable: 1, maxSurge: 1}
   template:
     metadata:
+      annotations: {controlplane.dev/runtime: process}
       labels: {app: web}
     spec:
       priorityClassName: production

@@ -9,6 +9,7 @@ spec:
     matchLabels: {app: workers}
   template:
     metadata:
+      annotations: {controlplane.dev/runtime: process}
       labels: {app: workers}
     spec:
       priorityClassName: batch

@@ -13,7 +13,7 @@ internal static unsafe partial class NetworkCalls
     /// <summary>Gives the calling thread a new and empty network. The thread must end afterwards: .NET would give its
     /// other threads' work to it.</summary>
     /// <returns>0, or minus the number of the error, as all calls here.</returns>
-    public static int LeaveNetwork() => Result(Unshare(NewNetwork));
+    public static int LeaveNetwork() => Result(Native.Unshare(NewNetwork));
 
     /// <summary>Moves the calling thread into another network; it must end afterwards.</summary>
     public static int EnterNetwork(int descriptor) => Result(EnterNamespace(descriptor, NewNetwork));
@@ -62,9 +62,6 @@ internal static unsafe partial class NetworkCalls
     public static partial int FindLink(string name);
 
     private static int Result(int result) => result < 0 ? -Marshal.GetLastPInvokeError() : result;
-
-    [LibraryImport("libc", EntryPoint = "unshare", SetLastError = true)]
-    private static partial int Unshare(int flags);
 
     [LibraryImport("libc", EntryPoint = "setns", SetLastError = true)]
     private static partial int EnterNamespace(int descriptor, int kind);

@@ -14,8 +14,7 @@ using ControlPlane.Api.Quantities;
 namespace ControlPlane.Agent.Processes;
 
 /// <summary>Starts containers from their images: each with files, processes and a host name of its own.</summary>
-/// <param name="use">The choice for pods that say nothing.</param>
-internal sealed class ImageContainers(ImageUse use, ImageStore store, PodImages images, IPodJournal journal)
+internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, PodImages images, IPodJournal journal)
     : IAsyncDisposable
 {
     private const string RootSuffix = ".root";
@@ -27,19 +26,30 @@ internal sealed class ImageContainers(ImageUse use, ImageStore store, PodImages 
 
     public ContainerInputs Inputs { get; } = new();
 
+    public RuntimeChoice Choice => choice;
+
     /// <summary>The image that a container starts from. Null: it is a plain process.</summary>
     /// <exception cref="ImageMissingException">The image is not here yet.</exception>
     /// <exception cref="CannotRunException">This agent cannot run images.</exception>
     public async Task<StoredImage?> FindAsync(Pod pod, int container)
     {
         // The tools of an ephemeral container are in its image.
-        if (!pod.Spec.IsEphemeral(container) && !RuntimeChoice.RunsImages(pod, use)) return null;
-        var missing = Native.EffectiveUserId() == 0 ? StartProgram.Missing
-            : "This agent cannot run images: it was started without root. Start it with sudo, or set `command` to a "
-                + "program of this machine.";
-        if (missing is not null) throw new CannotRunException(Limit = missing);
+        if (!pod.Spec.IsEphemeral(container) && !choice.RunsImages(pod))
+        {
+            if (choice.IsFallback(pod)) Limit = choice.Missing;
+            return null;
+        }
+
+        if (choice.Missing is { } missing)
+        {
+            Limit = missing;
+            var advice = RuntimeChoice.AdviceFor(pod, container);
+            throw new CannotRunException(
+                $"{missing} {(advice.Length > 0 ? advice : "Or set `command` to a program of this machine.")}");
+        }
+
         var isInMemory = _isInMemory.Value;
-        var image = await images.FindAsync(pod, container);
+        var image = await images.FindAsync(pod, container, RuntimeChoice.AdviceFor(pod, container));
         if (!isInMemory) return image;
         Limit = "Images, and the files that containers write outside their volumes, are kept in memory: the agent's "
             + "folder lies on overlayfs, as in a container. Put --data on a disk to change that.";
@@ -147,9 +157,13 @@ internal sealed class ImageContainers(ImageUse use, ImageStore store, PodImages 
     }
 
     /// <summary>Whether a pod runs its images. Null: it says something else.</summary>
-    public bool? RunsImages(Pod pod) => RuntimeChoice.Find(pod, use);
+    public bool? RunsImages(Pod pod) => choice.Find(pod);
 
-    public void Forget(Pod pod) => images.Forget(pod);
+    public void Forget(Pod pod)
+    {
+        images.Forget(pod);
+        choice.Forget(pod);
+    }
 
     public ValueTask DisposeAsync() => images.DisposeAsync();
 

@@ -83,6 +83,16 @@ internal sealed class PodDirectory
     public string Stem(string container, int attempt) =>
         Path.Combine(_path, "logs", container, attempt.ToString(CultureInfo.InvariantCulture));
 
+    /// <summary>Whether the pod has run images, or programs of the machine. Null: it has started nothing.</summary>
+    public bool? RanImages()
+    {
+        // Only a shim writes a .pid. It counts first: the layers may be those of an ephemeral container.
+        var logs = Path.Combine(_path, "logs");
+        return Directory.Exists(logs) && Directory.EnumerateDirectories(logs)
+            .Any(container => Directory.EnumerateFiles(container, "*.pid").Any()) ? false
+            : File.Exists(LayerNote) ? true : null;
+    }
+
     /// <summary>Makes room for the files of a run.</summary>
     /// <returns>Their path without extension.</returns>
     public string PrepareRun(string container, int attempt)

@@ -30,15 +30,16 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
     private readonly CancellationTokenSource _stopping = new();
 
     /// <summary>The image to start a container from.</summary>
+    /// <param name="advice">A sentence to follow each failure, or empty.</param>
     /// <exception cref="ImageMissingException">It is not here yet; ask again later.</exception>
-    public async Task<StoredImage> FindAsync(Pod pod, int container)
+    public async Task<StoredImage> FindAsync(Pod pod, int container, string advice = "")
     {
         var specification = pod.Spec.ContainerAt(container);
         var text = specification.Image ?? "";
         var key = new ContainerKey(pod.Metadata.Uid, container);
         if (!_attempts.TryGetValue(key, out var attempt))
         {
-            var name = Parse(pod, container, text);
+            var name = Parse(pod, container, text, advice);
             if (specification.ImagePullPolicy != "Always" && await images.FindAsync(name, _stopping.Token) is { } known)
             {
                 journal.Tell(pod, container, "Normal", "Pulled",
@@ -48,7 +49,7 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
 
             if (specification.ImagePullPolicy == "Never")
             {
-                var missing = $"Container image \"{text}\" is not present with pull policy of Never";
+                var missing = Advised($"Container image \"{text}\" is not present with pull policy of Never", advice);
                 journal.Tell(pod, container, "Warning", "ErrImageNeverPull", missing);
                 throw new ImageMissingException("ErrImageNeverPull", missing, BackoffBase);
             }
@@ -58,7 +59,7 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
         else if (attempt.RetryAt is { } retryAt)
         {
             if (time.GetUtcNow() < retryAt) throw BackOff(pod, container, text, attempt, retryAt);
-            attempt = _attempts[key] = Begin(pod, container, Parse(pod, container, text), attempt);
+            attempt = _attempts[key] = Begin(pod, container, Parse(pod, container, text, advice), attempt);
         }
 
         await Task.WhenAny(attempt.Pull, Task.Delay(Patience, time));
@@ -75,9 +76,9 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
         catch (Exception refused) when (refused is RegistryException or InvalidDataException or IOException
             or HttpRequestException or UnauthorizedAccessException or SourceUnavailableException)
         {
-            attempt.Failure = refused.Message;
+            attempt.Failure = Advised(refused.Message, advice);
             attempt.RetryAt = time.GetUtcNow() + attempt.Backoff;
-            var message = $"Failed to pull image \"{text}\": {refused.Message}";
+            var message = $"Failed to pull image \"{text}\": {attempt.Failure}";
             journal.Tell(pod, container, "Warning", "Failed", message);
             journal.Tell(pod, container, "Warning", "Failed", "Error: ErrImagePull");
             throw new ImageMissingException("ErrImagePull", message, FailureShown);
@@ -101,7 +102,10 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
         _stopping.Dispose();
     }
 
-    private ImageReference Parse(Pod pod, int container, string text)
+    private static string Advised(string failure, string advice) =>
+        advice.Length == 0 ? failure : $"{failure.TrimEnd('.')}. {advice}";
+
+    private ImageReference Parse(Pod pod, int container, string text, string advice)
     {
         try
         {
@@ -109,8 +113,8 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
         }
         catch (FormatException wrong)
         {
-            var message = text.Length == 0
-                ? $"container {pod.Spec.ContainerAt(container).Name} has no image" : wrong.Message;
+            var message = Advised(text.Length == 0
+                ? $"container {pod.Spec.ContainerAt(container).Name} has no image" : wrong.Message, advice);
             journal.Tell(pod, container, "Warning", "InspectFailed", message);
             journal.Tell(pod, container, "Warning", "Failed", "Error: InvalidImageName");
             throw new ImageMissingException("InvalidImageName", message, BackoffMax);

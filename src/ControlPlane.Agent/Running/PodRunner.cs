@@ -184,9 +184,9 @@ internal sealed class PodRunner : IAsyncDisposable
                     case PodAction.Start start:
                         var answer = await _runtime.StartAsync(
                             pod, start.Container, start.Attempt, news => Report(actor, news), cancellationToken);
-                        if (answer is PodInput.Started { ImageId: null } && !actor.IsImageNoticed)
+                        if (answer is PodInput.Started { ImageId: null } plain && !actor.IsImageNoticed)
                         {
-                            _journal.ImageIgnored(pod);
+                            _journal.ImageIgnored(pod, plain.WhyWithoutImage);
                             actor.IsImageNoticed = true;
                         }
 

@@ -38,9 +38,9 @@ internal static class AgentFlags
 
     public static readonly Setting Runtime = Table.Add(
         "runtime", "auto|images|process|oci",
-        "Whether pods run their images or programs of this machine. `auto` (default): the images of pods that name no "
-            + "command. Annotation controlplane.dev/runtime wins, except with `oci` or `oci:SOCKET`, which hands all "
-            + "pods to containerd.");
+        "Whether pods run their images or programs of this machine. `auto` (default): their images where the agent "
+            + "can run images, which needs root; elsewhere a pod's command runs on the machine. Annotation "
+            + "controlplane.dev/runtime wins, except with `oci` or `oci:SOCKET`, which hands all pods to containerd.");
 
     public static readonly Setting Registries = Table.Add(
         "registries", "NAME=URL,…",

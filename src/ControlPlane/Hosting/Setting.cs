@@ -13,4 +13,8 @@ internal sealed record Setting(string Name, string Form, string Help)
     public string Flag => $"--{Name}";
 
     public string Variable => "CONTROLPLANE_" + Name.ToUpperInvariant().Replace('-', '_');
+
+    /// <summary>The value of <see cref="Variable"/>. Null: it is not set, or empty.</summary>
+    public string? FromEnvironment =>
+        Environment.GetEnvironmentVariable(Variable) is { Length: > 0 } value ? value : null;
 }

@@ -53,7 +53,7 @@ internal sealed class Settings
         get
         {
             if (!setting.IsSecret && _flags.GetValue<string?>(setting.Flag) is { } flag) return flag;
-            if (Environment.GetEnvironmentVariable(setting.Variable) is { Length: > 0 } value) return value;
+            if (setting.FromEnvironment is { } value) return value;
             return _values[setting.Name] switch
             {
                 null => null,

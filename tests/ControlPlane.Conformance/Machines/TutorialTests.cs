@@ -112,6 +112,8 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         }
 
         await UntilAsync("get pods -l app=client --field-selector spec.nodeName=machine-1", "Running");
+        await UntilAsync("get pods -l app=client --field-selector spec.nodeName=machine-2", "Running");
+        await UntilAsync("get events", "not its images (tools). This agent cannot run images: it was started without");
     }
 
     private async Task StartAsync(params string[] kinds)

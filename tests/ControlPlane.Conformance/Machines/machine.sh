@@ -3,7 +3,7 @@
 kind=$1 folder=$PWD/$2 registry=$3
 shift 3
 mkdir "$folder"
-runtime=images
+runtime=auto
 
 # Starts a program again when it is killed. Its pid stands in NAME.pid.
 keep() {

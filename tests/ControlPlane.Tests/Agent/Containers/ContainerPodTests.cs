@@ -178,6 +178,38 @@ public sealed class ContainerPodTests : IAsyncLifetime
 
     [Fact(Explicit = true)]
     [Trait("Speed", "Slow")]
+    public async Task By_default_a_command_runs_in_its_image_and_a_pod_that_began_on_the_machine_stays_there()
+    {
+        const string Where = "test -e /only-here && echo image || echo machine";
+        var data = Directory.CreateTempSubdirectory("agent-").FullName;
+        var api = new InMemory.TestApi();
+        var first = new TestAgent(api, data);
+        await first.Host.StartAsync(default);
+        var end = $"{first.Shared}/end";
+        api.AddPod("old", Sh($"{Where}; until rm {end} 2>/dev/null; do sleep 0.05; done; exit 1", "OnFailure",
+            main => main["image"] = _image));
+        var address = (string?)(await first.UntilAsync("old", "Running"))["podIP"];
+        await first.Host.DisposeAsync();
+
+        await using var agent = new TestAgent(api, data, options => options with { Runtime = AgentRuntime.Auto });
+        await agent.Host.StartAsync(default);
+        api.AddPod("new", Sh(Where, container: main => main["image"] = _image));
+        api.AddPod("absent", Sh(Where, container: main => main["image"] = $"{_image}0"));
+        await agent.UntilAsync("new", "Succeeded");
+        Assert.Equal("image\n", agent.Log("new"));
+        var absent = await agent.UntilAsync("absent", status =>
+            (string?)State(status)["waiting"]?["reason"] is "ErrImagePull" or "ImagePullBackOff", "refused");
+        Assert.Contains("controlplane.dev/runtime: process", (string?)State(absent)["waiting"]!["message"]);
+
+        Assert.Equal(0, (int)agent.Pod("old")!["status"]!["containerStatuses"]![0]!["restartCount"]!);
+        File.WriteAllText(end, "");
+        var old = await agent.UntilAsync("old", status => State(status)["running"] is not null
+            && (int?)status["containerStatuses"]![0]!["restartCount"] == 1 && agent.Log("old", 1) != "", "restarted");
+        Assert.Equal(("machine\n", address), (agent.Log("old", 1), (string?)old["podIP"]));
+    }
+
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
     public async Task A_further_program_has_a_terminal_and_the_files_and_the_user_of_its_container()
     {
         using var streams = new FakeStreams();

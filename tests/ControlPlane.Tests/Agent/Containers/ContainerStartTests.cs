@@ -41,15 +41,19 @@ public sealed class ContainerStartTests
         Assert.Equal(number, ImageContainers.SignalNumber(name));
 
     [Theory]
-    [InlineData(nameof(ImageUse.WhenNeeded), "a", "", null, true)]
-    [InlineData(nameof(ImageUse.WhenNeeded), "a", "sh", null, false)]
-    [InlineData(nameof(ImageUse.WhenNeeded), "a", "sh", "images", true)]
-    [InlineData(nameof(ImageUse.Always), "a", "sh", null, true)]
-    [InlineData(nameof(ImageUse.Always), "a", "", "process", false)]
-    [InlineData(nameof(ImageUse.Never), "a", "", null, false)]
-    [InlineData(nameof(ImageUse.Never), "a", "", "images", true)]
+    [InlineData(nameof(ImageUse.WherePossible), null, "", null, true)]
+    [InlineData(nameof(ImageUse.WherePossible), null, "sh", null, true)]
+    [InlineData(nameof(ImageUse.WherePossible), null, "sh", "process", false)]
+    [InlineData(nameof(ImageUse.WherePossible), "no root", "", null, true)]
+    [InlineData(nameof(ImageUse.WherePossible), "no root", "sh", null, false)]
+    [InlineData(nameof(ImageUse.WherePossible), "no root", "sh", "images", true)]
+    [InlineData(nameof(ImageUse.Always), null, "sh", null, true)]
+    [InlineData(nameof(ImageUse.Always), "no root", "sh", null, true)]
+    [InlineData(nameof(ImageUse.Always), null, "", "process", false)]
+    [InlineData(nameof(ImageUse.Never), null, "", null, false)]
+    [InlineData(nameof(ImageUse.Never), null, "", "images", true)]
     public void A_pod_runs_its_images_when_it_or_the_agent_says_so(
-        string use, string image, string command, string? annotation, bool runs)
+        string use, string? missing, string command, string? annotation, bool runs)
     {
         var pod = new Pod
         {
@@ -58,9 +62,9 @@ public sealed class ContainerStartTests
                 Annotations = annotation is null ? null
                     : ImmutableDictionary<string, string>.Empty.Add(RuntimeChoice.Annotation, annotation),
             },
-            Spec = new() { Containers = [new() { Image = image, Command = command.Length == 0 ? [] : [command] }] },
+            Spec = new() { Containers = [new() { Image = "a", Command = command.Length == 0 ? [] : [command] }] },
         };
-        Assert.Equal(runs, RuntimeChoice.RunsImages(pod, Enum.Parse<ImageUse>(use)));
+        Assert.Equal(runs, new RuntimeChoice(Enum.Parse<ImageUse>(use), new(() => missing)).RunsImages(pod));
     }
 
     [Fact]

@@ -96,6 +96,6 @@ public sealed class PodImagesTests : IAsyncDisposable
 
         public void Killing(Pod pod, string container) => Assert.Fail("nothing runs");
 
-        public void ImageIgnored(Pod pod) => Assert.Fail("it is not ignored");
+        public void ImageIgnored(Pod pod, string why) => Assert.Fail("it is not ignored");
     }
 }

@@ -52,6 +52,17 @@ public class ExamplesTests
         }
     }
 
+    // The tests' agents run programs of the machine anyway, so no other test misses the annotation.
+    [Theory]
+    [MemberData(nameof(Examples))]
+    public void An_example_needs_no_registry_unless_it_is_from_the_Kubernetes_documentation(string path)
+    {
+        var text = Repository.Read(path);
+        var isPublished = Path.GetFileName(path) is "pi-job.yaml" or "hello-cronjob.yaml";
+        Assert.Equal(isPublished ? 0 : text.AsSpan().Count(" containers:"),
+            text.AsSpan().Count("annotations: {controlplane.dev/runtime: process}"));
+    }
+
     // The kinds that examples define for others.
     private static IEnumerable<ResourceDescriptor> Defined()
     {
