@@ -10,6 +10,14 @@ public sealed record Interest(ResourceDescriptor Primary, ImmutableArray<Interes
 {
     public static Interest In<T>() where T : class, IResource<T> => new(T.Resource, []);
 
+    /// <summary>The same for a reconciler that has work with few objects of its kind.</summary>
+    /// <param name="concerns">A change wakes an object only if this holds for it, before or after.</param>
+    public static Interest In<T>(Func<T, bool> concerns) where T : class, IResource<T> =>
+        In<T>() with { Concerns = item => concerns(item.As<T>()) };
+
+    /// <summary>Whether a primary in this state is woken by its own changes. Null: all are.</summary>
+    public Func<ResourceObject, bool>? Concerns { get; private init; }
+
     /// <summary>Objects with a controller owner reference to a primary.</summary>
     /// <param name="gatherTime">How long the owner sleeps on after a change, so that a wave of changes is one
     /// reconcile; null: not at all.</param>

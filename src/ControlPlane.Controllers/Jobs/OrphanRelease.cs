@@ -10,7 +10,7 @@ public sealed class OrphanRelease : IReconciler<Pod>
 {
     public static string Name => "job-tracking-release";
 
-    public static Interest Interest => Interest.In<Pod>().WhenGone<Job>(PodsOf);
+    public static Interest Interest => Interest.In<Pod>(JobPods.IsTracked).WhenGone<Job>(PodsOf);
 
     public Plan Reconcile(Pod resource, World world)
     {

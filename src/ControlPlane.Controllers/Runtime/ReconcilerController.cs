@@ -42,7 +42,10 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         _waking = [_primary, .. interest.Sources.Where(source => source.IsOwned).Select(source => context.Informers.For(source.Resource))];
         _current = [.. interest.Sources.Where(source => source.IsCurrent).Select(source => context.Informers.For(source.Resource))];
         _owned = [.. interest.Sources.Where(source => source.IsOwned).Select(source => source.Resource).Distinct()];
-        _primary.OnChange(change => Queue.Add(change.Name));
+        _primary.OnChange(interest.Concerns is { } concerns
+            ? change => Wake(() => concerns(change.Latest) || concerns(change.Old ?? change.Latest)
+                ? [change.Name] : [])
+            : change => Queue.Add(change.Name));
         foreach (var source in interest.Sources) Follow(source);
     }
 
@@ -111,6 +114,8 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         {
             informer.OnChange(change =>
             {
+                // An object that comes later is woken by its own arrival, and sees this change then.
+                if (_primary.Cache.Count == 0) return;
                 var world = new CacheWorld(_informers, Context.Time.GetUtcNow());
                 Wake(() => wakesInWorld(change.Latest, world), source.GatherTime);
                 // A pod whose labels change also concerns the service that it leaves.
