@@ -107,17 +107,29 @@ internal sealed class ClusterState
     {
         var candidates = new List<List<ScheduledPod>>();
         var lines = new List<QueueLine>();
+        var reordered = new List<(PodQueue Queue, Overtaking Overtaking)>();
         foreach (var queue in Queues.All)
         {
             if (queue.Node is not { } node) continue;
             var gangs = new Dictionary<int, GangShape>();
-            var pods = CandidatesOf(queue, placementsMax, gangs);
+            var waiting = queue.Waiting.Where(pod => pod.Gang?.StartsWith is not null || CanTry(pod));
+            if (queue.OvertakingMax > 0)
+            {
+                var overtaking = new Overtaking(queue.OvertakingMax, pod => pod.Class.FitsBadly(_packing));
+                reordered.Add((queue, overtaking));
+                waiting = overtaking.Order(waiting);
+            }
+
+            var pods = CandidatesOf(waiting, placementsMax, gangs);
             if (pods.Count == 0) continue;
             candidates.Add(pods);
             lines.Add(new(node, [.. pods.Select(pod => pod.Class)]) { Gangs = gangs });
         }
 
-        return lines.Count == 0 ? null : Place(lines, candidates, placementsMax);
+        if (lines.Count == 0) return null;
+        var placed = Place(lines, candidates, placementsMax);
+        foreach (var (queue, overtaking) in reordered) overtaking.Count(placed.Where(pod => pod.Queue == queue));
+        return placed;
     }
 
     /// <param name="candidates">The pods of each line.</param>
@@ -144,18 +156,18 @@ internal sealed class ClusterState
         return placed;
     }
 
-    /// <summary>The pods of a queue that may find room, in the order of choosing. A gang stands where its first pod
-    /// does.</summary>
+    /// <summary>The first pods of a queue that choose in a round. A gang stands where its first pod does.</summary>
     /// <param name="gangs">Out: see <see cref="QueueLine.Gangs"/>.</param>
-    private List<ScheduledPod> CandidatesOf(PodQueue queue, int countMax, Dictionary<int, GangShape> gangs)
+    private List<ScheduledPod> CandidatesOf(
+        IEnumerable<ScheduledPod> waiting, int countMax, Dictionary<int, GangShape> gangs)
     {
         var pods = new List<ScheduledPod>();
-        foreach (var pod in queue.Waiting)
+        foreach (var pod in waiting)
         {
             if (pods.Count >= countMax) break;
             if (pod.Gang?.StartsWith is not { } gang)
             {
-                if (CanTry(pod)) pods.Add(pod);
+                pods.Add(pod);
                 continue;
             }
 
@@ -166,10 +178,10 @@ internal sealed class ClusterState
         }
 
         return pods;
-
-        bool CanTry(ScheduledPod pod) =>
-            !pod.Class.IsHopeless(Nodes) && Queues.Tree.LimitAgainst(pod.Queue.Node!, pod.Class.Requests) is null;
     }
+
+    private bool CanTry(ScheduledPod pod) =>
+        !pod.Class.IsHopeless(Nodes) && Queues.Tree.LimitAgainst(pod.Queue.Node!, pod.Class.Requests) is null;
 
     /// <summary>The pods that hold room on a node.</summary>
     public IReadOnlyCollection<ScheduledPod> PodsOn(string nodeName) => _podsOn.GetValueOrDefault(nodeName) ?? [];

@@ -18,6 +18,9 @@ internal sealed class PodQueue(string name, QueueNode? node)
 
     public QueueNode? Node => node;
 
+    /// <summary>The most pods that may overtake one that fits badly. 0: the pods choose in their order.</summary>
+    public int OvertakingMax { get; init; }
+
     /// <summary>In the order of choosing.</summary>
     public IReadOnlyCollection<ScheduledPod> Waiting => _waiting;
 

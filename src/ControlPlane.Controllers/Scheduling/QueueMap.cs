@@ -41,8 +41,11 @@ internal sealed class QueueMap
             name = "";
         }
 
-        if (!_queues.TryGetValue(name, out var queue)) _queues.Add(name, queue = new(name, Tree.Find(name)));
-        return queue;
+        if (_queues.TryGetValue(name, out var queue)) return queue;
+        return _queues[name] = new(name, Tree.Find(name))
+        {
+            OvertakingMax = _specs.GetValueOrDefault(name)?.Overtaking ?? 0,
+        };
     }
 
     /// <summary>Takes over one change of a Queue or a Namespace.</summary>

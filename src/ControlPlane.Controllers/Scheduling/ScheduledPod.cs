@@ -47,6 +47,9 @@ internal sealed class ScheduledPod
     /// <summary>Orders pods by when they got their node; lower is earlier. Set before the pod gets one.</summary>
     public long HeldSince { get; private set; }
 
+    /// <summary>The number of pods that got a node while <see cref="Overtaking"/> held it back.</summary>
+    public long OvertakenCount { get; set; }
+
     /// <summary>The scheduler is stopping it for a more important one.</summary>
     public bool IsVictim { get; set; }
 

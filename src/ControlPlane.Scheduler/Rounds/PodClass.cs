@@ -11,6 +11,9 @@ namespace ControlPlane.Scheduler.Rounds;
 /// class and node, not once a pod. A class belongs to one table.</summary>
 public sealed class PodClass
 {
+    // A sixth of a GPU. Holding back pods that waste less gains less than it costs.
+    private const int WasteMilliMax = 166;
+
     private AdmittedRows? _admitted;
     private long _noRoomAt;
     private (long Capacity, bool IsPossible) _possible;
@@ -72,8 +75,8 @@ public sealed class PodClass
     /// <summary>Tells packing of a pod of the class that has come. Once for each pod.</summary>
     public void Arrive(NodeTable table, NodePacking packing) => packing.Arrive(Shape, EligibleRows(table));
 
-    /// <summary>The thousandths of a GPU that no other pod can use once one of the class has its part.</summary>
-    public float WasteIn(NodePacking packing) => packing.Gpus.WasteOf(Shape);
+    /// <summary>Whether such a pod leaves much of its GPU in a gap that the usual pods cannot use.</summary>
+    public bool FitsBadly(NodePacking packing) => packing.Gpus.WasteOf(Shape) > WasteMilliMax;
 
     /// <summary>A pod of the class takes its place on a row.</summary>
     /// <param name="gpus">The GPUs that it has or is to have. None: any.</param>

@@ -13,9 +13,6 @@ internal sealed class TraceCluster
     // The traces say nothing of how many pods a node takes.
     private const int PodsMax = 1 << 20;
 
-    // A sixth of a GPU. Pods that waste less would take the places in the window of those that waste more.
-    private const int WasteMilliMax = 166;
-
     private readonly NodeTable _table = new();
     private readonly NodePacking? _packing;
     private readonly QueueTree _queues;
@@ -65,7 +62,7 @@ internal sealed class TraceCluster
         if (_packing is null) return false;
         var wanted = ClassOf(pod);
         wanted.Arrive(_table, _packing);
-        return wanted.WasteIn(_packing) > WasteMilliMax;
+        return wanted.FitsBadly(_packing);
     }
 
     /// <summary>Gives a pod a node.</summary>

@@ -44,6 +44,9 @@ public sealed record QueueSpec
 
     /// <summary>False: it uses no more than its guarantee. Null: true.</summary>
     public bool? Borrowing { get; init; }
+
+    /// <summary>The most pods that may overtake one that fits badly beside others. Null: 0.</summary>
+    public int? Overtaking { get; init; }
 }
 
 [JsonSerializable(typeof(Queue))]

@@ -11,6 +11,7 @@ namespace ControlPlane.Api.Kinds.Queues;
 internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: true)
 {
     private const int WeightMax = 10_000;
+    private const int OvertakingMax = 100_000;
 
     // Namespaces name their queue by a label.
     private const int NameLengthMax = 63;
@@ -55,6 +56,7 @@ internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: t
         if (document.Text("metadata", "name").Length > NameLengthMax) errors.TooLong("metadata.name", NameLengthMax);
         var spec = document.Object("spec") ?? [];
         Checks.Between(spec, "weight", "spec", 1, WeightMax, errors);
+        Checks.Between(spec, "overtaking", "spec", 0, OvertakingMax, errors);
         Checks.OneOf(spec, "tier", "spec", errors, "production", "standard", "preemptible");
         var guarantee = AmountsOf(spec, "guarantee", errors);
         var limit = AmountsOf(spec, "limit", errors);

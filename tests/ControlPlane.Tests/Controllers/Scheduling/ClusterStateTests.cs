@@ -279,6 +279,36 @@ public sealed class ClusterStateTests
         Assert.Equal(["c"], PlaceAll().Select(pod => pod.Pod.Name));
     }
 
+    [Theory]
+    [InlineData(0, 1000, "bad0 bad1 bad2")]
+    [InlineData(2, 1000, "good0 good1 bad0 bad1")]
+    [InlineData(2, 1, "good0 good1 bad0 bad1")]
+    [InlineData(100, 1000, "good0 good1 good2 good3 good4 good5")]
+    public void A_pod_that_would_waste_a_gpu_is_overtaken_by_as_many_as_its_queue_allows(
+        int overtaking, int roundSize, string expected)
+    {
+        Add(Given.Queue("default", $"{{'overtaking':{overtaking}}}"));
+        Add(GpuNode("n", 3));
+        for (var i = 0; i < 3; i++) Add(Given.Pod($"bad{i}", Part(700)));
+        for (var i = 0; i < 8; i++) Add(Given.Pod($"good{i}", Part(500)));
+        _state.Refresh();
+        var names = new List<string>();
+        while (_state.Place(roundSize) is { } placed) names.AddRange(placed.Select(pod => pod.Pod.Name));
+        Assert.Equal(expected, string.Join(' ', names));
+    }
+
+    [Fact]
+    public void A_pod_that_would_waste_a_gpu_waits_neither_for_less_important_pods_nor_in_an_empty_queue()
+    {
+        Add(Given.Queue("default", "{'overtaking':100}"));
+        Add(GpuNode("n", 3));
+        Add(Given.Pod("bad", Part(700).Replace("{'containers'", "{'priority':1,'containers'")));
+        for (var i = 0; i < 2; i++) Add(Given.Pod($"good{i}", Part(500)));
+        Assert.Equal(["bad", "good0", "good1"], PlaceAll().Select(pod => pod.Pod.Name));
+        Add(Given.Pod("last", Part(700)));
+        Assert.Equal(["last"], PlaceAll().Select(pod => pod.Pod.Name));
+    }
+
     // What a new leader reads is what the last one bound.
     [Fact]
     public void A_part_of_a_gpu_is_of_the_gpu_that_the_binding_names()

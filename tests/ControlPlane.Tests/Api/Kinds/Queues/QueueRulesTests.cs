@@ -11,6 +11,7 @@ public sealed class QueueRulesTests
 
     [Theory]
     [InlineData("{'weight':0}", "spec.weight: Invalid value: 0: must be between 1 and 10000, inclusive")]
+    [InlineData("{'overtaking':-1}", "spec.overtaking: Invalid value: -1: must be between 0 and 100000, inclusive")]
     [InlineData("{'tier':'gold'}",
         "spec.tier: Unsupported value: \"gold\": supported values: \"production\", \"standard\", \"preemptible\"")]
     [InlineData("{'limit':{'cpu':'-1'}}", "spec.limit[cpu]: Invalid value: \"-1\": must be greater than or equal to 0")]
