@@ -141,11 +141,16 @@ public sealed partial class BinaryProcess : IAsyncDisposable
     }
 
     /// <summary>Resident memory in bytes.</summary>
-    public long ResidentBytes()
+    public long ResidentBytes() => StatusBytes("VmRSS:");
+
+    /// <summary>The most resident memory since the start, in bytes.</summary>
+    public long ResidentBytesMax() => StatusBytes("VmHWM:");
+
+    private long StatusBytes(string label)
     {
         foreach (var line in File.ReadLines($"/proc/{_process.Id}/status"))
         {
-            if (line.StartsWith("VmRSS:"))
+            if (line.StartsWith(label))
             {
                 return long.Parse(line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1]) * 1024;
             }

@@ -57,6 +57,8 @@ internal static class ScaleScenario
 
         Console.WriteLine($"pods running               {clock.Elapsed.TotalSeconds:0.0} s later");
         Console.WriteLine($"memory                     {Memory(group)}");
+        Console.WriteLine($"most memory at any time    server {Mebibytes(group.Server(0).ResidentBytesMax())}, "
+            + $"agent {Mebibytes(group.Agent!.ResidentBytesMax())}");
         using var lost = await connection.GetAsync("/api/v1/events?fieldSelector=reason%3DNodeNotReady", stop);
         Console.WriteLine($"events of lost nodes       {lost.RootElement.GetProperty("items").GetArrayLength()}");
         return 0;
