@@ -22,6 +22,7 @@ internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal
 
     private readonly PodNetworks _networks = new();
     private readonly PacketRules _rules = new(Path.GetFullPath(data), time);
+    private readonly MachineFirewall _firewall = new();
     private readonly NodeTunnel _tunnel = new(machine);
     private readonly NameResolver _names = new(NameResolver.ServersOfMachine, time);
     private readonly Lock _starting = new();
@@ -39,7 +40,11 @@ internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal
     public IPNetwork? Range => _range;
 
     /// <summary>Sentences about what this machine lacks for networks. Null: nothing so far.</summary>
-    public string? Limit => _limit ?? _rules.Limit;
+    public string? Limit =>
+        $"{_limit ?? _rules.Limit} {_firewall.Limit}".Trim() is { Length: > 0 } limit ? limit : null;
+
+    /// <summary>Lets pods through a firewall that was turned on, or loaded anew, since the last look.</summary>
+    public void LookAtFirewall() => _firewall.Open(isAgain: true);
 
     /// <summary>Gives services their names, and lets packets to them go on to their pods.</summary>
     /// <exception cref="NetlinkException">The kernel refused; the rules are as they were.</exception>
@@ -92,6 +97,7 @@ internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal
     {
         var range = _range!.Value;
         var refusal = Forward(pod, network, link, range);
+        _firewall.Open(isAgain: false);
         _limit = refusal is null ? null
             : $"Pods cannot reach other machines, and services and hostPorts do not lead to them: {refusal}";
         if (isFirst && Limit is { } limit) journal.Tell(pod, container, "Warning", "NetworkMissing", limit);
@@ -143,6 +149,7 @@ internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal
     public void Clear()
     {
         _rules.Clear();
+        _firewall.Close();
         _tunnel.Clear();
     }
 

@@ -12,7 +12,7 @@ internal sealed class NetlinkSocket : IDisposable
     private const int FlagsAt = 6;
     private const int SequenceAt = 8;
     private const short IsRequest = 1, WantsAnswer = 4;
-    private const int Answer = 2;
+    private const int Answer = 2, EndOfList = 3;
 
     // A thousand services are some megabytes of rules.
     private const int BufferBytes = 8 << 20;
@@ -54,8 +54,9 @@ internal sealed class NetlinkSocket : IDisposable
     }
 
     /// <summary>Sends the batch. Messages about links and routes take effect one by one, rules all together.</summary>
+    /// <returns>The kernel's replies to questions, each without its header.</returns>
     /// <exception cref="NetlinkException">The first refusal.</exception>
-    public void Send()
+    public List<byte[]> Send()
     {
         var batch = _batch.ToArray();
         var (first, purposes) = (_first, _purposes.ToArray());
@@ -67,6 +68,7 @@ internal sealed class NetlinkSocket : IDisposable
         batch[_lastAt + FlagsAt] |= (byte)WantsAnswer;
         var last = BinaryPrimitives.ReadUInt32LittleEndian(batch.AsSpan(_lastAt + SequenceAt));
         if (NetworkCalls.Send(_socket, batch) is < 0 and var refused) throw new NetlinkException(purposes[0], refused);
+        List<byte[]> replies = [];
         while (true)
         {
             var count = NetworkCalls.Receive(_socket, _received);
@@ -78,11 +80,15 @@ internal sealed class NetlinkSocket : IDisposable
                 var sequence = BinaryPrimitives.ReadUInt32LittleEndian(rest[SequenceAt..]);
 
                 // Answers to a batch that was refused earlier may still come.
-                if (BinaryPrimitives.ReadUInt16LittleEndian(rest[4..]) == Answer && sequence >= first)
+                if (sequence >= first && BinaryPrimitives.ReadUInt16LittleEndian(rest[4..]) is Answer or EndOfList)
                 {
                     var error = BinaryPrimitives.ReadInt32LittleEndian(rest[HeaderBytes..]);
                     if (error != 0) throw new NetlinkException(purposes[(int)(sequence - first)], error);
-                    if (sequence == last) return;
+                    if (sequence == last) return replies;
+                }
+                else if (sequence >= first)
+                {
+                    replies.Add(rest[HeaderBytes..length].ToArray());
                 }
 
                 rest = rest[Math.Min(rest.Length, length + 3 & ~3)..];
@@ -99,6 +105,8 @@ internal sealed class NetlinkException(string purpose, int error)
     : IOException($"{purpose}: {Marshal.GetPInvokeErrorMessage(-error)}")
 {
     public bool IsExisting => -error == FileCalls.ErrExists;
+
+    public bool IsAbsent => -error == Native.ErrNoSuchFile;
 
     /// <summary>This machine will always refuse: the agent lacks a right, or the kernel a part.</summary>
     public bool IsLasting => -error is 1 or Native.ErrAccess or 19 or 22 or 38 or 93 or FileCalls.ErrNotSupported or 97;

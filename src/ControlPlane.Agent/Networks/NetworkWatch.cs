@@ -16,6 +16,9 @@ internal sealed class NetworkWatch(
     // A rollout changes the pods behind a service one after the other.
     private static readonly TimeSpan GatherTime = TimeSpan.FromMilliseconds(50);
 
+    // Pods are cut off this long after a firewall was turned on. A look is a few questions to the kernel.
+    private static readonly TimeSpan FirewallInterval = TimeSpan.FromSeconds(5);
+
     /// <summary>Runs until the token is cancelled.</summary>
     public Task RunAsync(CancellationToken cancellationToken)
     {
@@ -24,6 +27,7 @@ internal sealed class NetworkWatch(
         var nodes = Inform(Node.Resource, new(LabelSelector: $"{Node.SimulatedLabel}!=true"));
         void SetServices() => network.SetServices(All<Service>(services), All<EndpointSlice>(slices));
         return Task.WhenAll(
+            KeepFirewallOpenAsync(cancellationToken),
             FollowAsync([services, slices], SetServices, "services", cancellationToken),
             FollowAsync([nodes], () => network.SetNodes(All<Node>(nodes)), "pods of other nodes", cancellationToken));
     }
@@ -60,6 +64,24 @@ internal sealed class NetworkWatch(
         }
 
         await watching;
+    }
+
+    private async Task KeepFirewallOpenAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await network.WhenUsed.WaitAsync(cancellationToken);
+            using var timer = new PeriodicTimer(FirewallInterval, time);
+            do
+            {
+                network.LookAtFirewall();
+            }
+            while (await timer.WaitForNextTickAsync(cancellationToken));
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            // The agent stops.
+        }
     }
 
     private void Apply(Action apply, string goal)

@@ -14,13 +14,12 @@ namespace ControlPlane.Agent.Networks;
 internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDisposable
 {
     private const string ByAddress = "addresses", ByPort = "ports", ToThemselves = "themselves";
+    private const string TablePrefix = "controlplane-";
 
     private static readonly IPNetwork ClusterPods = IPNetwork.Parse(ClusterNetwork.Pods);
     private static readonly IPNetwork Loopback = new(IPAddress.Parse("127.0.0.0"), 8);
 
-    private readonly string _table =
-        $"controlplane-{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(data)))[..8]}";
-
+    private readonly string _table = TableOf(data);
     private readonly string _relayNote = Path.Combine(data, "relays-ports");
     private readonly Lock _lock = new();
     private readonly Dictionary<string, ImmutableArray<Forward>> _forwards = [];
@@ -33,6 +32,12 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
     public string? Limit => _relays is null ? null : ("This kernel has no nf_tables. Pods cannot reach addresses "
         + "outside the cluster. The agent passes connections to services on itself, which is slower and pauses while "
         + $"it restarts. {_relays.Trouble}").TrimEnd();
+
+    /// <summary>The table of the agent that has this folder.</summary>
+    public static string TableOf(string data) =>
+        TablePrefix + Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(data)))[..8];
+
+    public static bool IsTableOfAgent(string table) => table.StartsWith(TablePrefix, StringComparison.Ordinal);
 
     /// <summary>Sets what one pod, or other owner, wants forwarded. The rules change only when that does.</summary>
     /// <param name="range">The pods of this node.</param>
@@ -84,7 +89,7 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
             _relays?.Clear();
             if (_written is null || _relays is not null) return;
             using var socket = NetlinkSocket.ForRules();
-            new RuleBatch(socket, _table).Commit();
+            RuleBatch.Replacing(socket, _table).Commit();
         }
     }
 
@@ -110,7 +115,7 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
     private void WriteTable(IPNetwork range)
     {
         using var socket = NetlinkSocket.ForRules();
-        var batch = new RuleBatch(socket, _table);
+        var batch = RuleBatch.Replacing(socket, _table);
         batch.AddTable();
         AddForwards(batch, [.. _forwards.Values.SelectMany(forwards => forwards)]);
 

@@ -1,11 +1,16 @@
+using System.Buffers.Binary;
+using System.Text;
+
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>Replaces a table of rules for packets. All of it takes effect at once, or nothing does.</summary>
+/// <summary>Changes a table of rules for packets. All of it takes effect at once, or nothing does.</summary>
 internal sealed class RuleBatch
 {
+    public const int Subsystem = 10;
+
     private const int BatchBegin = 16, BatchEnd = 17;
-    private const int Subsystem = 10;
-    private const int NewTable = 0, DeleteTable = 2, NewChain = 3, NewRule = 6, NewSet = 9, NewElements = 12;
+    private const int NewTable = 0, DeleteTable = 2, NewChain = 3, NewRule = 6, DeleteRule = 8;
+    private const int NewSet = 9, NewElements = 12;
     private const int Create = 0x400, Append = 0x800;
     private const byte Ipv4 = 2;
 
@@ -16,16 +21,29 @@ internal sealed class RuleBatch
     private readonly string _table;
     private int _setCount;
 
-    public RuleBatch(NetlinkSocket socket, string table)
+    private RuleBatch(NetlinkSocket socket, string table)
     {
         _socket = socket;
         _table = table;
         Frame("begin a transaction", BatchBegin);
+    }
+
+    /// <summary>Begins with the removal of the table, if there is one.</summary>
+    public static RuleBatch Replacing(NetlinkSocket socket, string table)
+    {
+        var batch = new RuleBatch(socket, table);
 
         // So that there is one to remove.
-        Do("make the table", NewTable, Create, Message(1, table));
-        Do("remove the table", DeleteTable, 0, Message(1, table));
+        batch.AddTable();
+        batch.Do("remove the table", DeleteTable, 0, Message(1, table));
+        return batch;
     }
+
+    /// <summary>Leaves the table as it is but for what is added or removed. The batch must not stay empty.</summary>
+    public static RuleBatch Changing(NetlinkSocket socket, string table) => new(socket, table);
+
+    /// <summary>The beginning of each message about rules.</summary>
+    public static NetlinkMessage Message() => new([Ipv4, 0, 0, 0]);
 
     /// <summary>Makes the table anew. Without this call it stays removed.</summary>
     public void AddTable() => Do("make the table", NewTable, Create, Message(1, _table));
@@ -39,8 +57,21 @@ internal sealed class RuleBatch
             .Nest(4, place => place.BigEndian(1, (uint)hook).BigEndian(2, (uint)priority)).Text(7, type));
 
     /// <param name="write">Adds the expressions; a packet must satisfy each to reach the next.</param>
-    public void AddRule(string chain, Action<NetlinkMessage> write) => Do(
-        $"add a rule to {chain}", NewRule, Create | Append, Message(1, _table).Text(2, chain).Nest(4, write));
+    /// <param name="comment">Shown by <c>iptables</c> and <c>nft</c>; ASCII, at most 127 characters.</param>
+    public void AddRule(string chain, Action<NetlinkMessage> write, string? comment = null)
+    {
+        var rule = Message(1, _table).Text(2, chain).Nest(4, write);
+        if (comment is not null) rule.Put(7, [0, (byte)(comment.Length + 1), .. Encoding.ASCII.GetBytes(comment), 0]);
+        Do($"add a rule to {chain}", NewRule, Create | Append, rule);
+    }
+
+    /// <param name="handle">See <see cref="RuleQueries.Rules"/>.</param>
+    public void RemoveRule(string chain, ulong handle)
+    {
+        Span<byte> number = stackalloc byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64BigEndian(number, handle);
+        Do($"remove a rule of {chain}", DeleteRule, 0, Message(1, _table).Text(2, chain).Put(3, number));
+    }
 
     /// <summary>Adds keys, each with a chain to go on in.</summary>
     /// <param name="keyType">See <see cref="RuleExpressions"/>.</param>
@@ -91,8 +122,7 @@ internal sealed class RuleBatch
     private void Do(string purpose, int message, int flags, NetlinkMessage content) =>
         _socket.Add(purpose, Subsystem << 8 | message, flags, content);
 
-    private static NetlinkMessage Message(int type, string name) => new NetlinkMessage([Ipv4, 0, 0, 0])
-        .Text(type, name);
+    private static NetlinkMessage Message(int type, string name) => Message().Text(type, name);
 }
 
 /// <summary>The place on a packet's way through the machine.</summary>

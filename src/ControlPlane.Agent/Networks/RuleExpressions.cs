@@ -87,8 +87,11 @@ internal static class RuleExpressions
     /// <summary>Gives the packet the address of the link by which it leaves.</summary>
     public static void Masquerade(this NetlinkMessage rule) => rule.Add("masq", _ => { });
 
-    public static void Drop(this NetlinkMessage rule) => rule.Add("immediate", data =>
-        data.BigEndian(1, 0).Nest(2, value => value.Nest(2, verdict => verdict.BigEndian(1, 0))));
+    public static void Count(this NetlinkMessage rule) => rule.Add("counter", _ => { });
+
+    public static void Drop(this NetlinkMessage rule) => rule.Decide(0);
+
+    public static void Accept(this NetlinkMessage rule) => rule.Decide(1);
 
     /// <summary>The verdict to go on in a chain, as an element of a map.</summary>
     public static void GoTo(this NetlinkMessage element, string chain)
@@ -96,6 +99,9 @@ internal static class RuleExpressions
         const uint goTo = unchecked((uint)-4);
         element.Nest(2, verdict => verdict.BigEndian(1, goTo).Text(2, chain));
     }
+
+    private static void Decide(this NetlinkMessage rule, uint code) => rule.Add("immediate", data =>
+        data.BigEndian(1, 0).Nest(2, value => value.Nest(2, verdict => verdict.BigEndian(1, code))));
 
     private static void RequireAddress(this NetlinkMessage rule, int offset, IPNetwork network, bool isIn)
     {

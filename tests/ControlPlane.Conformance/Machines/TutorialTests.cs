@@ -31,7 +31,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
     [SlowFact(budgetSeconds: 400)]
     public async Task Services_are_found_by_name_across_machines_and_outlive_one_of_them()
     {
-        await StartAsync("usual", "usual", "usual");
+        await StartAsync(TestImage.FindProgram("iptables-nft") is null ? "usual" : "firewall", "usual", "usual");
         await DeployAsync();
         await KeepNamesAndDisksAsync();
         await TypeAsync("wait --for=condition=complete job/fetch --timeout=80s");

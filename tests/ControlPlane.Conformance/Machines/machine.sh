@@ -23,6 +23,13 @@ os.execv(sys.argv[1], sys.argv[1:])'
 
 case $kind in
 usual) ;;
+firewall)
+  # The policies of Docker and ufw, and the one port that docs/containers.md asks to open.
+  iptables-nft -P FORWARD DROP
+  iptables-nft -P INPUT DROP
+  for open in '-i lo' '-m conntrack --ctstate RELATED,ESTABLISHED' '-p udp --dport 4789'; do
+    iptables-nft -A INPUT $open -j ACCEPT
+  done ;;
 poor)
   mkdir "$folder.lower" "$folder.upper" "$folder.work"
   mount -t overlay -o "lowerdir=$folder.lower,upperdir=$folder.upper,workdir=$folder.work" poor "$folder"

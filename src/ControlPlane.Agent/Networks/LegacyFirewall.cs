@@ -1,0 +1,73 @@
+using System.Net;
+using System.Net.Sockets;
+using System.Text;
+
+namespace ControlPlane.Agent.Networks;
+
+/// <summary>Reads the table <c>filter</c> of iptables-legacy. The agent does not write it: that table can only be
+/// replaced as a whole, which would race with Docker. The layouts are those of <c>linux/netfilter_ipv4/ip_tables.h</c>.
+/// </summary>
+internal static class LegacyFirewall
+{
+    private const string Table = "filter";
+    private const string TableNames = "/proc/thread-self/net/ip_tables_names";
+    private const int GetInfo = 64, GetEntries = 65;
+
+    // ipt_getinfo: for each hook, the offset of its chain's first rule, and of its policy.
+    private const int InfoBytes = 84, FirstRulesAt = 36, PoliciesAt = 56, SizeAt = 80;
+    private const int Input = 1, Forward = 2, Output = 3;
+
+    // ipt_get_entries, and each ipt_entry in it.
+    private const int NameBytes = 32, EntriesAt = 40;
+    private const int SourceAt = 0, DestinationAt = 4, TargetOffsetAt = 88, NextOffsetAt = 90, VerdictAt = 32;
+    private const int Drop = -1, Accept = -2;
+
+    /// <summary>The openings whose chain drops by policy, and that no rule provides.</summary>
+    public static List<FirewallOpening> Missing(IEnumerable<FirewallOpening> openings, IPNetwork pods)
+    {
+        try
+        {
+            // A question about a table that is not in use would make the kernel set it up.
+            if (!File.Exists(TableNames) || !File.ReadLines(TableNames).Contains(Table)) return [];
+            using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
+            var info = Question(InfoBytes);
+            socket.GetRawSocketOption(0, GetInfo, info);
+            var answer = Question(EntriesAt + BitConverter.ToInt32(info, SizeAt));
+            info.AsSpan(SizeAt).CopyTo(answer.AsSpan(NameBytes));
+            socket.GetRawSocketOption(0, GetEntries, answer);
+            var entries = answer[EntriesAt..];
+            return [.. openings.Where(opening => IsMissing(opening, pods, info, entries))];
+        }
+        catch (Exception refusal) when (refusal is SocketException or IOException or UnauthorizedAccessException)
+        {
+            // The agent may not look, or the table changed between the two questions. It looks again later.
+            return [];
+        }
+    }
+
+    private static bool IsMissing(FirewallOpening opening, IPNetwork pods, byte[] info, byte[] entries)
+    {
+        int Offset(int listAt, int hook) => BitConverter.ToInt32(info, listAt + hook * sizeof(int));
+        int? VerdictOf(int entry) => entry + BitConverter.ToUInt16(entries, entry + TargetOffsetAt) is var target
+            && entries[target + 2] == 0 ? BitConverter.ToInt32(entries, target + VerdictAt) : null;
+        var hook = opening.Chain == "INPUT" ? Input : Forward;
+        var policy = Offset(PoliciesAt, hook);
+        if (VerdictOf(policy) != Drop) return false;
+        for (var at = 0; at < entries.Length; at += BitConverter.ToUInt16(entries, at + NextOffsetAt))
+        {
+            // Chains of users follow the built-in ones; "ufw allow" puts its rules there.
+            var isOnTheWay = at >= Offset(FirstRulesAt, hook) && at < policy || at > Offset(PoliciesAt, Output);
+            var address = new IPAddress(entries.AsSpan(at + (opening.IsFromPods ? SourceAt : DestinationAt), 4));
+            if (isOnTheWay && address.Equals(pods.BaseAddress) && VerdictOf(at) == Accept) return false;
+        }
+
+        return true;
+    }
+
+    private static byte[] Question(int sizeBytes)
+    {
+        var bytes = new byte[sizeBytes];
+        Encoding.ASCII.GetBytes(Table, bytes);
+        return bytes;
+    }
+}
