@@ -48,6 +48,10 @@ internal static class AgentCommand
             var address = Read(given, AgentFlags.Address, ParseAddress);
             var labels = Read(given, AgentFlags.Labels, NodeMarks.ParseLabels);
             var taints = Read(given, AgentFlags.Taints, NodeMarks.ParseTaints);
+            var capacity = Read(given, AgentFlags.SimulatedCapacity, NodeCapacity.Parse);
+            var count = simulatedCount is null ? (int?)null : Positive(AgentFlags.SimulatedNodes, simulatedCount);
+            var runTime = given[AgentFlags.SimulatedRunSeconds] is { } seconds
+                ? Saturating.Seconds(Positive(AgentFlags.SimulatedRunSeconds, seconds)) : (TimeSpan?)null;
             var credentials = await ConnectAsync(folder, scope, given, log, stop);
             using var connector = new AgentConnector(credentials.Config);
             var options = connector.Options(folder) with { NodeName = name, Logger = log };
@@ -59,14 +63,10 @@ internal static class AgentCommand
                 NodeAddress = address,
                 Labels = labels ?? options.Labels,
                 Taints = taints ?? [],
+                SimulatedCapacity = capacity ?? options.SimulatedCapacity,
+                SimulatedRunTime = runTime ?? options.SimulatedRunTime,
             };
-            if (simulatedCount is not null)
-            {
-                options = Simulated(
-                    options, simulatedCount, given[AgentFlags.SimulatedCapacity],
-                        given[AgentFlags.SimulatedRunSeconds]);
-            }
-
+            if (count is not null) options = Simulated(options, count.Value);
             using var stopping = CancellationTokenSource.CreateLinkedTokenSource(stop);
             var renewal = credentials.KeepAsync(connector.Client.Connection, log, stopping.Token);
             var code = await RunAsync(options, log, stop);
@@ -114,17 +114,12 @@ internal static class AgentCommand
     public static NodeScope SimulatedScope(string? name) => new($"{name ?? SimulatedName}-*");
 
     /// <summary>The same agent, but playing nodes.</summary>
-    public static AgentOptions Simulated(
-        AgentOptions options, string count, string? capacity, string? seconds) => options with
-        {
-            Runtime = AgentRuntime.Simulated,
-            NodeName = options.NodeName ?? SimulatedName,
-            SimulatedNodes = Positive(AgentFlags.SimulatedNodes, count),
-            SimulatedCapacity = capacity is null ? options.SimulatedCapacity : Capacity(capacity),
-            SimulatedRunTime = seconds is null
-            ? options.SimulatedRunTime
-            : Saturating.Seconds(Positive(AgentFlags.SimulatedRunSeconds, seconds)),
-        };
+    public static AgentOptions Simulated(AgentOptions options, int count) => options with
+    {
+        Runtime = AgentRuntime.Simulated,
+        NodeName = options.NodeName ?? SimulatedName,
+        SimulatedNodes = count,
+    };
 
     private static async Task<int> RunAsync(AgentOptions options, ConsoleLog log, CancellationToken stop)
     {
@@ -222,18 +217,6 @@ internal static class AgentCommand
         catch (FormatException wrong)
         {
             throw new UsageException($"{setting.Flag} {text}: {wrong.Message}");
-        }
-    }
-
-    private static NodeCapacity Capacity(string text)
-    {
-        try
-        {
-            return NodeCapacity.Parse(text);
-        }
-        catch (FormatException wrong)
-        {
-            throw new UsageException($"--simulated-capacity {text}: {wrong.Message}");
         }
     }
 
