@@ -1,5 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Agent;
+using ControlPlane.Agent.Containers;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networks;
 using ControlPlane.Api.Kinds.ConfigMaps;
@@ -249,13 +250,16 @@ public sealed class ContainerPodTests : IAsyncLifetime
     [Trait("Speed", "Slow")]
     public async Task Nothing_is_left_of_a_hundred_pods()
     {
-        const int count = 100;
+        const int count = 100, firstPort = 8_100;
         var data = Directory.CreateTempSubdirectory("agent-").FullName;
         await using var agent = await StartAsync(data: data);
         for (var i = 0; i < count; i++)
         {
             agent.Api.AddPod($"p{i}", ImagePod($"echo {i} > /written; cat /written; sleep 1000", main =>
-                main["resources"] = new JsonObject { ["limits"] = new JsonObject { ["memory"] = "64Mi" } }));
+            {
+                main["resources"] = Given.Parse("{'limits':{'memory':'64Mi','cpu':'1'}}");
+                main["ports"] = new JsonArray(Given.Parse($"{{'containerPort':80,'hostPort':{firstPort + i}}}"));
+            }));
         }
 
         for (var i = 0; i < count; i++) await agent.UntilAsync($"p{i}", "Running");
@@ -263,6 +267,21 @@ public sealed class ContainerPodTests : IAsyncLifetime
         var links = Enumerable.Range(0, count)
             .Select(i => PodNetworks.LinkOf($"{data}/pods/{agent.Pod($"p{i}")!["metadata"]!["uid"]}/network")).ToList();
         Assert.All(links, link => Assert.NotEqual(0, NetworkCalls.FindLink(link)));
+        using var kernel = NetlinkSocket.ForRules();
+        var table = PacketRules.TableOf(data);
+        int RuleCount() => Enumerable.Range(firstPort, count)
+            .Sum(port => RuleQueries.Rules(kernel, table, $"to-machine-6-{port}").Count);
+        Assert.Equal(count, RuleCount());
+        var uids = Enumerable.Range(0, count).Select(i => $"{agent.Pod($"p{i}")!["metadata"]!["uid"]}").ToList();
+        var spaces = uids.Select(uid => ContainerRun.ReadProgram($"{data}/pods/{uid}/logs/main/0"))
+            .SelectMany(pid => ((string[])["net", "pid", "ipc", "uts"]).Select(kind => $"/proc/{pid}/ns/{kind}"))
+            .Select(link => new FileInfo(link).LinkTarget!).ToHashSet();
+        Assert.Equal(4 * count, spaces.Count);
+        IEnumerable<string> Groups() => ((string[])["", "memory", "cpu", "pids"])
+            .SelectMany(part => uids.Select(uid => $"{ControlGroup.Machine}/{part}/controlplane/{uid}-main-0"))
+            .Where(Directory.Exists);
+        Assert.True(Groups().Count() >= count);
+
         for (var i = 0; i < count; i++) agent.Api.DeletePod($"p{i}", 0);
         await UntilAsync(() => !Directory.EnumerateDirectories($"{data}/pods").Any() && !ProcessesOf(data).Any(),
             () => string.Join('\n', Directory.EnumerateDirectories($"{data}/pods").Concat(ProcessesOf(data))));
@@ -271,8 +290,37 @@ public sealed class ContainerPodTests : IAsyncLifetime
         Assert.Empty(new[] { "memory/controlplane", "controlplane" }
             .Select(group => Path.Combine(ControlGroup.Machine, group)).Where(Directory.Exists)
             .SelectMany(Directory.EnumerateDirectories));
+        Assert.Empty(Groups());
+        Assert.Equal(0, RuleCount());
+
+        // A process of a container would hold its namespaces, and so would a thread or a file of the agent.
+        await UntilAsync(() => !HeldNamespaces().Any(spaces.Contains),
+            () => string.Join(' ', HeldNamespaces().Where(spaces.Contains)));
         Assert.Single(new ImageShelf(data, TimeProvider.System).Prune());
         Assert.Empty(Directory.EnumerateDirectories($"{data}/images/layers"));
+        await agent.Host.StopAsync(killPods: true, CancellationToken.None);
+        Assert.DoesNotContain(table, RuleQueries.Tables(kernel));
+    }
+
+    /// <summary>The namespaces of all processes, and of this one's threads and open files: <c>net:[4026531840]</c>.
+    /// </summary>
+    private static IEnumerable<string> HeldNamespaces()
+    {
+        static string[] Targets(string folder)
+        {
+            try
+            {
+                return [.. new DirectoryInfo(folder).EnumerateFileSystemInfos().Select(link => link.LinkTarget ?? "")];
+            }
+            catch (Exception gone) when (gone is IOException or UnauthorizedAccessException)
+            {
+                // It has ended meanwhile.
+                return [];
+            }
+        }
+
+        return Directory.GetDirectories("/proc").Concat(Directory.GetDirectories("/proc/self/task"))
+            .Select(process => $"{process}/ns").Append("/proc/self/fd").SelectMany(Targets);
     }
 
     /// <summary>The keepers of an agent's containers, by their command lines.</summary>
