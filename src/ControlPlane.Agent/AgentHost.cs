@@ -71,7 +71,8 @@ public sealed class AgentHost : IAsyncDisposable
             ? new SilentJournal()
             : new EventJournal(options.Client, options.Time, _nodes[0].Name, options.Logger);
         var network = isSimulated ? null
-            : new MachineNetwork(options.DataDirectory, IPAddress.Parse(address), _journal, options.Time);
+            : new MachineNetwork(options.DataDirectory, IPAddress.Parse(address), _nodes[0].Name, _journal,
+                options.Time);
         _machine = network is null ? null : RuntimeOf(options, network);
         _runtime = (IContainerRuntime?)_machine
             ?? new SimulatedRuntime(_deadlines, options.Time, options.SimulatedRunTime);

@@ -12,6 +12,22 @@ internal sealed record Forward(IPAddress? Address, byte Protocol, int Port, Immu
 {
     public const byte Tcp = 6, Udp = 17, Sctp = 132;
 
+    /// <summary>Clients go to targets by the last byte of their address, and not by chance: <c>sessionAffinity</c>.
+    /// </summary>
+    public bool IsSticky { get; init; }
+
+    /// <summary>The target of the clients whose address ends with this byte. There must be a target.</summary>
+    /// <remarks>Rendezvous hashing (Thaler and Ravishankar, 1998): all nodes agree without a memory, and a client moves
+    /// only when its target goes, or to a target that is new.</remarks>
+    public IPEndPoint TargetFor(byte client) => Targets.MaxBy(target =>
+    {
+        // The finalizer of SplitMix64.
+        var mixed = (ulong)BitConverter.ToUInt32(target.Address.GetAddressBytes()) << 8 | client;
+        mixed = unchecked((mixed ^ mixed >> 30) * 0xbf58476d1ce4e5b9);
+        mixed = unchecked((mixed ^ mixed >> 27) * 0x94d049bb133111eb);
+        return mixed ^ mixed >> 31;
+    })!;
+
     /// <summary>The number of a protocol in Kubernetes' words; null means TCP.</summary>
     public static byte ProtocolOf(string? name) => name switch
     {

@@ -15,8 +15,9 @@ namespace ControlPlane.Agent.Networks;
 /// <param name="data">The agent's folder. The addresses of the node are kept there, for pods that start while the API
 /// is away.</param>
 /// <param name="machine">The address at which other nodes reach this one.</param>
-internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal journal, TimeProvider time)
-    : IAsyncDisposable
+/// <param name="name">The name of this node.</param>
+internal sealed class MachineNetwork(
+    string data, IPAddress machine, string name, IPodJournal journal, TimeProvider time) : IAsyncDisposable
 {
     private const string Forwarding = "/proc/sys/net/ipv4/ip_forward";
 
@@ -51,7 +52,7 @@ internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal
     public void SetServices(IReadOnlyList<Service> services, IReadOnlyList<EndpointSlice> slices)
     {
         // First the rules: a connection that begins before them never reaches its service.
-        if (_range is { } range) _rules.Set("services", range, ServiceForwards.Of(services, slices));
+        if (_range is { } range) _rules.Set("services", range, ServiceForwards.Of(services, slices, name));
         _names.Set(new(services, slices));
     }
 
@@ -105,6 +106,20 @@ internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal
         return refusal is null ? network with { NameServer = range.BaseAddress } : network;
     }
 
+    /// <summary>The address at which a pod asks for names of the cluster. Null: it asks the machine's servers.
+    /// </summary>
+    /// <param name="network">The pod's own, or null.</param>
+    /// <exception cref="IOException">The pod has the machine's network, wants the names, and the kernel refused.
+    /// </exception>
+    public IPAddress? NameServerFor(Pod pod, PodNetwork? network)
+    {
+        if (!WantsNamesOnMachine(pod) || _range is not { } range) return network?.NameServer;
+        TurnOnForwarding();
+        _rules.Set("names", range, ServeNames(range));
+        _used.TrySetResult();
+        return range.BaseAddress;
+    }
+
     /// <summary>Whether a pod gets, or has had, a network of its own.</summary>
     public bool Connects(Pod pod) => pod.Spec.HostNetwork != true && _range is not null && _networks.Missing is null;
 
@@ -130,11 +145,13 @@ internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal
     }
 
     /// <summary>An agent that comes back finds the pod running, and the rules that the last one made.</summary>
+    /// <param name="network">Null: the pod runs its images in the machine's network.</param>
     public void Resume(Pod pod, PodNetwork? network)
     {
-        if (_range is not { } range || network is null) return;
+        if (_range is not { } range || network is null && !WantsNamesOnMachine(pod)) return;
         _rules.Recall("names", range, ServeNames(range));
-        _rules.Recall(pod.Metadata.Uid, range, [.. Networks.Forward.ToPod(pod, network.Address)]);
+        _rules.Recall(
+            pod.Metadata.Uid, range, network is null ? [] : [.. Networks.Forward.ToPod(pod, network.Address)]);
         _used.TrySetResult();
     }
 
@@ -188,7 +205,7 @@ internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal
     {
         try
         {
-            if (File.ReadAllText(Forwarding).Trim() == "0") File.WriteAllText(Forwarding, "1");
+            TurnOnForwarding();
 
             // First the rule that guards what listens on loopback, then the way there.
             _rules.Set("names", range, ServeNames(range));
@@ -201,6 +218,14 @@ internal sealed class MachineNetwork(string data, IPAddress machine, IPodJournal
             return refusal.Message;
         }
     }
+
+    private static void TurnOnForwarding()
+    {
+        if (File.ReadAllText(Forwarding).Trim() == "0") File.WriteAllText(Forwarding, "1");
+    }
+
+    private static bool WantsNamesOnMachine(Pod pod) =>
+        pod.Spec is { HostNetwork: true, DnsPolicy: "ClusterFirstWithHostNet" };
 
     private static string Reason(string? missing) => missing is null
         ? "The API gave this node no addresses for pods (spec.podCIDR)."

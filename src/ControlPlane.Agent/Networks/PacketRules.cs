@@ -141,11 +141,21 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
             rule.Masquerade();
         });
 
-        // The answer must come back here, where the destination was changed.
+        // The answer must come back here, where the destination was changed. That of a pod of this node does anyway,
+        // and so the pod sees its client's address.
         batch.AddRule("senders", rule =>
         {
             rule.RequireForwarded();
             rule.RequireSource(ClusterPods, isIn: false);
+            rule.RequireDestination(range, isIn: false);
+            rule.Masquerade();
+        });
+
+        // A pod would send the answer to its own loopback.
+        batch.AddRule("senders", rule =>
+        {
+            rule.RequireForwarded();
+            rule.RequireSource(Loopback);
             rule.Masquerade();
         });
 
@@ -174,7 +184,8 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
                 ? byAddress.TryAdd(name, ([.. address.GetAddressBytes(), .. port], name))
                 : byPort.TryAdd(name, (port, name)))) continue;
             batch.AddChain(name);
-            AddTargets(batch, name, forward.Targets);
+            if (forward is { IsSticky: true, Targets.Length: > 1 }) AddStickyTargets(batch, name, forward);
+            else AddTargets(batch, name, forward.Targets);
         }
 
         const int port3 = RuleExpressions.ProtocolType << RuleExpressions.TypeBits | RuleExpressions.PortType;
@@ -202,6 +213,18 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
             {
                 if (left > 1) rule.RequireChance(left);
                 rule.SendTo(target);
+            });
+        }
+    }
+
+    private static void AddStickyTargets(RuleBatch batch, string chain, Forward forward)
+    {
+        foreach (var client in Enumerable.Range(0, byte.MaxValue + 1).Select(number => (byte)number))
+        {
+            batch.AddRule(chain, rule =>
+            {
+                rule.RequireSourceEnding(client);
+                rule.SendTo(forward.TargetFor(client));
             });
         }
     }

@@ -61,7 +61,8 @@ internal sealed class PortRelay : IAsyncDisposable
     private async Task TakeConnectionAsync()
     {
         var client = await _listener.AcceptAsync(_stopping.Token);
-        if (ChooseTarget() is not { } target || !_seats.TryServe(() => ConnectAsync(client, target))) client.Dispose();
+        if (ChooseTarget(client.RemoteEndPoint!) is not { } target
+            || !_seats.TryServe(() => ConnectAsync(client, target))) client.Dispose();
     }
 
     private async Task ConnectAsync(Socket accepted, IPEndPoint target)
@@ -89,7 +90,7 @@ internal sealed class PortRelay : IAsyncDisposable
         var came = await _listener.ReceiveFromAsync(_datagram, _listener.LocalEndPoint!, _stopping.Token);
         if (!_senders.TryGetValue(came.RemoteEndPoint, out var sender))
         {
-            if (ChooseTarget() is not { } target || _seats.FreeCount == 0) return;
+            if (ChooseTarget(came.RemoteEndPoint) is not { } target || _seats.FreeCount == 0) return;
             var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
             socket.Connect(target);
             _senders[came.RemoteEndPoint] = sender =
@@ -122,6 +123,10 @@ internal sealed class PortRelay : IAsyncDisposable
         }
     }
 
-    private IPEndPoint? ChooseTarget() =>
-        Forward.Targets is { IsEmpty: false } targets ? targets[Random.Shared.Next(targets.Length)] : null;
+    private IPEndPoint? ChooseTarget(EndPoint client) => Forward switch
+    {
+        { Targets.IsEmpty: true } => null,
+        { IsSticky: true } sticky => sticky.TargetFor(((IPEndPoint)client).Address.GetAddressBytes()[^1]),
+        { Targets: var targets } => targets[Random.Shared.Next(targets.Length)],
+    };
 }

@@ -48,6 +48,13 @@ internal static class RuleExpressions
     public static void RequireDestination(this NetlinkMessage rule, IPNetwork network, bool isIn = true) =>
         rule.RequireAddress(DestinationAt, network, isIn);
 
+    /// <summary>Only packets whose sender's address has this last byte.</summary>
+    public static void RequireSourceEnding(this NetlinkMessage rule, byte last)
+    {
+        rule.Load(Whole, NetworkHeader, SourceAt + AddressBytes - 1, 1);
+        rule.Compare([last]);
+    }
+
     /// <summary>Only packets that did not come in by loopback.</summary>
     public static void RequireOtherLinkThanLoopback(this NetlinkMessage rule)
     {

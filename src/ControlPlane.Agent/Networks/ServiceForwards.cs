@@ -9,7 +9,9 @@ namespace ControlPlane.Agent.Networks;
 /// behind it. Pure.</summary>
 internal static class ServiceForwards
 {
-    public static ImmutableArray<Forward> Of(IEnumerable<Service> services, IEnumerable<EndpointSlice> slices)
+    /// <param name="node">The name of this node: a traffic policy <c>Local</c> leads to its pods only.</param>
+    public static ImmutableArray<Forward> Of(
+        IEnumerable<Service> services, IEnumerable<EndpointSlice> slices, string node)
     {
         var byService = slices.ToLookup(slice => (slice.Metadata.Namespace, slice.ServiceName));
         var forwards = ImmutableArray.CreateBuilder<Forward>();
@@ -21,9 +23,13 @@ internal static class ServiceForwards
             foreach (var port in service.Spec.Ports)
             {
                 var protocol = Forward.ProtocolOf(port.Protocol);
-                var targets = TargetsOf(behind, port);
-                forwards.Add(new(address, protocol, port.Port, targets));
-                if (port.NodePort is > 0 and var number) forwards.Add(new(null, protocol, number, targets));
+                Forward From(IPAddress? entry, int number, string? policy) =>
+                    new(entry, protocol, number, TargetsOf(behind, port, policy == "Local" ? node : null))
+                    {
+                        IsSticky = service.Spec.SessionAffinity == "ClientIP",
+                    };
+                forwards.Add(From(address, port.Port, service.Spec.InternalTrafficPolicy));
+                if (port.NodePort is > 0 and var own) forwards.Add(From(null, own, service.Spec.ExternalTrafficPolicy));
             }
         }
 
@@ -31,11 +37,12 @@ internal static class ServiceForwards
     }
 
     // In a fixed order, so that rules are replaced only when they change.
-    private static ImmutableArray<IPEndPoint> TargetsOf(List<EndpointSlice> slices, ServicePort port) =>
+    private static ImmutableArray<IPEndPoint> TargetsOf(List<EndpointSlice> slices, ServicePort port, string? node) =>
     [
         .. slices.SelectMany(slice => slice.Ports
             .Where(own => (own.Name ?? "") == (port.Name ?? "") && own.Port is > 0)
             .SelectMany(own => slice.Endpoints.Where(endpoint => endpoint.Conditions?.Ready != false)
+                .Where(endpoint => node is null || endpoint.NodeName == node)
                 .SelectMany(endpoint => endpoint.Addresses.Take(1))
                 .Select(text => IPAddress.TryParse(text, out var address) && IsIpv4(address)
                     ? new IPEndPoint(address, own.Port) : null)))

@@ -76,7 +76,8 @@ internal sealed class OciRuntime : IMachineRuntime
             var target = await MakeWayAsync(sandbox, specification, cancellationToken);
             var stem = directory.PrepareRun(specification.Name, attempt);
             using var pinned = new PinnedPaths(_data);
-            var mounts = NameFiles.AddTo(volumes, pod, directory.Names, network).Select(pinned.Pin);
+            var mounts = NameFiles.AddTo(volumes, pod, directory.Names, network, _network.NameServerFor(pod, network))
+                .Select(pinned.Pin);
             var config = _configs.RunOf(pod, specification, attempt, image, variables, mounts, target);
             var id = await RunAsync(
                 new() { SandboxId = sandbox, Sandbox = _configs.SandboxOf(pod), Config = config },

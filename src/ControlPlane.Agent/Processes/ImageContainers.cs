@@ -65,13 +65,14 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
 
     /// <summary>Starts a container.</summary>
     /// <param name="environment">All variables; HOME is added.</param>
+    /// <param name="mounts">Volumes, and the files of <see cref="NameFiles"/>.</param>
     /// <param name="network">Null: the machine's.</param>
     /// <param name="target">See <see cref="ContainerStart.Target"/>.</param>
     /// <param name="stem">See <see cref="ContainerRun"/>.</param>
     /// <returns>The keeper's pid, a child of this process.</returns>
     /// <exception cref="ContainerStartException">The kernel refused a step, or the program is not there.</exception>
     public int Start(Pod pod, Container container, StoredImage image, PodDirectory directory,
-        Dictionary<string, string> environment, IReadOnlyList<BindMount> volumes, PodNetwork? network, int? target,
+        Dictionary<string, string> environment, IReadOnlyList<BindMount> mounts, PodNetwork? network, int? target,
         string stem)
     {
         // An image's own words stay as they are: "$$" is for the shell in it.
@@ -120,7 +121,7 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
             HostName = NameFiles.HostNameOf(pod),
             Network = network?.File,
             Groups = [.. GroupOf(stem).LimitProcesses().Union(limits.Count == 0 ? [] : Bound(container, stem, limits))],
-            Mounts = NameFiles.AddTo(volumes, pod, directory.Names, network),
+            Mounts = [.. mounts],
         }, stem);
     }
 

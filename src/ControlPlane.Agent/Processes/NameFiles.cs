@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Net;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Names;
 using ControlPlane.Agent.Networks;
@@ -20,9 +21,10 @@ internal static class NameFiles
     }
 
     /// <summary>The volumes of a container, and the files in whose place it has none.</summary>
-    public static List<BindMount> AddTo(IReadOnlyList<BindMount> volumes, Pod pod, string folder, PodNetwork? network)
+    public static List<BindMount> AddTo(
+        IReadOnlyList<BindMount> volumes, Pod pod, string folder, PodNetwork? network, IPAddress? nameServer)
     {
-        var files = Make(pod, folder, HostNameOf(pod), network);
+        var files = Make(pod, folder, HostNameOf(pod), network, nameServer);
         return [.. files.ExceptBy(volumes.Select(volume => volume.Target), file => file.Target), .. volumes];
     }
 
@@ -30,7 +32,9 @@ internal static class NameFiles
     /// <param name="folder">The pod's folder for these files.</param>
     /// <param name="name">The pod's host name.</param>
     /// <param name="network">Null: the pod shares the machine's.</param>
-    public static ImmutableArray<BindMount> Make(Pod pod, string folder, string name, PodNetwork? network)
+    /// <param name="nameServer">See <see cref="MachineNetwork.NameServerFor"/>.</param>
+    public static ImmutableArray<BindMount> Make(
+        Pod pod, string folder, string name, PodNetwork? network, IPAddress? nameServer)
     {
         BindMount Made(string target, string text)
         {
@@ -53,7 +57,7 @@ internal static class NameFiles
         [
             Made(Hosts, hosts + string.Concat(aliases)),
             Made("/etc/hostname", $"{name}\n"),
-            Made("/etc/resolv.conf", machine.For(pod, network?.NameServer).ToString()),
+            Made("/etc/resolv.conf", machine.For(pod, nameServer).ToString()),
         ];
     }
 }

@@ -13,6 +13,9 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
 
+    // The README's. A service needs only the first 8 seconds of it, after which the node counts as lost.
+    private static readonly TimeSpan RecoveryTime = TimeSpan.FromSeconds(20);
+
     private readonly MachinePool _pool = new();
     private Kubectl _kubectl = null!;
     private string _client = "";
@@ -32,8 +35,10 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
     public async Task Services_are_found_by_name_across_machines_and_outlive_one_of_them()
     {
         await StartAsync(TestImage.FindProgram("iptables-nft") is null ? "usual" : "firewall", "usual", "usual");
+        await ApplyAsync("from-machine.yaml");
         await DeployAsync();
         await KeepNamesAndDisksAsync();
+        await UntilAsync("logs from-machine", "store-0.store");
         await TypeAsync("wait --for=condition=complete job/fetch --timeout=80s");
         Assert.Equal("version 1\n", await TypeAsync("logs job/fetch -c fetch"));
         await ReachIntoPodsAsync();
@@ -194,7 +199,14 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
 
         var clock = Stopwatch.StartNew();
         _pool.CutPower("machine-3");
-        await UntilClientSeesAsync("for i in $(seq 40); do curl -sm 1 any >/dev/null || exit; done; echo all", "all\n");
+        var wholeAfter = TimeSpan.Zero;
+        await Eventually.BecomesAsync(() =>
+        {
+            wholeAfter = clock.Elapsed;
+            return _kubectl.RunAsync("exec", _client, "--", "sh", "-c",
+                "for i in $(seq 40); do curl -sm 1 any >/dev/null || exit; done; echo all");
+        }, run => run.Output == "all\n", Patience);
+        Assert.InRange(wholeAfter, TimeSpan.Zero, RecoveryTime);
         output.WriteLine($"{clock.Elapsed.TotalSeconds:0.0} s from the machine's death to 40 answers in a row");
         await UntilClientSeesAsync(AskOften, "2\n");
         for (var i = 0; i < 10; i++) Assert.StartsWith("store-", await FetchAsync($"{_pool.AddressOf(1)}:{port}"));

@@ -56,6 +56,15 @@ public sealed record ServiceSpec
 
     public ImmutableArray<string> IpFamilies { get; init => field = value.IsDefault ? [] : value; } = [];
 
+    /// <summary><c>ClientIP</c>: the connections of one client go to one pod. Or <c>None</c>.</summary>
+    public string? SessionAffinity { get; init; }
+
+    /// <summary><c>Local</c>: the cluster IP leads to the pods of the client's node only. Or <c>Cluster</c>.</summary>
+    public string? InternalTrafficPolicy { get; init; }
+
+    /// <summary><c>Local</c>: a node's port leads to the pods of that node only. Or <c>Cluster</c>.</summary>
+    public string? ExternalTrafficPolicy { get; init; }
+
     /// <summary>Pods count as ready whether they are or not.</summary>
     public bool? PublishNotReadyAddresses { get; init; }
 }

@@ -87,12 +87,10 @@ internal sealed class ServiceRules() : KindRules(hasStatus: true)
                 + "the service's nodePort on the nodes");
         }
 
-        foreach (var field in (string[])["sessionAffinity", "externalTrafficPolicy", "internalTrafficPolicy"])
+        if (document.Text("spec", "sessionAffinity") == "ClientIP")
         {
-            if (document.Text("spec", field) is "ClientIP" or "Local")
-            {
-                warnings.Add($"spec.{field}: has no effect here; each connection goes to any ready pod");
-            }
+            warnings.Add("spec.sessionAffinity: a client's address chooses its pod here, without a timeout; a new pod "
+                + "takes over its share of the clients");
         }
     }
 

@@ -93,6 +93,16 @@ public sealed class PodNetworkTests : IAsyncLifetime
         Assert.Equal($"a {own}\nb {own}\nbeyond\n", agent.Log("client"));
         await UntilAsync(() => asked.IsCompleted, () => "nothing was asked beyond");
         Assert.False(range.Contains(await asked));
+
+        // A pod of this node sees the address of a client from beyond.
+        using (var outside = beyond.OpenSocket())
+        {
+            await outside.ConnectAsync(await asked, 8_043);
+            await outside.SendAsync("GET / HTTP/1.0\r\n\r\n"u8.ToArray());
+            using var answer = new StreamReader(new NetworkStream(outside));
+            Assert.EndsWith($"b {beyond.Address}", await answer.ReadToEndAsync());
+        }
+
         PodNetworks.Remove(folder);
 
         // From this machine: a pod's address, a port of the machine that leads to it, and its loopback.
@@ -187,6 +197,21 @@ public sealed class PodNetworkTests : IAsyncLifetime
             ["endpoints"] = new JsonArray(Endpoint(a, isReady: false), Endpoint(b, isReady: true)),
         });
         await UntilAnswerAsync("b ", nodePort);
+
+        // With affinity, the client 127.0.0.1 stays with one of two.
+        var sticky = new Forward(null, Forward.Tcp, 80, [IPEndPoint.Parse($"{a}:80"), IPEndPoint.Parse($"{b}:80")]);
+        var isA = sticky.TargetFor(1).Address.ToString() == a;
+        agent.Api.Patch(new(Service.Resource, "default", "web"),
+            new() { ["spec"] = new JsonObject { ["sessionAffinity"] = "ClientIP" } });
+        agent.Api.Patch(slice.Key, new() { ["endpoints"] = new JsonArray(Endpoint(a, true), Endpoint(b, true)) });
+        await UntilAsync(() => RuleCount(agent, $"to-machine-6-{nodePort}") == 256, () => "no rule for each client");
+        for (var i = 0; i < 20; i++) Assert.StartsWith(isA ? "a " : "b ", await AskAsync("127.0.0.1", nodePort));
+    }
+
+    private static int RuleCount(TestAgent agent, string chain)
+    {
+        using var socket = NetlinkSocket.ForRules();
+        return RuleQueries.Rules(socket, PacketRules.TableOf(agent.Data), chain).Count;
     }
 
     private static JsonObject Endpoint(string address, bool isReady) => new()

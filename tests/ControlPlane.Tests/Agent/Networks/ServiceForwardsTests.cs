@@ -1,5 +1,8 @@
 using System.Collections.Immutable;
+using System.Net;
+using System.Text.Json.Nodes;
 using ControlPlane.Agent.Networks;
+using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 
@@ -35,8 +38,43 @@ public sealed class ServiceForwardsTests
                 Named("web", null, new ServicePort()), Named("web", "fd00::7", new ServicePort())], slice));
     }
 
+    [Theory]
+    [InlineData("Local", "Cluster", "10.244.0.2:80", "10.244.0.2:80 10.244.1.2:80")]
+    [InlineData("Cluster", "Local", "10.244.0.2:80 10.244.1.2:80", "10.244.0.2:80")]
+    public void A_local_policy_leads_to_the_pods_of_this_node_only(
+        string inside, string outside, string byAddress, string byPort)
+    {
+        var service = Named("web", "10.96.0.7", new ServicePort { Port = 80, NodePort = 30_080 });
+        var spec = service.Spec with { InternalTrafficPolicy = inside, ExternalTrafficPolicy = outside };
+        var slice = Slice("web", ("", 80), "10.244.0.2", "10.244.1.2");
+        slice = slice with { Endpoints = [.. slice.Endpoints.Select((one, i) => one with { NodeName = $"n{i + 1}" })] };
+        Assert.Equal([$"10.96.0.7 6 80: {byAddress}", $"machine 6 30080: {byPort}"],
+            Texts([service with { Spec = spec }], slice));
+    }
+
+    [Fact]
+    public void Sticky_clients_are_spread_and_move_only_when_their_pod_goes()
+    {
+        var all = new Forward(null, Forward.Tcp, 80,
+            [.. Enumerable.Range(2, 4).Select(last => IPEndPoint.Parse($"10.244.0.{last}:80"))]);
+        var fewer = all with { Targets = all.Targets.RemoveAt(1) };
+        var clients = Enumerable.Range(0, 256).Select(number => (byte)number).ToList();
+        Assert.All(all.Targets, pod => Assert.InRange(clients.Count(one => all.TargetFor(one).Equals(pod)), 40, 90));
+        Assert.All(clients.Where(client => !all.TargetFor(client).Equals(all.Targets[1])),
+            client => Assert.Equal(all.TargetFor(client), fewer.TargetFor(client)));
+    }
+
+    [Fact]
+    public void A_load_balancer_is_told_to_be_missing()
+    {
+        List<string> warnings = [];
+        KindTable.RulesOf(Service.Resource)
+            .Warn(new() { ["spec"] = new JsonObject { ["type"] = "LoadBalancer" } }, warnings);
+        Assert.Contains(warnings, warning => warning.Contains("no load balancer") && warning.Contains("nodePort"));
+    }
+
     private static IEnumerable<string> Texts(IEnumerable<Service> services, params EndpointSlice[] slices) =>
-        ServiceForwards.Of(services, slices).Select(forward =>
+        ServiceForwards.Of(services, slices, "n1").Select(forward =>
             $"{forward.Address?.ToString() ?? "machine"} {forward.Protocol} {forward.Port}: "
                 + string.Join(' ', forward.Targets));
 
