@@ -25,8 +25,8 @@ internal static class ContainerCalls
     private const int ListDescriptor = 3;
     private const int OutputWriter = 7;
 
-    // Volumes are opened before the machine's files go out of sight.
-    private const int MachineDevices = 39, FirstVolume = 40;
+    // Mounts that are prepared before the machine's files go out of sight. Lower numbers serve for a moment.
+    private const int OwnProc = 38, MachineDevices = 39, FirstVolume = 40;
 
     private const int NewMounts = 0x20000, NewProcesses = 0x20000000, NewNames = 0x4000000, NewMessages = 0x8000000;
     private const int NewControlGroups = 0x2000000;
@@ -85,6 +85,9 @@ internal static class ContainerCalls
         }
 
         EnterRoot(calls, start);
+
+        // Through /proc/self/fd, an image's working folder or program could lie in any folder that is still open.
+        CloseOthers(calls, uint.MaxValue);
         MakeFolder(calls, start.WorkingDirectory);
         if (start.IsRootReadOnly) Mount(calls, "", "/", null, Bind | Remount | ReadOnly | NoDevices);
         Restrict(calls, start.Rights);
@@ -192,7 +195,7 @@ internal static class ContainerCalls
         if (isPrivileged)
         {
             Open(calls, "/dev", PathOnly);
-            calls.Do("keep the devices", SystemCall.DuplicateFlagged, 0, MachineDevices, Native.OpenCloseOnExec);
+            KeepMounts(calls, MachineDevices);
         }
 
         // Relative names: a page of memory holds the options of 200 layers. No devices: an image may bring the
@@ -203,34 +206,87 @@ internal static class ContainerCalls
         for (var i = 0; i < start.Mounts.Count; i++)
         {
             OpenVolume(calls, start.Mounts[i]);
-            calls.Do("keep a volume", SystemCall.DuplicateFlagged, 0, FirstVolume + i, Native.OpenCloseOnExec);
+            KeepMounts(calls, FirstVolume + i);
         }
 
+        KeepProc(calls);
         var oldRoot = Open(calls, "/", PathOnly);
-        oldRoot.ResultTo = null;
         ChangeFolder(calls, root);
         calls.Do("make the image the root", SystemCall.SetRoot, calls.Text("."), calls.Text("."));
 
-        // From here on, links in the image lead nowhere else.
-        MakeFolder(calls, "/proc");
-        Mount(calls, "proc", "/proc", "proc", NoSetUser | NoDevices | NoExecute);
-        MakeFolder(calls, "/sys");
+        // Inside a user namespace the kernel gives a sysfs only while the old one is there.
+        MakeRealFolder(calls, "/sys");
         var ofKernel = NoSetUser | NoDevices | NoExecute | (isPrivileged ? 0 : ReadOnly);
         Mount(calls, "sysfs", "/sys", "sysfs", ofKernel);
         TryMount(calls, "cgroup2", "/sys/fs/cgroup", "cgroup2", ofKernel);
-        MakeFolder(calls, "/dev");
-        if (isPrivileged) Mount(calls, $"/proc/self/fd/{MachineDevices}", "/dev", null, Bind | Recursive);
-        else MakeDevices(calls);
-        MountDeviceFolders(calls);
-        for (var i = 0; i < start.Mounts.Count; i++) MountVolume(calls, start.Mounts[i], FirstVolume + i);
-        if (!isPrivileged) HideMachine(calls);
 
+        // Until it is unmounted, "/.." leads to the old root. So no link of the image is followed before.
         oldRoot.ResultTo = (calls.Next, 0);
         calls.Do("go to the old root", SystemCall.ChangeToOpenFolder, 0);
         calls.Do("part from the old root", SystemCall.Mount, calls.Text(""), calls.Text("."), 0, Recursive | Slave, 0);
         const int detach = 2;
         calls.Do("unmount the old root", SystemCall.Unmount, calls.Text("."), detach);
         ChangeFolder(calls, "/");
+
+        MakeRealFolder(calls, "/dev");
+        if (isPrivileged) Attach(calls, MachineDevices, "/dev");
+        else MakeDevices(calls);
+        MountDeviceFolders(calls);
+        for (var i = 0; i < start.Mounts.Count; i++) MountVolume(calls, start.Mounts[i], FirstVolume + i);
+
+        // After the volumes: a link in the place of one could lead through /proc/self/fd to the machine's files.
+        MakeRealFolder(calls, "/proc");
+        Attach(calls, OwnProc, "/proc");
+        if (!isPrivileged) HideMachine(calls);
+    }
+
+    /// <summary>Keeps a copy of the mounts at and below the path that the last step has opened.</summary>
+    private static void KeepMounts(CallList calls, int descriptor)
+    {
+        const int copy = 1, emptyPath = 0x1000, recursive = 0x8000;
+        var step = calls.Do("copy the mounts of a volume", SystemCall.CopyMounts, 0, calls.Text(""),
+            copy | emptyPath | recursive | Native.OpenCloseOnExec);
+        KeepResult(calls, step, descriptor);
+    }
+
+    /// <summary>Keeps a <c>/proc</c> of the container's processes that is mounted nowhere yet.</summary>
+    private static void KeepProc(CallList calls)
+    {
+        const string purpose = "make a /proc";
+        const int closeOnExec = 1, setText = 1, create = 6;
+        var proc = calls.Text("proc");
+        KeepResult(calls, calls.Do(purpose, SystemCall.OpenFileSystem, proc, closeOnExec), OwnProc);
+        calls.Do(purpose, SystemCall.ConfigureFileSystem, OwnProc, setText, calls.Text("source"), proc, 0);
+        calls.Do(purpose, SystemCall.ConfigureFileSystem, OwnProc, create, 0, 0, 0);
+        var step = calls.Do(
+            purpose, SystemCall.MountFileSystem, OwnProc, closeOnExec, NoSetUser | NoDevices | NoExecute);
+        KeepResult(calls, step, OwnProc);
+    }
+
+    /// <summary>Gives a fixed number to the descriptor that the last step returns.</summary>
+    private static void KeepResult(CallList calls, CallList.Step last, int descriptor)
+    {
+        last.ResultTo = (calls.Next, 0);
+        calls.Do("keep a mount", SystemCall.DuplicateFlagged, 0, descriptor, Native.OpenCloseOnExec);
+        CloseOthers(calls, OwnProc - 1);
+    }
+
+    private static void CloseOthers(CallList calls, uint last) =>
+        calls.Do("close descriptors (needs Linux 5.9)", SystemCall.CloseRange, OutputWriter + 1, last, 0);
+
+    private static void Attach(CallList calls, int descriptor, string target)
+    {
+        const int workingFolder = -100, emptySource = 4, followLinks = 0x10;
+        calls.Do($"mount on {target}", SystemCall.AttachMounts, descriptor, calls.Text(""), workingFolder,
+            calls.Text(target), emptySource | followLinks);
+    }
+
+    /// <summary>Makes a folder in the root, and fails when the image has a link or a file in its place.</summary>
+    private static void MakeRealFolder(CallList calls, string path)
+    {
+        MakeFolder(calls, path);
+        calls.Do($"use {path} of the image, which must be a folder and no link", SystemCall.Open, calls.Text(path),
+            PathOnly | FileCalls.IsFolder | FileCalls.NoFollow, 0);
     }
 
     private static void MakeDevices(CallList calls)
@@ -282,17 +338,28 @@ internal static class ContainerCalls
         MakeFolder(calls, isFolder ? volume.Target : Path.GetDirectoryName(volume.Target)!);
         if (!isFolder)
         {
-            // Mounted over, so an empty file will do.
+            // Mounted over, so an empty file will do. The image may have a named pipe there, which would wait.
             const int mode = 0x1a4;
             var file = calls.Try(SystemCall.Open, calls.Text(volume.Target),
-                FileCalls.Create | Native.OpenWriteOnly | Native.OpenCloseOnExec, mode);
+                FileCalls.Create | FileCalls.NonBlocking | Native.OpenWriteOnly | Native.OpenCloseOnExec, mode);
             file.AfterError = calls.Next + 1;
             file.ResultTo = (calls.Next, 0);
             calls.Try(SystemCall.Close, 0);
         }
 
-        Mount(calls, $"/proc/self/fd/{descriptor}", volume.Target, null, Bind | Recursive);
-        if (volume.IsReadOnly) Mount(calls, "", volume.Target, null, Bind | Remount | ReadOnly);
+        Attach(calls, descriptor, volume.Target);
+        if (!volume.IsReadOnly) return;
+        if (!isFolder)
+        {
+            // No link leads through a file, so the path still means the same place.
+            Mount(calls, "", volume.Target, null, Bind | Remount | ReadOnly);
+            return;
+        }
+
+        // Not by its path: with links in it, that may lead elsewhere now.
+        calls.Do($"go to {volume.Target}", SystemCall.ChangeToOpenFolder, descriptor);
+        Mount(calls, "", ".", null, Bind | Remount | ReadOnly);
+        ChangeFolder(calls, "/");
     }
 
     /// <summary>Hides or protects the parts of <c>/proc</c> and <c>/sys</c> that concern the machine.</summary>

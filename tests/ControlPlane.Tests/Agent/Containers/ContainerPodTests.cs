@@ -1,3 +1,4 @@
+using System.Formats.Tar;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent;
 using ControlPlane.Agent.Containers;
@@ -145,6 +146,72 @@ public sealed class ContainerPodTests : IAsyncLifetime
         var link = await agent.UntilAsync("link", "Failed");
         Assert.Contains("leads through a symbolic link", (string?)State(link)["terminated"]!["message"]);
         Assert.DoesNotContain(agent.Data, File.ReadAllText("/proc/mounts"));
+    }
+
+    [Fact(Explicit = true)]
+    [Trait("Speed", "Slow")]
+    public async Task A_hostile_image_reaches_nothing_of_the_machine_while_it_starts()
+    {
+        await using var agent = await StartAsync();
+        var outside = agent.Shared;
+        Directory.CreateDirectory($"{outside}/lent");
+        File.WriteAllText($"{outside}/secret", "ESCAPED");
+        List<string> pods = [];
+        void Attack(string script, string folder, params TarEntry[] entries)
+        {
+            pods.Add($"attack{pods.Count}");
+            _registry.Add($"team/{pods[^1]}:1", TestImage.Of(
+                new() { ["Entrypoint"] = new JsonArray("sh", "-c"), ["WorkingDir"] = folder },
+                [Programs.Value, TestImage.Layer([TestImage.Text("own", pods[^1]), .. entries])]));
+            agent.Api.AddPod(pods[^1], ImagePod($"exec 2>/dev/null; {script}", main =>
+            {
+                main["image"] = _image.Replace("shell", pods[^1]);
+                main["volumeMounts"] = new JsonArray(Given.Parse("{'name':'v','mountPath':'/lent','readOnly':true}"));
+            }, spec => spec["volumes"] =
+                new JsonArray(Given.Parse($"{{'name':'v','hostPath':{{'path':'{outside}/lent'}}}}"))));
+        }
+
+        static TarEntry Link(string name, string target) => TestImage.Link(TarEntryType.SymbolicLink, name, target);
+
+        // The working folder is one that the start has open: the machine's root, or a volume (CVE-2024-21626).
+        foreach (var descriptor in Enumerable.Range(8, 12).Append(43))
+        {
+            Attack($"cat .{outside}/secret ../secret", $"/proc/self/fd/{descriptor}");
+        }
+
+        // The start makes a file to mount on, behind a link: above the root, or in a volume that is to be read-only.
+        Attack("", "/", Link("etc/hosts", $"/..{outside}/made"));
+        Attack("", "/", Link("etc/hosts", "/proc/self/fd/43/made"));
+
+        // A volume lands on the root, where it hides the machine's root from the unmount, and stays writable.
+        Attack($"cat /..{outside}/secret; touch /../made", "/", Link("lent", "/"));
+
+        // The volume breaks the way to /proc, and its protection is lost.
+        Attack("test -w /real/sys/kernel/core_pattern && echo ESCAPED", "/",
+            TestImage.Folder("real"), Link("lent/way", "/real"), Link("proc", "/lent/way"));
+        Attack("cat /null && echo ESCAPED", "/",
+            new PaxTarEntry(TarEntryType.CharacterDevice, "null") { DeviceMajor = 1, DeviceMinor = 3 });
+
+        // An honest image with links in these places runs.
+        Attack("cat /etc/hostname; ls /lent/ && ! touch /lent/made", "/", TestImage.Folder("real"),
+            Link("lent", "real"), Link("etc/hostname", "../real-name"));
+        await agent.UntilAsync(pods[^1], "Succeeded");
+        Assert.Equal($"{pods[^1]}\n", agent.Log(pods[^1]));
+
+        List<string> escaped = [];
+        foreach (var pod in pods)
+        {
+            var status = await agent.UntilAsync(pod, now => State(now)["terminated"] is not null
+                || (string?)State(now)["waiting"]?["reason"] == "CreateContainerError", "ended or refused");
+            if (State(status)["terminated"] is not null && agent.Log(pod).Contains("ESCAPED")) escaped.Add(pod);
+        }
+
+        Assert.Equal("", string.Join(' ', escaped.Concat(
+            Directory.EnumerateFileSystemEntries(outside, "made", SearchOption.AllDirectories))));
+
+        // By #!/proc/self/exe a container can get hold of the start program (CVE-2019-5736).
+        Assert.NotNull(Record.Exception(() => File.AppendAllText(StartProgram.Path, "x")));
+        Assert.Equal(StartProgram.Executable(), File.ReadAllBytes(StartProgram.Path));
     }
 
     [Fact(Explicit = true)]
