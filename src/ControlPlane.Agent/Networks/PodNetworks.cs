@@ -73,6 +73,9 @@ internal sealed class PodNetworks
 
             var link = NetworkCalls.FindLink(LinkOf(folder));
             machine.SetUp(link);
+
+            // The sender of the machine's packets to the pod. A machine that is offline has no other address.
+            machine.AddAddress(link, range.BaseAddress);
             machine.Send();
             var address = TakeAddress(machine, link, range);
             machine.AddNeighbour(link, address, linkAddress);

@@ -107,7 +107,9 @@ public sealed class PodNetworkTests : IAsyncLifetime
 
         // From this machine: a pod's address, a port of the machine that leads to it, and its loopback.
         Assert.StartsWith("b ", await AskAsync("127.0.0.1", 8_043));
-        Assert.StartsWith("a ", await AskAsync(a, 80));
+
+        // The sender is an address that a machine has when it is offline too.
+        Assert.Equal($"a {range.BaseAddress}", await AskAsync(a, 80));
     }
 
     [Fact(Explicit = true)]
