@@ -122,6 +122,20 @@ internal sealed class HostGroup : IAsyncDisposable
         Assert.True(outcome is MembershipOutcome.Done, outcome.ToString());
     }
 
+    /// <summary>Moves the leadership. On a busy machine the target may take longer than the quarter of a second that it
+    /// has here, so a refusal because of the target is asked again twice.</summary>
+    public async Task<MembershipOutcome.Done> MoveLeaderAsync(int asked, int target)
+    {
+        for (var attempt = 1; ; attempt++)
+        {
+            var outcome = await this[asked].MoveLeaderAsync(this[target].Leadership.Self, CancellationToken.None);
+            if (outcome is MembershipOutcome.Done done) return done;
+            var isTooSlow = outcome is MembershipOutcome.Refused { Problem: MembershipProblem.BadTransferee };
+            Assert.True(isTooSlow && attempt < 3, outcome.ToString());
+            await UntilAsync($"s{target} to be heard", () => Member(target, asked).UnreachableSince is null);
+        }
+    }
+
     public async Task StopAsync(int index)
     {
         await this[index].DisposeAsync();

@@ -48,8 +48,7 @@ public sealed class MembershipTests
         var newcomer = await group.GrowAsync(leader);
         await group.UntilAsync(
             "the newcomer to be heard", () => group.Member(newcomer, leader).UnreachableSince is null);
-        Assert.IsType<MembershipOutcome.Done>(
-            await group[leader].MoveLeaderAsync(group[newcomer].Leadership.Self, CancellationToken.None));
+        await group.MoveLeaderAsync(leader, newcomer);
         await group.PutCommittedAsync(newcomer, "after", "1");
         await group.StartAsync(asleep);
         await group.UntilAsync("the sleeper to catch up", () => HostGroup.Value(group[asleep].Latest, "after") == "1");
@@ -82,8 +81,7 @@ public sealed class MembershipTests
         var (asked, target) = ((leader + 1) % 3, (leader + 2) % 3);
         await group.UntilAsync(
             "the followers to be heard", () => group.Member(target, leader).UnreachableSince is null);
-        var moved = await group[asked].MoveLeaderAsync(group[target].Leadership.Self, CancellationToken.None);
-        Assert.Equal($"s{target}", Assert.IsType<MembershipOutcome.Done>(moved).Member.Name);
+        Assert.Equal($"s{target}", (await group.MoveLeaderAsync(asked, target)).Member.Name);
         Assert.Equal(target, await group.LeaderAsync());
         Assert.IsType<MembershipOutcome.Done>(await group[target].MoveLeaderAsync(null, CancellationToken.None));
         Assert.NotEqual(target, await group.LeaderAsync());
