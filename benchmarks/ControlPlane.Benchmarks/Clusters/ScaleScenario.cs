@@ -112,7 +112,8 @@ internal static class ScaleScenario
         Console.WriteLine($"pods created               {pods} in {created.TotalSeconds:0.0} "
             + $"s ({pods / created.TotalSeconds:0} pods/s, {writers} connections)");
         Console.WriteLine($"pods bound                 {pods} in {all.TotalSeconds:0.0} s ({pods / all.TotalSeconds:0} "
-            + $"pods/s), each after {times.Milliseconds(0.5):0} ms (p50), {times.Milliseconds(0.99):0} ms (p99)");
+            + $"pods/s), each after {times.Milliseconds(0.5):0} ms (p50), {times.Milliseconds(0.99):0} ms (p99), "
+            + $"at most {times.Milliseconds(1):0} ms");
         Console.WriteLine($"CPU a pod                  servers "
             + $"{(servers - serversBefore).TotalMilliseconds / pods:0.00} ms, agent "
             + $"{(agent - agentBefore).TotalMilliseconds / pods:0.00} ms, heartbeats included");
