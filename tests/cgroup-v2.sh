@@ -1,81 +1,122 @@
 #!/usr/bin/env bash
-# Boots Debian's kernel with systemd in qemu, runs the built binary there as a service, and checks that containers get
-# their limits from cgroup v2. The guest sees this machine's files and cannot change them. Takes some minutes.
-# usage, as root on Debian with qemu-system-x86 and systemd installed: tests/cgroup-v2.sh [BINARY]
+# Boots Debian's kernel with systemd in qemu, runs the published binary there as a service, and checks that a container
+# gets its files, its network and its limits from cgroup v2. The guest is made of Debian's packages, for either
+# processor. Takes some minutes.
+# usage, as root on Debian with qemu-system-x86 or qemu-system-arm, kmod and cpio: tests/cgroup-v2.sh [amd64|arm64]
 set -euo pipefail
-binary=$(realpath -e "${1:-$(dirname "$0")/../src/ControlPlane/bin/Debug/net10.0/controlplane}")
+processor=${1:-amd64}
+case $processor in
+  amd64) runtime=linux-x64 console=ttyS0 qemu=(qemu-system-x86_64 -cpu Nehalem) ;;
+  arm64) runtime=linux-arm64 console=ttyAMA0 qemu=(qemu-system-aarch64 -machine virt -cpu cortex-a72) ;;
+  *) echo "the processor is \"$processor\"; it can be amd64 or arm64" >&2; exit 2 ;;
+esac
+project=$(realpath "$(dirname "$0")/../src/ControlPlane")
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 cd "$scratch"
+mkdir -p lists/partial cache/archives/partial start/{bin,guest,new} image/bin
 
-apt-get download -qq busybox-static "$(apt-cache depends linux-image-amd64 | awk '/Depends:/ { print $2; exit }')"
-for package in *.deb; do dpkg-deb -x "$package" debian; done
-busybox=$(find "$scratch/debian" -path '*/bin/busybox')
-mkdir -p start/{bin,modules,guest,host,memory,new} image/bin
-cp "$busybox" start/bin/ && cp "$busybox" image/bin/
+# Lists and packages of its own: the machine's stay as they are.
+touch status
+apt=(-qq -o "Dir::State::Lists=$scratch/lists" -o "Dir::Cache=$scratch/cache" -o "Dir::State::status=$scratch/status"
+  -o "APT::Architecture=$processor" -o "APT::Architectures=$processor" -o APT::Sandbox::User=root)
+apt-get "${apt[@]}" update
+apt-get "${apt[@]}" install --yes --download-only --no-install-recommends \
+  base-files busybox-static kmod libssl3 libstdc++6 systemd zlib1g
+for package in cache/archives/*.deb; do dpkg-deb -x "$package" start/guest; done
+apt-get "${apt[@]}" download \
+  "$(apt-cache "${apt[@]}" depends "linux-image-$processor" | awk '/Depends:/ && !seen++ { print $2 }')"
+dpkg-deb -x linux-image-*.deb kernel
+version=$(ls kernel/lib/modules)
+(cd kernel && cp -r --parents -t ../start/guest lib/modules/*/modules.* \
+  lib/modules/*/kernel/{crypto,lib,net,fs/overlayfs,drivers/net/veth.ko,drivers/net/vxlan})
+depmod --basedir start/guest "$version"
+cp start/guest/bin/busybox start/bin/ && cp start/guest/bin/busybox image/bin/
+
+(cd "$project" && dotnet publish -r "$runtime" -v quiet -p:RunAnalyzers=false \
+  --artifacts-path "$scratch/build" -o "$scratch/start/guest/opt")
 
 # An archive as `docker save` writes it.
+for name in sh cat grep nslookup sleep unshare httpd wget; do ln -s busybox "image/bin/$name"; done
 tar -C image -cf layer.tar bin
 layer=$(sha256sum layer.tar | cut -d ' ' -f 1)
-echo '{"os":"linux","architecture":"amd64","config":{"Entrypoint":["/bin/busybox","sh","-c"]},
+echo '{"os":"linux","architecture":"'"$processor"'","config":{"Entrypoint":["/bin/sh","-c"]},
   "rootfs":{"type":"layers","diff_ids":["sha256:'"$layer"'"]}}' > config.json
 echo '[{"Config":"config.json","RepoTags":["shell:1"],"Layers":["layer.tar"]}]' > manifest.json
-tar -cf start/guest/image.tar manifest.json config.json layer.tar
+tar -cf start/guest/opt/image.tar manifest.json config.json layer.tar
 
-cat > start/guest/pod.yaml <<'END'
+# The service leads to the pod only when its probe has run in the container.
+cat > start/guest/opt/pod.yaml <<'END'
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: site}
+data: {index.html: "answered by the service\n"}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: web}
+spec: {clusterIP: 10.96.0.99, selector: {app: web}, ports: [{port: 80}]}
+---
 apiVersion: v1
 kind: Pod
-metadata: {name: limited}
+metadata: {name: limited, labels: {app: web}}
 spec:
   restartPolicy: Never
-  hostNetwork: true
+  volumes: [{name: site, configMap: {name: site}}]
   containers:
   - name: c
     image: shell:1
-    args: ['cd /sys/fs/cgroup; grep . memory.max cpu.max pids.max; x=x; while :; do x=$x$x; done']
+    args:
+    - |
+      httpd -h /site
+      until wget -qO- 10.96.0.99; do sleep 2; done
+      nslookup web.default.svc.cluster.local
+      unshare -U sh -c : || echo "no user namespace"
+      cd /sys/fs/cgroup; grep . memory.max cpu.max pids.max
+      x=x; while :; do x=$x$x; done
+    readinessProbe: {exec: {command: [cat, /site/index.html]}, periodSeconds: 2, timeoutSeconds: 30}
     resources: {limits: {memory: 20Mi, cpu: 500m}}
+    volumeMounts: [{name: site, mountPath: /site}]
 END
-cat > start/guest/check <<END
-export DOTNET_ROOT=$(dirname "$(realpath "$(command -v dotnet)")") HOME=/run
+cat > start/guest/opt/check <<'END'
+export HOME=/run
 cd /run
-$binary image load --data data/agent /guest/image.tar
-$binary dev --data data --runtime images --apply /guest/pod.yaml &
-until grep -qs '"isOver":true' data/agent/pods/*/state.json; do sleep 2; done
+ip link set lo up
+/opt/controlplane image load --data data/agent /opt/image.tar
+/opt/controlplane dev --data data --apply /opt/pod.yaml &
+for try in $(seq 100); do grep -qs '"isOver":true' data/agent/pods/*/state.json && break; sleep 2; done
+[ "$try" -lt 100 ] || /opt/controlplane describe pod limited --kubeconfig data/kubeconfig
 cat data/agent/pods/*/logs/c/0.log
 grep -o '"reason":"[A-Za-z]*"' data/agent/pods/*/state.json
-echo "groups left: \$(find /sys/fs/cgroup/controlplane -mindepth 1 -type d | wc -l)"
+echo "groups left: $(find /sys/fs/cgroup/controlplane -mindepth 1 -type d | wc -l)"
 END
-cat > start/check.service <<'END'
+cat > start/guest/etc/systemd/system/check.service <<'END'
 [Unit]
 DefaultDependencies=no
 SuccessAction=poweroff-immediate
 FailureAction=poweroff-immediate
 [Service]
-ExecStart=/bin/sh -e /guest/check
+ExecStart=/bin/sh -e /opt/check
 StandardOutput=tty
 KillSignal=SIGKILL
 END
 
-modules="virtio_ring virtio virtio_pci_modern_dev virtio_pci_legacy_dev virtio_pci netfs fscache 9pnet 9pnet_virtio 9p overlay"
-for module in $modules; do find debian -name "$module.ko*" -exec cp {} start/modules/ \;; done
-cat > start/init <<END
+# The kernel's first file system cannot be left by pivot_root, which containers need.
+cat > start/init <<'END'
 #!/bin/busybox sh
 /bin/busybox --install /bin
-for module in $modules; do /bin/insmod /modules/\$module.ko*; done
-/bin/mount -t 9p -o ro,trans=virtio,cache=loose,msize=512000 host /host
-/bin/mount -t tmpfs memory /memory && /bin/mkdir /memory/upper /memory/spare
-/bin/mount -t overlay -o lowerdir=/host,upperdir=/memory/upper,workdir=/memory/spare new /new
-/bin/cp -r /guest /new/ && /bin/cp /check.service /new/etc/systemd/system/
+/bin/mount -t tmpfs -o mode=755 memory /new && /bin/cp -a /guest/* /new/
+/bin/chroot /new /bin/busybox --install -s /bin
 exec /bin/switch_root /new /lib/systemd/systemd --unit=check.service
 END
 chmod +x start/init
-(cd start && find . | "$busybox" cpio -o -H newc) > start.cpio
+(cd start && find . | cpio --quiet -o -H newc) > start.cpio
 
-timeout 600 qemu-system-x86_64 -cpu Nehalem -smp 2 -m 4G -nographic -no-reboot -nic none \
-  -kernel debian/boot/vmlinuz-* -initrd start.cpio -append "console=ttyS0 quiet panic=-1" \
-  -virtfs local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap < /dev/null | tee console
+timeout --foreground 400 "${qemu[@]}" -smp 2 -m 4G -nographic -no-reboot -nic none -kernel kernel/boot/vmlinuz-* \
+  -initrd start.cpio -append "console=$console quiet panic=-1 hostname=guest" < /dev/null | tee console
 
-for wanted in 'memory.max:20971520' 'cpu.max:50000 100000' 'pids.max:[0-9]' '"reason":"OOMKilled"' 'groups left: 0'; do
+for wanted in 'answered by the service' 'Address: 10.96.0.99' 'no user namespace' 'memory.max:20971520' \
+  'cpu.max:50000 100000' 'pids.max:[0-9]' '"reason":"OOMKilled"' 'groups left: 0'; do
   grep -aq "$wanted" console || { echo "the guest did not say: $wanted"; exit 1; }
 done
-echo "limits hold in cgroup v2"
+echo "containers work on $processor, and limits hold in cgroup v2"

@@ -11,7 +11,7 @@ internal static class CallFilter
     private const ushort Load = 0x20, IfEqual = 0x15, IfAnyBit = 0x45, Return = 6;
     private const uint NumberAt = 0, ProcessorAt = 4, FirstArgumentAt = 16;
     private const uint Allow = 0x7fff0000, NotPermitted = 0x50001, NoSuchCall = 0x50026;
-    private const uint Amd64 = 0xc000003e, OfX32 = 0x40000000, NewUsers = 0x10000000;
+    private const uint OfX32 = 0x40000000, NewUsers = 0x10000000;
 
     private static readonly SystemCall[] Refused =
     [
@@ -28,21 +28,22 @@ internal static class CallFilter
         // Programs of 32 bits have other numbers for the same calls, and would pass.
         List<Instruction> program =
         [
-            new(Load, 0, 0, ProcessorAt), new(IfEqual, 1, 0, Amd64), new(Return, 0, 0, NoSuchCall),
+            new(Load, 0, 0, ProcessorAt), new(IfEqual, 1, 0, Processor.OfMachine.FilterNumber),
+            new(Return, 0, 0, NoSuchCall),
             new(Load, 0, 0, NumberAt), .. Answer(IfAnyBit, OfX32, NoSuchCall),
-            .. Refused.SelectMany(call => Answer(IfEqual, (uint)call, NotPermitted)),
+            .. Refused.SelectMany(call => Answer(IfEqual, call.Number, NotPermitted)),
         ];
         if (!rights.Has("SYS_ADMIN"))
         {
             program.AddRange(RefusedWithout.Where(row => !rights.Has(row.Capability))
-                .SelectMany(row => Answer(IfEqual, (uint)row.Call, NotPermitted)));
+                .SelectMany(row => Answer(IfEqual, row.Call.Number, NotPermitted)));
 
             // A new user namespace has all capabilities. A filter cannot see the flags of clone3; C libraries take
             // clone where it is missing.
             program.AddRange(
             [
-                .. Answer(IfEqual, (uint)SystemCall.Clone3, NoSuchCall),
-                new(IfEqual, 1, 0, (uint)SystemCall.Clone), new(IfEqual, 0, 3, (uint)SystemCall.Unshare),
+                .. Answer(IfEqual, SystemCall.Clone3.Number, NoSuchCall),
+                new(IfEqual, 1, 0, SystemCall.Clone.Number), new(IfEqual, 0, 3, SystemCall.Unshare.Number),
                 new(Load, 0, 0, FirstArgumentAt), .. Answer(IfAnyBit, NewUsers, NotPermitted),
             ]);
         }

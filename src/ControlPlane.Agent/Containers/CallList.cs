@@ -108,7 +108,7 @@ internal sealed class CallList
             void Field(int field, long value) => Put(list, at + field * sizeof(long), value);
             long Resolve(Argument argument) => argument.IsInData ? Address + dataAt + argument.Value : argument.Value;
             long RecordAt(int? next) => Address + HeaderBytes + (next ?? index + 1) * (long)RecordBytes;
-            Field(0, (long)step.Call);
+            Field(0, step.Call.Number);
             for (var i = 0; i < step.Arguments.Length; i++) Field(1 + i, Resolve(step.Arguments[i]));
             Field(7, step.ResultTo is var (other, argument) ? RecordAt(other) + (1 + argument) * sizeof(long)
                 : step.ResultIn is { } place ? Resolve(place) : Address + unusedResult);

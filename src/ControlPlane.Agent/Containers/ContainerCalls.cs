@@ -25,6 +25,9 @@ internal static class ContainerCalls
     private const int ListDescriptor = 3;
     private const int OutputWriter = 7;
 
+    // In the place of a folder's descriptor: the working folder.
+    private const int Here = -100;
+
     // Mounts that are prepared before the machine's files go out of sight. Lower numbers serve for a moment.
     private const int OwnProc = 38, MachineDevices = 39, FirstVolume = 40;
 
@@ -63,8 +66,8 @@ internal static class ContainerCalls
 
         clone.AfterZero = calls.Next;
         calls.Try(SystemCall.SetSignalMask, 2, calls.Bytes(new byte[sizeof(long)]), 0, sizeof(long));
-        calls.Do("redirect the output", SystemCall.DuplicateTo, OutputWriter, 1);
-        calls.Do("redirect the errors", SystemCall.DuplicateTo, OutputWriter, 2);
+        calls.Do("redirect the output", SystemCall.Duplicate, OutputWriter, 1, 0);
+        calls.Do("redirect the errors", SystemCall.Duplicate, OutputWriter, 2, 0);
         if (start.HasTerminal) BeginSession(calls, hasTerminal: true);
 
         // Otherwise the program could not open /dev/stdout by name.
@@ -112,7 +115,7 @@ internal static class ContainerCalls
         for (var i = 0; i < groups.Count; i++)
         {
             Open(calls, groups[i], Native.OpenWriteOnly | Native.OpenCloseOnExec);
-            calls.Do("keep a group", SystemCall.DuplicateFlagged, 0, FirstVolume + i, Native.OpenCloseOnExec);
+            calls.Do("keep a group", SystemCall.Duplicate, 0, FirstVolume + i, Native.OpenCloseOnExec);
         }
 
         // All are opened before the first is entered: the pid means another process inside.
@@ -166,7 +169,7 @@ internal static class ContainerCalls
 
         // A read of a terminal does not wait once the agent has attached to it.
         var wait = calls.Next;
-        calls.Try(SystemCall.Poll, calls.Bytes([OutputReader, 0, 0, 0, (byte)Native.PollIn, 0, 0, 0]), 1, -1);
+        calls.Try(SystemCall.Poll, calls.Bytes([OutputReader, 0, 0, 0, (byte)Native.PollIn, 0, 0, 0]), 1, 0, 0);
         var read = calls.Next;
         var fromProgram = calls.Try(SystemCall.Read, OutputReader, CallList.Buffer, CallList.BufferBytes);
         fromProgram.ResultTo = (read + 1, 2);
@@ -267,7 +270,7 @@ internal static class ContainerCalls
     private static void KeepResult(CallList calls, CallList.Step last, int descriptor)
     {
         last.ResultTo = (calls.Next, 0);
-        calls.Do("keep a mount", SystemCall.DuplicateFlagged, 0, descriptor, Native.OpenCloseOnExec);
+        calls.Do("keep a mount", SystemCall.Duplicate, 0, descriptor, Native.OpenCloseOnExec);
         CloseOthers(calls, OwnProc - 1);
     }
 
@@ -276,8 +279,8 @@ internal static class ContainerCalls
 
     private static void Attach(CallList calls, int descriptor, string target)
     {
-        const int workingFolder = -100, emptySource = 4, followLinks = 0x10;
-        calls.Do($"mount on {target}", SystemCall.AttachMounts, descriptor, calls.Text(""), workingFolder,
+        const int emptySource = 4, followLinks = 0x10;
+        calls.Do($"mount on {target}", SystemCall.AttachMounts, descriptor, calls.Text(""), Here,
             calls.Text(target), emptySource | followLinks);
     }
 
@@ -285,8 +288,8 @@ internal static class ContainerCalls
     private static void MakeRealFolder(CallList calls, string path)
     {
         MakeFolder(calls, path);
-        calls.Do($"use {path} of the image, which must be a folder and no link", SystemCall.Open, calls.Text(path),
-            PathOnly | FileCalls.IsFolder | FileCalls.NoFollow, 0);
+        calls.Do($"use {path} of the image, which must be a folder and no link", SystemCall.Open, Here,
+            calls.Text(path), PathOnly | FileCalls.IsFolder | FileCalls.NoFollow, 0);
     }
 
     private static void MakeDevices(CallList calls)
@@ -296,15 +299,15 @@ internal static class ContainerCalls
         {
             const int characterDeviceForAll = 0x21b6, forAll = 0x1b6;
             var path = calls.Text($"/dev/{name}");
-            calls.Do($"make /dev/{name}", SystemCall.MakeNode, path, characterDeviceForAll, major << 8 | minor);
-            calls.Do($"open /dev/{name} to all", SystemCall.ChangeMode, path, forAll);
+            calls.Do($"make /dev/{name}", SystemCall.MakeNode, Here, path, characterDeviceForAll, major << 8 | minor);
+            calls.Do($"open /dev/{name} to all", SystemCall.ChangeMode, Here, path, forAll);
         }
 
         foreach (var (name, target) in (ReadOnlySpan<(string, string)>)
             [("fd", "/proc/self/fd"), ("stdin", "/proc/self/fd/0"), ("stdout", "/proc/self/fd/1"),
                 ("stderr", "/proc/self/fd/2"), ("ptmx", "pts/ptmx")])
         {
-            calls.Do($"make /dev/{name}", SystemCall.MakeLink, calls.Text(target), calls.Text($"/dev/{name}"));
+            calls.Do($"make /dev/{name}", SystemCall.MakeLink, calls.Text(target), Here, calls.Text($"/dev/{name}"));
         }
     }
 
@@ -340,7 +343,7 @@ internal static class ContainerCalls
         {
             // Mounted over, so an empty file will do. The image may have a named pipe there, which would wait.
             const int mode = 0x1a4;
-            var file = calls.Try(SystemCall.Open, calls.Text(volume.Target),
+            var file = calls.Try(SystemCall.Open, Here, calls.Text(volume.Target),
                 FileCalls.Create | FileCalls.NonBlocking | Native.OpenWriteOnly | Native.OpenCloseOnExec, mode);
             file.AfterError = calls.Next + 1;
             file.ResultTo = (calls.Next, 0);
@@ -460,7 +463,7 @@ internal static class ContainerCalls
     /// <summary>Opens a path for the next step, whose first argument the descriptor becomes.</summary>
     private static CallList.Step Open(CallList calls, string path, int flags)
     {
-        var step = calls.Do($"open {path}", SystemCall.Open, calls.Text(path), flags, 0);
+        var step = calls.Do($"open {path}", SystemCall.Open, Here, calls.Text(path), flags, 0);
         step.ResultTo = (calls.Next, 0);
         return step;
     }
@@ -474,10 +477,10 @@ internal static class ContainerCalls
         const int mode = 0x1ed;
         for (var slash = path.IndexOf('/', 1); slash > 0; slash = path.IndexOf('/', slash + 1))
         {
-            calls.Try(SystemCall.MakeFolder, calls.Text(path[..slash]), mode);
+            calls.Try(SystemCall.MakeFolder, Here, calls.Text(path[..slash]), mode);
         }
 
-        calls.Try(SystemCall.MakeFolder, calls.Text(path), mode);
+        calls.Try(SystemCall.MakeFolder, Here, calls.Text(path), mode);
     }
 
     private static CallList.Step Mount(

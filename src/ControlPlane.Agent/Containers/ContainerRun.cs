@@ -133,11 +133,11 @@ internal sealed class ContainerStartException(FailedCall failure) : Exception(fa
     /// <summary>The image does not have the program; else this machine cannot run containers, or not now.</summary>
     public bool IsProgramMissing => failure.Call == SystemCall.Execute;
 
-    private static string RemedyFor(SystemCall call) => call switch
-    {
-        SystemCall.Clone => " (this agent may not make namespaces: it runs in a container, or without CAP_SYS_ADMIN)",
-        SystemCall.Mount => " (images need an agent that may mount, and a --data folder on a disk that can be the "
-            + "upper folder of overlayfs, such as ext4 or xfs)",
-        _ => "",
-    };
+    private static string RemedyFor(SystemCall call) =>
+        call == SystemCall.Clone
+            ? " (this agent may not make namespaces: it runs in a container, or without CAP_SYS_ADMIN)"
+        : call == SystemCall.Mount
+            ? " (images need an agent that may mount, and a --data folder on a disk that can be the upper folder of "
+                + "overlayfs, such as ext4 or xfs)"
+        : "";
 }

@@ -4,53 +4,10 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Containers;
 
-/// <summary>A program of 106 bytes that reads a <see cref="CallList"/> from descriptor 3 and does what it says. It is
-/// never on disk, and nothing can change it.</summary>
+/// <summary>A program of some 100 bytes that reads a <see cref="CallList"/> from descriptor 3 and does what it says.
+/// It is never on disk, and nothing can change it.</summary>
 internal static class StartProgram
 {
-    /// <summary>The program in the language of GNU's assembler. A test compares it with <see cref="Code"/>.</summary>
-    public const string Listing =
-        """
-        .intel_syntax noprefix
-        _start: mov r12d, 0x20000000
-                mov rsi, r12
-        read:   xor eax, eax
-                mov edi, 3
-                mov edx, 0x100000
-                syscall
-                add rsi, rax
-                test rax, rax
-                jg read
-                lea rbx, [r12+16]
-        next:   mov rax, [rbx]
-                mov rdi, [rbx+8]
-                mov rsi, [rbx+16]
-                mov rdx, [rbx+24]
-                mov r10, [rbx+32]
-                mov r8, [rbx+40]
-                mov r9, [rbx+48]
-                syscall
-                mov rcx, [rbx+56]
-                mov [rcx], rax
-                test rax, rax
-                js failed
-                jz zero
-                mov rbx, [rbx+80]
-                jmp next
-        failed: mov [r12], rbx
-                mov [r12+8], rax
-                mov rbx, [rbx+64]
-                jmp next
-        zero:   mov rbx, [rbx+72]
-                jmp next
-
-        """;
-
-    public static ReadOnlySpan<byte> Code => Convert.FromHexString(
-        "41bc000000204c89e631c0bf03000000ba000010000f054801c64885c07fea498d5c2410488b03488b7b08488b7310488b5318"
-        + "4c8b53204c8b43284c8b4b300f05488b4b384889014885c078087415488b5b50ebcf49891c244989442408488b5b40ebc0488b5b48"
-        + "ebba");
-
     private static readonly Lazy<int> File = new(() =>
     {
         // Above the descriptors that a child is given: one of those in its place would be executed instead.
@@ -66,8 +23,8 @@ internal static class StartProgram
     public static string Path => $"/proc/self/fd/{File.Value}";
 
     /// <summary>Null: this machine can run it. Else the reason, as a sentence.</summary>
-    public static string? Missing => RuntimeInformation.OSArchitecture == Architecture.X64 ? null
-        : $"This agent runs images on x86-64 only, and this machine is {RuntimeInformation.OSArchitecture}.";
+    public static string? Missing => RuntimeInformation.OSArchitecture is Architecture.X64 or Architecture.Arm64 ? null
+        : $"This agent runs images on x86-64 and arm64 only, and this machine is {RuntimeInformation.OSArchitecture}.";
 
     /// <summary>An ELF file: code at 0x10000000, and zeroed memory for the list.</summary>
     internal static byte[] Executable()
@@ -75,7 +32,8 @@ internal static class StartProgram
         const long codeAddress = 0x10000000;
         const int headerBytes = 64, segmentBytes = 56, segmentCount = 3;
         const int codeOffset = headerBytes + segmentCount * segmentBytes;
-        var file = new byte[codeOffset + Code.Length];
+        var code = Convert.FromHexString(Processor.OfMachine.Code);
+        var file = new byte[codeOffset + code.Length];
         void Short(int at, int value) => BinaryPrimitives.WriteInt16LittleEndian(file.AsSpan(at), (short)value);
         void Int(int at, int value) => BinaryPrimitives.WriteInt32LittleEndian(file.AsSpan(at), value);
         void Long(int at, long value) => BinaryPrimitives.WriteInt64LittleEndian(file.AsSpan(at), value);
@@ -92,9 +50,9 @@ internal static class StartProgram
         }
 
         "\u007fELF\u0002\u0001\u0001"u8.CopyTo(file);
-        const int executable = 2, x64 = 62, version = 1;
+        const int executable = 2, version = 1;
         Short(16, executable);
-        Short(18, x64);
+        Short(18, Processor.OfMachine.ElfNumber);
         Int(20, version);
         Long(24, codeAddress + codeOffset);
         Long(32, headerBytes);
@@ -105,7 +63,7 @@ internal static class StartProgram
         Segment(0, load, read | execute, codeAddress, file.Length, file.Length, page);
         Segment(1, load, read | write, CallList.Address, 0, CallList.MemoryBytes, page);
         Segment(2, stack, read | write, 0, 0, 0, 16);
-        Code.CopyTo(file.AsSpan(codeOffset));
+        code.CopyTo(file.AsSpan(codeOffset));
         return file;
     }
 

@@ -211,7 +211,7 @@ internal sealed class LayerWriter : IDisposable
     {
         if (folder.Length == 0) return _root;
         if (folder == _openName) return _open!;
-        const int flags = FileCalls.PathOnly | FileCalls.IsFolder;
+        var flags = FileCalls.PathOnly | FileCalls.IsFolder;
         var opened = FileCalls.OpenInRoot(Root, folder, flags);
         if (opened == -Native.ErrNoSuchFile)
         {

@@ -8,8 +8,6 @@ namespace ControlPlane.Agent.Linux;
 internal static unsafe partial class FileCalls
 {
     public const int PathOnly = 0x200000;
-    public const int IsFolder = 0x10000;
-    public const int NoFollow = 0x20000;
     public const int NonBlocking = 0x800;
     public const int Create = 0x40;
     public const int Exclusive = 0x80;
@@ -28,6 +26,13 @@ internal static unsafe partial class FileCalls
 
     // The same number on every architecture since Linux 5.6.
     private const long SyscallOpenAt2 = 437;
+
+    /// <summary>The flag <c>O_DIRECTORY</c>.</summary>
+    public static int IsFolder => Native.IsArm64 ? 0x4000 : 0x10000;
+
+    /// <summary>The flag <c>O_NOFOLLOW</c>. With the other processor's number, links are followed without an
+    /// error.</summary>
+    public static int NoFollow => Native.IsArm64 ? 0x8000 : 0x20000;
 
     /// <summary>Opens a path as if the folder were the root: links in it, absolute ones too, cannot lead
     /// outside.</summary>

@@ -40,6 +40,9 @@ internal static partial class Native
     /// <summary>The same number on every architecture since Linux 5.3.</summary>
     private const long SyscallPidfdOpen = 434;
 
+    /// <summary>Whether the numbers of arm64 hold, where they differ from those of x86-64.</summary>
+    public static bool IsArm64 => RuntimeInformation.ProcessArchitecture == Architecture.Arm64;
+
     [LibraryImport("libc", EntryPoint = "kill", SetLastError = true)]
     public static partial int Kill(int pid, int signal);
 

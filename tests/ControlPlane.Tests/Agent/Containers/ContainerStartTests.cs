@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Diagnostics;
+using System.Text.RegularExpressions;
 using ControlPlane.Agent.Containers;
 using ControlPlane.Agent.Processes;
 using ControlPlane.Api.Kinds.Pods;
@@ -67,19 +68,35 @@ public sealed class ContainerStartTests
         Assert.Equal(runs, new RuntimeChoice(Enum.Parse<ImageUse>(use), new(() => missing)).RunsImages(pod));
     }
 
-    [Fact]
-    public void The_start_program_is_what_its_listing_says()
+    [Theory]
+    [InlineData("x86_64")]
+    [InlineData("aarch64")]
+    public void The_start_program_is_what_its_listing_says(string name)
     {
-        Assert.SkipUnless(File.Exists("/usr/bin/as") && File.Exists("/usr/bin/objcopy"),
-            "the assembler is missing (binutils)");
-        Assert.SkipUnless(StartProgram.Missing is null, "the listing is for x86-64");
+        var processor = name == Processor.X64.Name ? Processor.X64 : Processor.Arm64;
+        var tools = $"/usr/bin/{name}-linux-gnu-";
+        Assert.SkipUnless(File.Exists($"{tools}as"), $"the assembler for {name} is missing (binutils)");
         var folder = Directory.CreateTempSubdirectory("start-").FullName;
-        File.WriteAllText($"{folder}/start.s", StartProgram.Listing);
-        Run("/usr/bin/as", "-o", $"{folder}/start.o", $"{folder}/start.s");
-        Run("/usr/bin/objcopy", "-O", "binary", "-j", ".text", $"{folder}/start.o", $"{folder}/start");
-        var assembled = Convert.ToHexString(File.ReadAllBytes($"{folder}/start"));
+        File.WriteAllText($"{folder}/start.s", processor.Listing);
+        Run($"{tools}as", "-o", $"{folder}/start.o", $"{folder}/start.s");
+        Run($"{tools}objcopy", "-O", "binary", "-j", ".text", $"{folder}/start.o", $"{folder}/start");
+        var assembled = Convert.ToHexStringLower(File.ReadAllBytes($"{folder}/start"));
         Directory.Delete(folder, recursive: true);
-        Assert.Equal(assembled, Convert.ToHexString(StartProgram.Code));
+        Assert.Equal(assembled, processor.Code);
+    }
+
+    [Theory]
+    [InlineData("x86_64-linux-gnu/asm/unistd_64.h", false)]
+    [InlineData("asm-generic/unistd.h", true)]
+    public void System_calls_have_the_numbers_of_the_kernel(string header, bool isArm64)
+    {
+        Assert.SkipUnless(File.Exists($"/usr/include/{header}"), $"{header} is missing (linux-libc-dev)");
+        var text = File.ReadAllText($"/usr/include/{header}");
+        var calls = typeof(SystemCall).GetFields().Select(field => (SystemCall)field.GetValue(null)!).ToList();
+        Assert.NotEmpty(calls);
+        Assert.All(calls, call => Assert.Equal(
+            Regex.Match(text, $@"#define __NR(?:3264)?_{call.Name}\s+(\d+)").Groups[1].Value,
+            $"{(isArm64 ? call.OnArm64 : call.OnX64)}"));
     }
 
     private static void Run(string program, params string[] arguments)
