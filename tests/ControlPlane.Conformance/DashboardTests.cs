@@ -135,7 +135,7 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
         var (serving, address) = await registry.ServeAsync();
         await using var served = serving;
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, scratch["kubeconfig"], scratch);
-        string[] dev = ["dev", "--listen", "127.0.0.1:0", "--kubeconfig", scratch["kubeconfig"],
+        string[] dev = ["dev", "--runtime", "auto", "--listen", "127.0.0.1:0", "--kubeconfig", scratch["kubeconfig"],
             "--dashboard-listen", $"127.0.0.1:{Scratch.FreePorts(1)[0]}"];
         await using var first = BinaryProcess.Start(scratch.Folder, dev);
         await using var browser = await Browser.OpenAsync(first, scratch);
