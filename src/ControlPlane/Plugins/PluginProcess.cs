@@ -19,6 +19,8 @@ internal sealed class PluginProcess(
     // Room for the objects of a large cluster; one that leaks is ended long before the machine suffers.
     private const long HeapSizeMaxBytes = 256L << 20;
 
+    private const int SegmentationFault = 128 + 11;
+
     // The log of a server is for its operator: a plug-in that talks without end must not fill it.
     private const int LinesAMinuteMax = 100;
 
@@ -44,6 +46,9 @@ internal sealed class PluginProcess(
             Become(_state with { State = "Running", Starts = _state.Starts + 1, Errors = 0, Objects = 0 });
             var exitCode = await RunOnceAsync(cancellationToken);
             if (cancellationToken.IsCancellationRequested) return;
+
+            // At the heap's limit, the collector of .NET 10 crashes about as often as it throws, and says nothing.
+            if (exitCode == SegmentationFault) _lastLine = "the plug-in crashed, perhaps because its memory is used up";
             failures = time.GetElapsedTime(started) > Healthy ? 1 : failures + 1;
             var pause = Pauses.After(failures, Random.Shared.NextDouble());
             logger.LogWarning("plug-in {Name} ended with {ExitCode}, started again in {Seconds:0.#} s: {Line}",
