@@ -20,7 +20,8 @@ internal sealed class FrameReader(Stream stream)
             _end += read;
         }
 
-        var payload = new byte[Frame.PayloadSizeOf(_buffer.AsSpan(_start))];
+        // Entries point into the frame that brought them.
+        var payload = EntryArrays.New(Frame.PayloadSizeOf(_buffer.AsSpan(_start)));
         var header = _buffer.AsMemory(_start, Frame.HeaderSizeBytes);
         var here = Math.Min(payload.Length, _end - _start - Frame.HeaderSizeBytes);
         _buffer.AsSpan(_start + Frame.HeaderSizeBytes, here).CopyTo(payload);

@@ -35,14 +35,24 @@ internal static class Pack
         }
     }
 
-    public static byte[] Write<T>(T value, Writing<T> writing)
+    public static byte[] Write<T>(T value, Writing<T> writing) => WriteToScratch(value, writing).ToArray();
+
+    /// <summary>The same for the payload of an entry.</summary>
+    public static byte[] WriteForEntry<T>(T value, Writing<T> writing)
     {
-        // Each thread's own: a proposal of a megabyte would else leave a dozen grown and dropped arrays behind. What is
-        // returned is the caller's.
+        var written = WriteToScratch(value, writing);
+        var payload = EntryArrays.New(written.Length);
+        written.CopyTo(payload);
+        return payload;
+    }
+
+    // Each thread's own: a proposal of a megabyte would else leave a dozen grown and dropped arrays behind.
+    private static ReadOnlySpan<byte> WriteToScratch<T>(T value, Writing<T> writing)
+    {
         var buffer = _scratch ??= new FrameBuffer(ScratchSizeBytes);
         buffer.Clear();
         Write(buffer, value, writing);
-        return buffer.Written.ToArray();
+        return buffer.Written.Span;
     }
 
     public static void Write<T>(IBufferWriter<byte> target, T value, Writing<T> writing)

@@ -17,7 +17,7 @@ internal static class ProposalCodec
     /// <param name="oldestOpen">At most the lowest sequence among <paramref name="proposals"/>.</param>
     public static byte[] Encode(
         MemberId origin, ulong incarnation, ulong oldestOpen, IReadOnlyList<NumberedCommand> proposals) =>
-        Pack.Write((origin, incarnation, oldestOpen, proposals), Write);
+        Pack.WriteForEntry((origin, incarnation, oldestOpen, proposals), Write);
 
     /// <summary>The proposals in their order.</summary>
     /// <exception cref="InvalidDataException">Not a payload.</exception>

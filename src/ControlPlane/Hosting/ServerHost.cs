@@ -43,7 +43,8 @@ internal sealed class ServerHost : IAsyncDisposable
             new ControllerOptions { CaCertificate = identity.AuthorityPem, Nodes = nodes },
             logger: log,
             others: [context => new SchedulingLoop(context), NewPluginHost]);
-        _collection = QuietCollection.RunAsync(_stopping.Token);
+        _collection = Task.WhenAll(
+            QuietCollection.RunAsync(_stopping.Token), GrowthCollection.RunAsync(_stopping.Token));
         _duties = new LeaderWork(opened.Store, controllers.RunAsync, log).RunAsync(_stopping.Token);
         _renewal = new CertificateRenewal(identity, TimeProvider.System, log).RunAsync(_stopping.Token);
     }
