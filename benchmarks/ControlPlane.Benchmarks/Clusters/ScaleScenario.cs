@@ -85,6 +85,7 @@ internal static class ScaleScenario
         var revision = start.RootElement.GetProperty("metadata").GetProperty("resourceVersion").GetString()!;
         var started = new long[pods];
         var (serversBefore, agentBefore) = ProcessorTime(group);
+        var ownBefore = Environment.CpuUsage.TotalTime;
         var clock = Stopwatch.StartNew();
         var bound = CountBoundAsync(connection, revision, prefix, started, stop);
         var next = -1;
@@ -114,9 +115,11 @@ internal static class ScaleScenario
         Console.WriteLine($"pods bound                 {pods} in {all.TotalSeconds:0.0} s ({pods / all.TotalSeconds:0} "
             + $"pods/s), each after {times.Milliseconds(0.5):0} ms (p50), {times.Milliseconds(0.99):0} ms (p99), "
             + $"at most {times.Milliseconds(1):0} ms");
+        // The generator does the same work in every run, so its time shows how fast the machine is at the moment.
         Console.WriteLine($"CPU a pod                  servers "
-            + $"{(servers - serversBefore).TotalMilliseconds / pods:0.00} ms, agent "
-            + $"{(agent - agentBefore).TotalMilliseconds / pods:0.00} ms, heartbeats included");
+            + $"{(servers - serversBefore).TotalMilliseconds / pods:0.000} ms, agent "
+            + $"{(agent - agentBefore).TotalMilliseconds / pods:0.000} ms, heartbeats included; generator "
+            + $"{(Environment.CpuUsage.TotalTime - ownBefore).TotalMilliseconds / pods:0.000} ms");
     }
 
     private static (TimeSpan Servers, TimeSpan Agent) ProcessorTime(ServerGroup group) =>

@@ -1,9 +1,9 @@
 using System.Buffers.Binary;
 using System.Security.Cryptography;
-using System.Text.Json;
 using System.Threading.Channels;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
@@ -117,8 +117,7 @@ internal sealed class StatusWriter : IAsyncDisposable
         {
             if (!actor.IsForeign)
             {
-                var status = JsonSerializer.SerializeToUtf8Bytes(
-                    PodStatusDocument.Render(pod, state, _scheme, _address, _addressOf(pod, _address)));
+                var status = StatusOf(pod, state);
                 var digest = BinaryPrimitives.ReadUInt128LittleEndian(SHA256.HashData(status));
                 if (actor.WrittenStatus != digest || IsContradicted(pod, state))
                 {
@@ -160,6 +159,9 @@ internal sealed class StatusWriter : IAsyncDisposable
             return Backoff.Connections.After(++actor.WriteFailures, _chance.NextDouble());
         }
     }
+
+    private byte[] StatusOf(Pod pod, PodState state) => StoredForm.Encode(
+        json => PodStatusDocument.Write(json, pod, state, _scheme, _address, _addressOf(pod, _address)));
 
     private async Task<bool> IsGoneAsync(ResourceKey key, string uid, CancellationToken cancellationToken)
     {

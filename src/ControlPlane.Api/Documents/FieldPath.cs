@@ -12,7 +12,7 @@ internal sealed class FieldPath
     private const int StepLengthMax = 320;
     private const int LengthMax = 1024;
 
-    private readonly List<Step> _steps = [];
+    private readonly List<Step> _steps = new(8);
 
     public void Push(string name) => _steps.Add(new(name, -1));
 

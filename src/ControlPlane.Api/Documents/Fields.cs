@@ -29,9 +29,10 @@ public static class Fields
         node.At(path) is JsonValue value && value.GetValueKind() == JsonValueKind.String
             ? value.GetValue<string>() : null;
 
-    /// <summary>The text of a property of parsed facts, such as a schema; null when it is absent.</summary>
+    /// <summary>The text of a property of parsed JSON; null when it is absent.</summary>
     public static string? TextOrNull(this JsonElement element, string name) =>
         element.ValueKind == JsonValueKind.Object && element.TryGetProperty(name, out var text)
+            && text.ValueKind == JsonValueKind.String
             ? text.GetString()
             : null;
 
@@ -54,7 +55,15 @@ public static class Fields
 
     /// <summary>The objects of a list; items of other types are left out.</summary>
     public static IEnumerable<JsonObject> Items(this JsonNode? node, params ReadOnlySpan<string> path) =>
-        node.At(path) is JsonArray list ? list.OfType<JsonObject>() : [];
+        node.At(path) is JsonArray list ? ObjectsOf(list) : [];
+
+    private static IEnumerable<JsonObject> ObjectsOf(JsonArray list)
+    {
+        for (var index = 0; index < list.Count; index++)
+        {
+            if (list[index] is JsonObject item) yield return item;
+        }
+    }
 
     /// <summary>The texts of a list such as <c>metadata.finalizers</c>; items of other types are left out.</summary>
     public static List<string> Texts(this JsonNode? node, params ReadOnlySpan<string> path)

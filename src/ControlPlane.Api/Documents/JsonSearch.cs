@@ -22,6 +22,16 @@ public static class JsonSearch
         ReadOnlySpan<byte> json, ReadOnlySpan<byte> section, ReadOnlySpan<byte> name) =>
         Find(From(json, section), name);
 
+    /// <summary>The same as <see cref="Find(ReadOnlySpan{byte}, ReadOnlySpan{byte})"/> for a member that usually stands
+    /// behind another one. Then the bytes before it are not searched again.</summary>
+    /// <param name="earlier">The other member's value, found in the same bytes.</param>
+    public static ReadOnlySpan<byte> FindBehind(
+        ReadOnlySpan<byte> json, ReadOnlySpan<byte> earlier, ReadOnlySpan<byte> name)
+    {
+        var rest = earlier.IsEmpty ? [] : FromMember(json[EndOf(json, earlier)..], name);
+        return rest.IsEmpty ? Find(json, name) : rest[..LengthOf(rest)];
+    }
+
     /// <summary>The text of a value that was found; "" when it is absent or of another type.</summary>
     public static string TextOf(ReadOnlySpan<byte> value)
     {
@@ -40,9 +50,12 @@ public static class JsonSearch
     }
 
     // The bytes from the member's value on.
-    private static ReadOnlySpan<byte> From(ReadOnlySpan<byte> json, ReadOnlySpan<byte> name)
+    private static ReadOnlySpan<byte> From(ReadOnlySpan<byte> json, ReadOnlySpan<byte> name) =>
+        SkipSpace(json) is [(byte)'{', .. var members] ? FromMember(members, name) : [];
+
+    // The same for bytes that begin between two members.
+    private static ReadOnlySpan<byte> FromMember(ReadOnlySpan<byte> rest, ReadOnlySpan<byte> name)
     {
-        if (SkipSpace(json) is not [(byte)'{', .. var rest]) return [];
         while ((rest = SkipSpace(rest)) is [(byte)'"', ..])
         {
             var (length, isEscaped) = (1, false);

@@ -28,7 +28,7 @@ public static class SharedTexts
     }
 
     /// <summary>A quick hash, for tables in which a collision costs only a miss.</summary>
-    internal static uint HashOf(ReadOnlySpan<byte> bytes)
+    public static uint HashOf(ReadOnlySpan<byte> bytes)
     {
         var hash = 0U;
         for (; bytes.Length >= sizeof(ulong); bytes = bytes[sizeof(ulong)..])

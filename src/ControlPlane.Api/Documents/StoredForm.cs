@@ -1,9 +1,10 @@
 using System.Buffers;
-using System.Buffers.Text;
+using System.Globalization;
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using System.Text.Unicode;
 
 namespace ControlPlane.Api.Documents;
 
@@ -23,6 +24,9 @@ public static class StoredForm
     // Nearly every object is smaller; what a larger one took is given back.
     private const int KeptCapacityMax = 64 * 1024;
 
+    // Name, quotes, comma and twenty digits.
+    private const int VersionMemberSizeMax = 48;
+
     // Each thread keeps one, so that encoding an object allocates its bytes and nothing else.
     [ThreadStatic]
     private static (ArrayBufferWriter<byte> Buffer, Utf8JsonWriter Writer)? _tools;
@@ -33,12 +37,8 @@ public static class StoredForm
         Encoding.UTF8.GetBytes($"{{\"apiVersion\":\"{apiVersion}\",\"kind\":\"{kind}\",\"metadata\":{{");
 
     /// <summary>Encodes a clean document; <c>metadata.resourceVersion</c> is left out.</summary>
-    public static byte[] Encode(JsonObject document)
+    public static byte[] Encode(JsonObject document) => Encode(writer =>
     {
-        var tools = _tools ?? NewTools();
-        // Taken out while it is in use: what throws in the middle leaves nothing behind.
-        _tools = null;
-        var (buffer, writer) = tools;
         writer.WriteStartObject();
         Write(writer, "apiVersion", document["apiVersion"]);
         Write(writer, "kind", document["kind"]);
@@ -51,6 +51,16 @@ public static class StoredForm
         }
 
         writer.WriteEndObject();
+    });
+
+    /// <summary>The bytes of any JSON value, in the spelling of the stored form.</summary>
+    public static byte[] Encode(Action<Utf8JsonWriter> write)
+    {
+        var tools = _tools ?? NewTools();
+        // Taken out while it is in use: what throws in the middle leaves nothing behind.
+        _tools = null;
+        var (buffer, writer) = tools;
+        write(writer);
         writer.Flush();
         var bytes = buffer.WrittenSpan.ToArray();
         if (buffer.Capacity > KeptCapacityMax) return bytes;
@@ -64,35 +74,37 @@ public static class StoredForm
     /// parse.</summary>
     public static byte[] WithResourceVersion(ReadOnlySpan<byte> stored, long resourceVersion)
     {
-        Span<byte> digits = stackalloc byte[20];
-        Utf8Formatter.TryFormat(resourceVersion, digits, out var digitCount);
+        var member = VersionMember(stored, resourceVersion, stackalloc byte[VersionMemberSizeMax], out var at);
+        return [.. stored[..at], .. member, .. stored[at..]];
+    }
+
+    /// <summary>Writes the same bytes without a copy of its own.</summary>
+    public static void WriteWithResourceVersion(
+        IBufferWriter<byte> output, ReadOnlySpan<byte> stored, long resourceVersion)
+    {
+        var member = VersionMember(stored, resourceVersion, stackalloc byte[VersionMemberSizeMax], out var at);
+        output.Write(stored[..at]);
+        output.Write(member);
+        output.Write(stored[at..]);
+    }
+
+    /// <param name="at">The place in the stored bytes where the member belongs.</param>
+    private static Span<byte> VersionMember(
+        ReadOnlySpan<byte> stored, long resourceVersion, Span<byte> buffer, out int at)
+    {
         // The first match is the member itself: inside a string before it, the quotes would be escaped.
         var start = stored.IndexOf("\"metadata\":{"u8);
         Invariant.That(start >= 0);
-        var at = start + "\"metadata\":{"u8.Length;
-        var isEmpty = stored[at] == (byte)'}';
-        var member = "\"resourceVersion\":\""u8;
-        var tail = isEmpty ? "\""u8 : "\","u8;
-        var bytes = new byte[stored.Length + member.Length + digitCount + tail.Length];
-        var rest = bytes.AsSpan();
-        Append(ref rest, stored[..at]);
-        Append(ref rest, member);
-        Append(ref rest, digits[..digitCount]);
-        Append(ref rest, tail);
-        Append(ref rest, stored[at..]);
-        return bytes;
+        at = start + "\"metadata\":{"u8.Length;
+        Utf8.TryWrite(
+            buffer, CultureInfo.InvariantCulture, $"\"resourceVersion\":\"{resourceVersion}\",", out var size);
+        return buffer[..(stored[at] == '}' ? size - 1 : size)];
     }
 
     private static (ArrayBufferWriter<byte> Buffer, Utf8JsonWriter Writer) NewTools()
     {
         var buffer = new ArrayBufferWriter<byte>(4096);
         return (buffer, new Utf8JsonWriter(buffer, WriterOptions));
-    }
-
-    private static void Append(ref Span<byte> rest, scoped ReadOnlySpan<byte> part)
-    {
-        part.CopyTo(rest);
-        rest = rest[part.Length..];
     }
 
     private static void WriteAllBut(Utf8JsonWriter writer, JsonObject values, string except)

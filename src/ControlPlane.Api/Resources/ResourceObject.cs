@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
@@ -12,6 +13,14 @@ public sealed class ResourceObject(ResourceDescriptor resource, string? @namespa
 {
     private object? _view;
     private bool _lacksVersion;
+    private Mention _owners;
+
+    private enum Mention : byte
+    {
+        NotSearched,
+        Absent,
+        Present,
+    }
 
     /// <summary>An object that shares its bytes with the store, where they hold no resourceVersion.</summary>
     public static ResourceObject FromStored(
@@ -37,7 +46,33 @@ public sealed class ResourceObject(ResourceDescriptor resource, string? @namespa
     /// <summary>The JSON without a copy, for readers that need no resourceVersion: that may be missing.</summary>
     public ReadOnlyMemory<byte> Content => json;
 
+    /// <summary>False: it certainly has no <c>ownerReferences</c>. A dozen controllers and indexes ask at each change,
+    /// and the bytes are searched once.</summary>
+    public bool MayHaveOwners
+    {
+        get
+        {
+            if (_owners == Mention.NotSearched)
+            {
+                _owners = json.Span.IndexOf("ownerReferences"u8) < 0 ? Mention.Absent : Mention.Present;
+            }
+
+            return _owners == Mention.Present;
+        }
+    }
+
     public ResourceKey Key => new(resource, @namespace, name);
+
+    /// <summary>This object with the texts of an earlier state, so that a cache keeps name and uid once.</summary>
+    public ResourceObject WithTextsOf(ResourceObject earlier) => earlier.Uid != uid || earlier.Name != name ? this
+        : new(resource, @namespace, earlier.Name, earlier.Uid, resourceVersion, json) { _lacksVersion = _lacksVersion };
+
+    /// <summary>Writes <see cref="Json"/> without a copy of its own.</summary>
+    public void WriteJson(IBufferWriter<byte> output)
+    {
+        if (_lacksVersion) StoredForm.WriteWithResourceVersion(output, json.Span, resourceVersion);
+        else output.Write(json.Span);
+    }
 
     /// <summary>The typed view, made once.</summary>
     /// <exception cref="JsonException">The JSON does not fit the view; cannot happen for objects the server

@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
@@ -59,6 +60,26 @@ public static class DocumentReader
         return patch
             ?? throw ApiErrors.BadRequest(
                 "error decoding patch: it is null; send a JSON object, or a list of operations");
+    }
+
+    /// <summary>Parses patches with the same checks as <see cref="ParsePatch"/>, for a reader that changes nothing in
+    /// them. The result points into the bytes; the caller disposes it.</summary>
+    /// <exception cref="ApiException">400, 413.</exception>
+    public static JsonDocument ParsePatchesToRead(ReadOnlyMemory<byte> utf8)
+    {
+        JsonDocumentParser.RequireFewValues(utf8.Span);
+        // JsonDocument checks a text only when it is asked for it.
+        if (!Ascii.IsValid(utf8.Span) || utf8.Span.IndexOf("\\u"u8) >= 0) ParsePatch(utf8.Span);
+        try
+        {
+            return JsonDocument.Parse(utf8, new() { MaxDepth = DepthMax, AllowDuplicateProperties = false });
+        }
+        catch (JsonException broken)
+        {
+            // Says better what is wrong, and where.
+            ParsePatch(utf8.Span);
+            throw ApiErrors.BadRequest($"error decoding patch: {broken.Message}");
+        }
     }
 
     /// <summary>Types, prunes and reports: wrong types are refused, unknown and duplicate fields are refused (Strict),

@@ -32,7 +32,7 @@ internal sealed class JsonDocumentParser(ICollection<string> duplicates, string?
     {
         if (utf8.StartsWith(Encoding.UTF8.Preamble)) utf8 = utf8[Encoding.UTF8.Preamble.Length..];
         var reader = new Utf8JsonReader(utf8, new JsonReaderOptions { MaxDepth = DocumentReader.DepthMax });
-        RequireFewValues(reader, utf8.Length);
+        RequireFewValues(utf8);
         try
         {
             reader.Read();
@@ -53,10 +53,11 @@ internal sealed class JsonDocumentParser(ICollection<string> duplicates, string?
     }
 
     // Counted before the first node is made: a reader alone is fifty times as fast, and takes no memory.
-    private static void RequireFewValues(Utf8JsonReader reader, int length)
+    public static void RequireFewValues(ReadOnlySpan<byte> utf8)
     {
         // A value takes a byte, and another one parts it from the next.
-        if (length / 2 < DocumentReader.ValueCountMax) return;
+        if (utf8.Length / 2 < DocumentReader.ValueCountMax) return;
+        var reader = new Utf8JsonReader(utf8, new JsonReaderOptions { MaxDepth = DocumentReader.DepthMax });
         var count = 0;
         try
         {

@@ -55,6 +55,10 @@ internal sealed class SchemaNode
     /// <summary>The fields in the file's order, which is alphabetical.</summary>
     public ImmutableArray<SchemaField> OrderedFields { get; init; } = [];
 
+    /// <summary>Those of <see cref="OrderedFields"/> that are required, or may hold a field that is.</summary>
+    public SchemaField[] FieldsWithRequirements => field ??= [.. OrderedFields.Where(one => one.IsRequired
+        || one.Node is { Type: SchemaType.Object } or { Element.Node.Type: SchemaType.Object })];
+
     /// <summary>For <see cref="SchemaType.Array"/> and <see cref="SchemaType.Map"/>: the element's place.</summary>
     public SchemaField? Element { get; init; }
 

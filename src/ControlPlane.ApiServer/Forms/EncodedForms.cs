@@ -13,6 +13,8 @@ internal sealed class EncodedForms(ResourceObject source)
     private Encoded? _row;
     private StrongBox<ReadOnlyMemory<byte>>? _json;
 
+    public ResourceObject Source => source;
+
     /// <summary>The whole object as JSON.</summary>
     public ReadOnlyMemory<byte> Json => (_json ??= new(source.Json)).Value;
 

@@ -50,22 +50,21 @@ internal sealed class AnswerWriter(IYamlCodec? yaml, TimeProvider time)
 
     public Task WriteAsync(HttpContext http, int code, ResourceObject answer, AnswerForm form)
     {
-        var output = new ArrayBufferWriter<byte>(answer.Content.Length + 256);
-        switch (form.Shape)
+        if (form.Shape is not (AnswerShape.Table or AnswerShape.PartialObjectMetadata))
         {
-            case AnswerShape.Table:
-                ObjectForms.WriteTableHead(
-                    output, answer.Resource, form.MetaVersion, ListMetadata(answer.ResourceVersion, null, null),
-                    hasColumns: true);
-                ObjectForms.WriteTableRow(output, answer, form, time.GetUtcNow());
-                output.Write("]}"u8);
-                break;
-            case AnswerShape.PartialObjectMetadata:
-                ObjectForms.WritePartialMetadata(output, answer, form.MetaVersion);
-                break;
-            default:
-                return SendAsync(http, code, answer.Json, form);
+            return SendAsync(http, code, answer.Json, form);
         }
+
+        var output = new ArrayBufferWriter<byte>(answer.Content.Length + 256);
+        if (form.Shape == AnswerShape.Table)
+        {
+            ObjectForms.WriteTableHead(
+                output, answer.Resource, form.MetaVersion, ListMetadata(answer.ResourceVersion, null, null),
+                hasColumns: true);
+            ObjectForms.WriteTableRow(output, answer, form, time.GetUtcNow());
+            output.Write("]}"u8);
+        }
+        else ObjectForms.WritePartialMetadata(output, answer, form.MetaVersion);
 
         return SendAsync(http, code, output.WrittenMemory, form);
     }

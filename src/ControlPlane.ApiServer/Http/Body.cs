@@ -28,8 +28,9 @@ internal sealed class Body<T>(
     public T Take()
     {
         if (_isTaken) return _readAgain!();
-        _isTaken = true;
-        return _content!;
+        var taken = _content!;
+        (_isTaken, _content) = (true, default);
+        return taken;
     }
 
     public void Dispose()

@@ -1,3 +1,4 @@
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
@@ -18,21 +19,24 @@ internal sealed class ReportEndpoint(ApiPipeline pipeline, RequestBody bodies)
     public async Task ServeAsync(HttpContext http, Caller caller)
     {
         http.Request.RequirePost();
-        using var body = await bodies.ReadPatchAsync(http.Request, http.RequestAborted);
-        if (body.Content is not JsonArray { Count: <= PodReports.CountMax } reports)
+        using var body = await bodies.ReadPatchesAsync(http.Request, http.RequestAborted);
+        using var sent = body.Content;
+        var reports = sent.RootElement;
+        if (reports.ValueKind != JsonValueKind.Array || reports.GetArrayLength() > PodReports.CountMax)
         {
             throw ApiErrors.BadRequest($"the body must be a list of at most {PodReports.CountMax} reports");
         }
 
-        Write[] writes = [.. reports.Select((report, index) => Read(report, index, caller))];
+        Write[] writes = [.. reports.EnumerateArray().Select((report, index) => Read(report, index, caller))];
         await pipeline.Context.CarryOutAsync(writes, http.RequestAborted);
         var stored = new JsonArray([.. writes.Select(write => (JsonNode)(write.Refusal is null))]);
         await SmallBody.AnswerAsync(http, new() { ["stored"] = stored });
     }
 
-    private PodReport Read(JsonNode? report, int index, Caller caller) =>
-        report.TryGetText(out var @namespace, "namespace") && report.TryGetText(out var name, "name")
-            && report.Object("patch") is { } patch
+    private PodReport Read(JsonElement report, int index, Caller caller) =>
+        report.TextOrNull("namespace") is { Length: > 0 } @namespace
+            && report.TextOrNull("name") is { Length: > 0 } name
+            && report.TryGetProperty("patch", out var patch) && patch.ValueKind == JsonValueKind.Object
             ? new(pipeline.Context, new(Pod.Resource, @namespace, name), patch, caller)
             : throw ApiErrors.BadRequest($"[{index}]: a report needs the texts namespace and name, and a patch");
 }

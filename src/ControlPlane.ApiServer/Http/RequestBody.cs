@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Schemas;
@@ -56,6 +57,11 @@ internal sealed class RequestBody(IYamlCodec? yaml, RequestLimits limits)
     /// <exception cref="ApiException">400 for what cannot be read, 413 for what is too large.</exception>
     public Task<Body<JsonNode>> ReadPatchAsync(HttpRequest request, CancellationToken cancellationToken) =>
         ReadAsync(request, (bytes, _) => DocumentReader.ParsePatch(bytes.Span), cancellationToken);
+
+    /// <summary>The body as patches that are only read. The caller disposes the content too.</summary>
+    /// <exception cref="ApiException">400 for what cannot be read, 413 for what is too large.</exception>
+    public Task<Body<JsonDocument>> ReadPatchesAsync(HttpRequest request, CancellationToken cancellationToken) =>
+        ReadAsync(request, (bytes, _) => DocumentReader.ParsePatchesToRead(bytes), cancellationToken);
 
     /// <summary>The document of a body that may be absent: null then.</summary>
     public async Task<JsonObject?> ReadOptionalAsync(

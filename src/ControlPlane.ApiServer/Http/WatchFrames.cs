@@ -29,6 +29,7 @@ internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, 
     // among these make more events than the watch has sent.
     private const int PieceSizeBytes = 256 * 1024, PiecesPerTurn = 4;
 
+    private readonly bool _isPlainJson = form is { Shape: AnswerShape.Object, Media: not MediaKind.Protobuf };
     private bool _hasColumns;
     private int _pieceCount;
 
@@ -37,10 +38,19 @@ internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, 
     public async ValueTask WriteAsync(
         PipeWriter output, WatchEventType type, EncodedForms forms, long revision, CancellationToken cancellationToken)
     {
-        var bytes = forms.Get(form, time.GetUtcNow());
-        Begin(output, type, bytes.Length, revision);
-        if (bytes.Length > Pieces.SizeBytes) await output.WriteInPiecesAsync(bytes, cancellationToken);
-        else output.Write(bytes.Span);
+        if (_isPlainJson && forms.Source.Content.Length <= Pieces.SizeBytes)
+        {
+            BeginJson(output, type);
+            forms.Source.WriteJson(output);
+        }
+        else
+        {
+            var bytes = forms.Get(form, time.GetUtcNow());
+            Begin(output, type, bytes.Length, revision);
+            if (bytes.Length > Pieces.SizeBytes) await output.WriteInPiecesAsync(bytes, cancellationToken);
+            else output.Write(bytes.Span);
+        }
+
         End(output);
         if (output.UnflushedBytes < PieceSizeBytes) return;
         await output.SendAsync(cancellationToken);

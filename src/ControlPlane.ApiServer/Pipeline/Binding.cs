@@ -18,9 +18,6 @@ namespace ControlPlane.ApiServer.Pipeline;
 /// condition.</summary>
 internal sealed class Binding(PipelineContext context, PodBinding binding, bool isDryRun) : Write([])
 {
-    // Far below the size that the store takes.
-    private const int SplicedSizeMax = 256 * 1024;
-
     // JSON escapes none of them.
     private static readonly SearchValues<char> NameCharacters =
         SearchValues.Create("abcdefghijklmnopqrstuvwxyz0123456789-.");
@@ -86,22 +83,20 @@ internal sealed class Binding(PipelineContext context, PodBinding binding, bool 
     {
         var isPlain = binding is { Annotations: null, NodeName.Length: > 0 }
             && !binding.NodeName.AsSpan().ContainsAnyExcept(NameCharacters)
-            && pod.Length + binding.NodeName.Length < SplicedSizeMax
+            && pod.Length + binding.NodeName.Length < WriteSteps.SplicedSizeMax
             && pod.IndexOf("nodeName\":"u8) < 0 && pod.IndexOf("conditions"u8) < 0
             && pod.IndexOf("deletionTimestamp"u8) < 0 && pod.IndexOf("persistentVolumeClaim"u8) < 0;
         if (!isPlain || StoredMetadata.Uid(pod) != binding.Uid) return null;
         var spec = JsonSearch.Find(pod, "spec"u8);
-        var status = JsonSearch.Find(pod, "status"u8);
+        var status = JsonSearch.FindBehind(pod, spec, "status"u8);
         if (!spec.StartsWith("{\""u8) || !status.StartsWith("{\""u8)) return null;
         var (inSpec, inStatus) = (JsonSearch.EndOf(pod, spec) - 1, JsonSearch.EndOf(pod, status) - 1);
-        return inStatus < inSpec ? null :
-        [
-            .. pod[..inSpec], .. ",\"nodeName\":\""u8, .. Encoding.UTF8.GetBytes(binding.NodeName), .. "\""u8,
-            .. pod[inSpec..inStatus],
-            .. ""","conditions":[{"type":"PodScheduled","status":"True","lastProbeTime":null,"""u8,
-            .. Encoding.UTF8.GetBytes($"\"lastTransitionTime\":\"{Timestamps.Format(context.Now)}\"}}]"),
-            .. pod[inStatus..],
-        ];
+        if (inStatus < inSpec) return null;
+        var node = Encoding.UTF8.GetBytes($",\"nodeName\":\"{binding.NodeName}\"");
+        var condition = Encoding.UTF8.GetBytes(
+            ""","conditions":[{"type":"PodScheduled","status":"True","lastProbeTime":null,"""
+                + $"\"lastTransitionTime\":\"{Timestamps.Format(context.Now)}\"}}]");
+        return [.. pod[..inSpec], .. node, .. pod[inSpec..inStatus], .. condition, .. pod[inStatus..]];
     }
 
     private ApiException Conflict(string detail) => ApiErrors.Conflict(Pod.Resource, binding.Name, detail);

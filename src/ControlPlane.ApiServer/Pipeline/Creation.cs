@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Resources;
@@ -23,39 +22,38 @@ internal sealed class Creation(
     Func<JsonObject> document,
     WriteRequest request) : Write(request.Warnings)
 {
-    private Draft? _draft;
-    private byte[] _stored = [];
+    private ResourceObject? _answer;
 
     /// <summary>The object as it was created, or would be.</summary>
-    public ResourceObject Created => WriteSteps.ToObject(_draft!.Document, _stored, resource, Revision);
+    public ResourceObject Created => _answer!.At(Revision);
 
     public WriteRequest Request => request;
 
     public override ApiException Overtaken() => ApiErrors.TooManyRequests(
-        $"{resource.QualifiedName} \"{_draft!.Document.Metadata().Text("name")}\" was not created: its namespace"
+        $"{resource.QualifiedName} \"{_answer!.Name}\" was not created: its namespace"
             + " changes all the time; try again", 1);
 
     protected override Transaction? Prepare(StoreView view)
     {
         var definition = resource.Custom is null ? null : Define(view);
-        _draft = new Draft(resource, document(), request) { Namespace = @namespace, Name = name };
-        _stored = WriteSteps.Run(context, _draft, view);
-        var created = _draft.Document.Metadata().Text("name");
-        var key = ObjectKeys.Of(resource, @namespace, created);
-        if (view.Get(key) is not null) throw ApiErrors.AlreadyExists(resource, created);
+        var draft = new Draft(resource, document(), request) { Namespace = @namespace, Name = name };
+        var stored = WriteSteps.Run(context, draft, view);
+        _answer = WriteSteps.ToObject(draft.Document, stored, resource);
+        var key = ObjectKeys.Of(resource, @namespace, _answer.Name);
+        if (view.Get(key) is not null) throw ApiErrors.AlreadyExists(resource, _answer.Name);
         var owner = request.OwnerVersion is { } version
-            ? OwnerPrecondition.Of(context, view, _draft, version)
+            ? OwnerPrecondition.Of(context, view, draft, version)
             : null;
-        var charges = QuotaAdmission.Charge(context.Values, view, resource, @namespace, null, _draft.Document);
-        Turn = _draft.Condition is not null ? ServiceAdmission.Turn : charges.Count > 0 ? @namespace : null;
+        var charges = QuotaAdmission.Charge(context.Values, view, resource, @namespace, null, draft.Document);
+        Turn = draft.Condition is not null ? ServiceAdmission.Turn : charges.Count > 0 ? @namespace : null;
         // A create that has not seen the new quota must begin again.
         if (KindTable.RulesOf(resource).CountsItsNamespace)
         {
-            charges = [.. charges, Replacement.Touching(_draft.Home!)];
+            charges = [.. charges, Replacement.Touching(draft.Home!)];
         }
 
         if (definition is not null) charges = [.. charges, Replacement.Unchanged(definition)];
-        return request.DryRun ? null : PutIfAbsent(key, _stored, _draft, owner).With(charges);
+        return request.DryRun ? null : PutIfAbsent(key, stored, draft, owner).With(charges);
     }
 
     // The kind as it is defined now. The definition is compared when the object is stored: otherwise one could slip in

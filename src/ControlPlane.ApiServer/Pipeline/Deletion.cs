@@ -42,7 +42,7 @@ internal class Deletion(
         {
             var revision = Revision > 0 ? Revision : _record!.Modified.Value;
             return new DeleteAnswer(
-                WriteSteps.ToObject(_document, WriteSteps.Encode(_document, key.Resource), key.Resource, revision),
+                WriteSteps.ToObject(_document, WriteSteps.Encode(_document, key.Resource), key.Resource).At(revision),
                 _isGone);
         }
     }

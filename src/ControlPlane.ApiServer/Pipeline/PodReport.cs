@@ -1,28 +1,59 @@
-using System.Text.Json.Nodes;
+using System.Runtime.InteropServices;
+using System.Text.Json;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.Commands;
 using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
 /// <summary>A patch of a pod's status that shares a log entry with others. It is checked like any patch.</summary>
-internal sealed class PodReport(PipelineContext context, ResourceKey pod, JsonNode patch, Caller caller) : Write([])
+/// <param name="patch">An object without repeated keys.</param>
+internal sealed class PodReport(PipelineContext context, ResourceKey pod, JsonElement patch, Caller caller) : Write([])
 {
     public override ApiException Overtaken() => ApiErrors.StaleConflict(pod.Resource, pod.Name);
 
     protected override Transaction? Prepare(StoreView view)
     {
-        if (NodeScope.Of(caller) is { } scope) NodeRestriction.CheckBound(scope, pod, context.Require(view, pod));
+        var record = context.Require(view, pod);
+        if (NodeScope.Of(caller) is { } scope) NodeRestriction.CheckBound(scope, pod, record);
+        if (Splice(record.Value) is { } stored)
+        {
+            return record.Value.Span.SequenceEqual(stored)
+                ? null
+                : Transaction.PutIf(record.Key, record.Modified, stored);
+        }
+
         var request = new WriteRequest(caller, FieldValidation.Strict, DryRun: false, []);
-        var update = Update.Of(context, pod, "status", PatchKind.StrategicMerge, patch, request);
+        var document = DocumentReader.ParsePatch(JsonMarshal.GetRawUtf8Value(patch));
+        var update = Update.Of(context, pod, "status", PatchKind.StrategicMerge, document, request);
         var command = update.Judge(view);
 
         // The end of a pod changes the quotas of its namespace. Such writes take turns, and so must go alone.
         Refusal = update.Turn is null ? update.Refusal : Overtaken();
         return Refusal is null ? command : null;
     }
+
+    /// <summary>The same bytes without a document, for the usual report: the pod's uid and a plain status.</summary>
+    /// <returns>Null for any other, for a pod that ends or is being deleted, and where it may be refused.</returns>
+    private byte[]? Splice(ReadOnlyMemory<byte> stored)
+    {
+        var isPlain = patch.GetPropertyCount() == 2
+            && patch.TryGetProperty("metadata"u8, out var metadata)
+            && metadata.TextOrNull("uid") == StoredMetadata.Uid(stored.Span) && metadata.GetPropertyCount() == 1;
+        if (!isPlain || !patch.TryGetProperty("status"u8, out var status)) return null;
+        var sent = JsonMarshal.GetRawUtf8Value(status);
+        return stored.Length + sent.Length < WriteSteps.SplicedSizeMax && sent.IndexOf("qosClass"u8) < 0
+            && !MayHaveEnded(sent) && !MayHaveEnded(stored.Span) && stored.Span.IndexOf("deletionTimestamp"u8) < 0
+            ? PlainStatusMerge.TryApply(pod.Resource, stored, status)
+            : null;
+    }
+
+    private static bool MayHaveEnded(ReadOnlySpan<byte> json) =>
+        json.IndexOf("\"Succeeded\""u8) >= 0 || json.IndexOf("\"Failed\""u8) >= 0;
 }

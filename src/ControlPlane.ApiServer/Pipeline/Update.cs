@@ -24,12 +24,10 @@ internal sealed class Update(
     Func<JsonObject, JsonObject> change) : Write(request.Warnings)
 {
     private Record? _record;
-    private Draft? _draft;
-    private byte[] _stored = [];
+    private ResourceObject? _answer;
 
     /// <summary>The object after the write.</summary>
-    public ResourceObject Updated =>
-        WriteSteps.ToObject(_draft!.Document, _stored, key.Resource, Revision > 0 ? Revision : _record!.Modified.Value);
+    public ResourceObject Updated => _answer!.At(Revision > 0 ? Revision : _record!.Modified.Value);
 
     public WriteRequest Request => request;
 
@@ -91,7 +89,7 @@ internal sealed class Update(
         _record = context.Require(view, key);
         var existing = StoredObjects.ToDocument(_record);
         existing.Metadata()["resourceVersion"] = _record.Modified.ToString();
-        _draft = new Draft(key.Resource, change(existing), request)
+        var draft = new Draft(key.Resource, change(existing), request)
         {
             Namespace = key.Namespace,
             Name = key.Name,
@@ -100,12 +98,13 @@ internal sealed class Update(
             Patch = Patch,
             IsWithoutSpec = IsWithoutSpec,
         };
-        _stored = WriteSteps.Run(context, _draft, view);
-        var isGone = Deletion.IsGone(_draft.Document, key.Resource);
+        var stored = WriteSteps.Run(context, draft, view);
+        _answer = WriteSteps.ToObject(draft.Document, stored, key.Resource);
+        var isGone = Deletion.IsGone(draft.Document, key.Resource);
         var charges = QuotaAdmission.Charge(
-            context.Values, view, key.Resource, key.Namespace, existing, isGone ? null : _draft.Document);
+            context.Values, view, key.Resource, key.Namespace, existing, isGone ? null : draft.Document);
         var counts = KindTable.RulesOf(key.Resource).CountsItsNamespace;
-        if (counts && !JsonNode.DeepEquals(existing["spec"], _draft.Document["spec"]))
+        if (counts && !JsonNode.DeepEquals(existing["spec"], draft.Document["spec"]))
         {
             // A create that has judged itself by the old bounds must begin again.
             var home = NamespaceLifecycle.Find(view, key.Resource, key.Namespace)!;
@@ -113,13 +112,13 @@ internal sealed class Update(
         }
 
         Turn = charges.Count > 0 || counts ? key.Namespace : null;
-        if (_draft.Condition is not null) Turn = ServiceAdmission.Turn;
+        if (draft.Condition is not null) Turn = ServiceAdmission.Turn;
         if (request.DryRun) return null;
         if (isGone) return Transaction.DeleteIf(_record.Key, _record.Modified).With(charges);
         // A write that changes nothing makes no revision and no event.
-        if (_stored.AsSpan().SequenceEqual(_record.Value.Span)) return null;
-        var put = Transaction.PutIf(_record.Key, _record.Modified, _stored);
-        if (_draft.Condition is { } condition) put = put with { Compares = put.Compares.Add(condition) };
+        if (stored.AsSpan().SequenceEqual(_record.Value.Span)) return null;
+        var put = Transaction.PutIf(_record.Key, _record.Modified, stored);
+        if (draft.Condition is { } condition) put = put with { Compares = put.Compares.Add(condition) };
         return put.With(charges);
     }
 }

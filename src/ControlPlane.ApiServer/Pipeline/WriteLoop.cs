@@ -76,6 +76,13 @@ internal static class WriteLoop
         List<Write> overtaken,
         CancellationToken cancellationToken)
     {
+        foreach (var (_, transaction) in proposed)
+        {
+            // The first operation is on the object itself.
+            if (transaction.Success is not [Operation.Put put, ..]) continue;
+            context.Values.NoteWritten(put.Key.Span, put.Value.Span);
+        }
+
         if (proposed is [var (only, command)])
         {
             Settle(only, only.IsRenewal

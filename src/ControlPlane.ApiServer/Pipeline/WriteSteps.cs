@@ -18,6 +18,10 @@ namespace ControlPlane.ApiServer.Pipeline;
 /// an <see cref="ApiException"/>.</summary>
 internal static class WriteSteps
 {
+    /// <summary>A write that changes stored bytes in place leaves larger objects to these steps, which know the
+    /// limit.</summary>
+    public const int SplicedSizeMax = 256 * 1024;
+
     // etcd's limit, so that what fits here fits there and back.
     private const int StoredSizeMax = 1536 * 1024;
 
@@ -50,17 +54,20 @@ internal static class WriteSteps
                 + " data elsewhere");
     }
 
-    /// <summary>The answer to a write: the bytes that were or would be stored, at a revision.</summary>
-    /// <param name="revision">0: none, for an object that a dry run would create.</param>
-    public static ResourceObject ToObject(
-        JsonObject document, byte[] stored, ResourceDescriptor resource, long revision)
+    /// <summary>The answer to a write, still without a revision: the bytes that were or would be stored. A write keeps
+    /// this while it waits for its commit, and not the document, which takes ten times the memory.</summary>
+    public static ResourceObject ToObject(JsonObject document, byte[] stored, ResourceDescriptor resource)
     {
         var metadata = document.Metadata();
         if (Spellings.IsOther(resource)) stored = StoredForm.Encode(document);
-        var json = revision > 0 ? StoredForm.WithResourceVersion(stored, revision) : stored;
         var @namespace = resource.IsNamespaced ? metadata.Text("namespace") : null;
-        return new ResourceObject(resource, @namespace, metadata.Text("name"), metadata.Text("uid"), revision, json);
+        return new ResourceObject(resource, @namespace, metadata.Text("name"), metadata.Text("uid"), 0, stored);
     }
+
+    /// <summary>The answer at a revision.</summary>
+    /// <param name="revision">0: none, for an object that a dry run would create.</param>
+    public static ResourceObject At(this ResourceObject answer, long revision) =>
+        revision > 0 ? ResourceObject.FromStored(answer.Key, answer.Uid, revision, answer.Content) : answer;
 
     // The document belongs where the request says.
     private static void RequirePlace(Draft draft)

@@ -20,10 +20,14 @@ internal sealed partial class ValueCheck(ILogger logger)
     // by key and revision. 512 KB.
     private const int RememberedCount = 1 << 16;
 
+    // Values that this server has proposed lately, by key and checksum: more than wait for their commit at a time.
+    private const int WrittenCount = 1 << 13;
+
     // Damaged values that the log has named; more than this, and some are named again.
     private const int NamedCountMax = 1_000;
 
     private readonly ulong[] _whole = new ulong[RememberedCount];
+    private readonly ulong[] _written = new ulong[WrittenCount];
     private readonly ConcurrentDictionary<ResourceDescriptor, byte[]> _heads = new();
     private readonly ConcurrentDictionary<string, Revision> _named = new(StringComparer.Ordinal);
 
@@ -43,6 +47,19 @@ internal sealed partial class ValueCheck(ILogger logger)
             : Find(resource, record);
     }
 
+    /// <summary>Notes a value that this server has encoded, so that it need not be parsed when it is stored.</summary>
+    public void NoteWritten(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    {
+        var print = PrintOf(key, SharedTexts.HashOf(value));
+        Volatile.Write(ref _written[(print >> 32) % WrittenCount], print);
+    }
+
+    private bool WasWrittenHere(Record record)
+    {
+        var print = PrintOf(record.Key.Span, SharedTexts.HashOf(record.Value.Span));
+        return Volatile.Read(ref _written[(print >> 32) % WrittenCount]) == print;
+    }
+
     private static Record? Complete(Record? record, CustomKind custom)
     {
         if (record is null) return null;
@@ -53,13 +70,13 @@ internal sealed partial class ValueCheck(ILogger logger)
 
     private Record? Find(ResourceDescriptor resource, Record record)
     {
-        var print = PrintOf(record);
-        ref var remembered = ref _whole[print % RememberedCount];
+        var print = PrintOf(record.Key.Span, record.Modified.Value);
+        ref var remembered = ref _whole[(print >> 32) % RememberedCount];
         if (Volatile.Read(ref remembered) == print) return record;
         var head = _heads.GetOrAdd(resource, static one => StoredForm.HeadOf(one.Kind.ApiVersion, one.Kind.Kind));
         if (ObjectKeys.IsOf(resource, record.Key.Span))
         {
-            if (record.Value.Span.StartsWith(head) && IsWhole(record.Value.Span))
+            if (record.Value.Span.StartsWith(head) && (WasWrittenHere(record) || IsWhole(record.Value.Span)))
             {
                 Volatile.Write(ref remembered, print);
                 return record;
@@ -145,11 +162,11 @@ internal sealed partial class ValueCheck(ILogger logger)
 
     // Never 0, which is what an empty slot holds. The hash differs from process to process, so no client can choose a
     // key that is taken for another.
-    private static ulong PrintOf(Record record)
+    private static ulong PrintOf(ReadOnlySpan<byte> key, long number)
     {
         var hash = new HashCode();
-        hash.AddBytes(record.Key.Span);
-        return (((ulong)(uint)hash.ToHashCode() << 32) ^ ((ulong)record.Modified.Value * 0x9E3779B97F4A7C15)) | 1;
+        hash.AddBytes(key);
+        return (((ulong)(uint)hash.ToHashCode() << 32) ^ ((ulong)number * 0x9E3779B97F4A7C15)) | 1;
     }
 
     [LoggerMessage(Level = LogLevel.Error, Message = "The value of key {Key} (revision {Revision}) is no object of its"

@@ -23,6 +23,9 @@ internal sealed class ResourceFeed(ResourceDescriptor resource, long startRevisi
     // Only the hub's loop uses these: the sequence of the oldest change in the ring, and what all of them hold.
     private long _first;
     private long _sizeBytes;
+
+    // The changes below this sequence have let go of their forms.
+    private long _forgotten;
     private ImmutableArray<WatchCursor> _cursors = [];
 
     public ResourceDescriptor Resource => resource;
@@ -58,15 +61,23 @@ internal sealed class ResourceFeed(ResourceDescriptor resource, long startRevisi
             while (_sizeBytes > SizeBytesMax) Evict();
         }
 
+        var readByAll = _next;
         Volatile.Write(ref _next, next);
         foreach (var cursor in _cursors)
         {
             foreach (var change in changes)
             {
                 if (!cursor.Selection.MayConcern(change)) continue;
+                readByAll = Math.Min(readByAll, cursor.Passed);
                 cursor.Wake();
                 break;
             }
+        }
+
+        // Forms that lived as long as the ring would reach the collector's oldest generation, and leave holes there.
+        for (_forgotten = Math.Max(_forgotten, _first); _forgotten < readByAll; _forgotten++)
+        {
+            At(_forgotten)!.ForgetForms();
         }
     }
 

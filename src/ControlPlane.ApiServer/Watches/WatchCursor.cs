@@ -16,6 +16,7 @@ internal sealed class WatchCursor : IDisposable
     private readonly bool _isOfAnotherHistory;
     private long _after;
     private long? _position;
+    private long _passed;
 
     public WatchCursor(
         WatchFeeds feeds, ResourceFeed feed, Selection selection, long afterRevision, bool isOfAnotherHistory)
@@ -33,6 +34,9 @@ internal sealed class WatchCursor : IDisposable
 
     /// <summary>Everything up to this revision was read; resume after it.</summary>
     public long Revision => _after;
+
+    /// <summary>The watcher is done with the changes of the feed below this sequence. Any thread.</summary>
+    public long Passed => Volatile.Read(ref _passed);
 
     /// <summary>Everything was read that will ever come, because the kind was defined anew or is gone. The watcher
     /// begins anew.</summary>
@@ -54,6 +58,7 @@ internal sealed class WatchCursor : IDisposable
         var isLast = _feed.HasEnded;
         var count = changes.Count;
         _position ??= _feed.FirstAfter(_after);
+        Volatile.Write(ref _passed, _position ?? 0);
         if (_position is null || !ReadRing(changes, countMax)) ReadHistory(changes, countMax);
         HasEnded = isLast && changes.Count == count;
     }

@@ -194,7 +194,7 @@ public sealed class Informer
     private void Replace(ResourceList list)
     {
         var before = _cache;
-        var after = before.Replace([.. list.Items.Select(item => Kept(item, null))], list.Revision);
+        var after = before.Replace([.. list.Items.Select(Kept)], list.Revision);
         var changes = new List<CacheChange>();
         foreach (var item in list.Items)
         {
@@ -217,39 +217,25 @@ public sealed class Informer
     private void Apply(List<WatchEvent> batch)
     {
         _hasProgressed |= batch.Count > 0;
-        var cache = _cache;
+        var cache = new ObjectCache.Editor(_cache);
         var changes = new List<CacheChange>(batch.Count);
         foreach (var step in batch)
         {
-            if (step.Object is not { } item)
-            {
-                cache = cache.At(step.Revision);
-                continue;
-            }
-
+            if (step.Object is not { } item) continue;
             var old = cache.Get(item.Namespace, item.Name);
-            if (step.Type == WatchEventType.Deleted && old is null)
-            {
-                cache = cache.At(step.Revision);
-                continue;
-            }
-
+            if (step.Type == WatchEventType.Deleted && old is null) continue;
             var change = step.Type == WatchEventType.Deleted
                 ? new CacheChange(old, null)
-                : new CacheChange(old, item);
-            cache = cache.With(change.IsDeleted ? change : new(old, Kept(item, old)), step.Revision);
+                : new CacheChange(old, old is null ? item : item.WithTextsOf(old));
+            cache.Apply(change.IsDeleted ? change : new(old, Kept(change.Latest)));
             changes.Add(change);
         }
 
-        Publish(cache, changes);
+        Publish(cache.Finish(batch.Count > 0 ? batch[^1].Revision : _cache.Revision), changes);
     }
 
-    private ResourceObject Kept(ResourceObject item, ResourceObject? old)
-    {
-        if (!KeepsNamesOnly) return item;
-        var named = old?.Uid == item.Uid ? old : item;
-        return new(Resource, named.Namespace, named.Name, named.Uid, item.ResourceVersion, default);
-    }
+    private ResourceObject Kept(ResourceObject item) =>
+        KeepsNamesOnly ? new(Resource, item.Namespace, item.Name, item.Uid, item.ResourceVersion, default) : item;
 
     private void Publish(ObjectCache cache, List<CacheChange> changes)
     {

@@ -15,14 +15,14 @@ namespace ControlPlane.Client.Informers;
 public sealed class ObjectCache
 {
     // Cluster-scoped objects live on the shelf "": no namespace has that name.
-    private readonly ImmutableSortedDictionary<string, ObjectsByName> _namespaces;
+    private readonly IImmutableDictionary<string, ObjectsByName> _namespaces;
     private readonly ImmutableArray<ObjectIndex> _indexes;
-    private readonly ImmutableArray<ImmutableDictionary<string, Shelf>> _shelves;
+    private readonly ImmutableArray<IImmutableDictionary<string, Shelf>> _shelves;
 
     private ObjectCache(
-        ImmutableSortedDictionary<string, ObjectsByName> namespaces,
+        IImmutableDictionary<string, ObjectsByName> namespaces,
         ImmutableArray<ObjectIndex> indexes,
-        ImmutableArray<ImmutableDictionary<string, Shelf>> shelves,
+        ImmutableArray<IImmutableDictionary<string, Shelf>> shelves,
         int count,
         long revision)
     {
@@ -102,58 +102,49 @@ public sealed class ObjectCache
         return new(namespaces, _indexes, [.. shelves], items.Count, revision);
     }
 
-    /// <summary>The cache after one change.</summary>
-    internal ObjectCache With(CacheChange change, long revision)
-    {
-        var shelf = change.Latest.Namespace ?? "";
-        var objects = _namespaces.GetValueOrDefault(shelf) ?? EmptyObjects;
-        objects = change.New is null
-            ? objects.Remove(change.Latest.Name)
-            : objects.SetItem(change.New.Name, change.New);
-        var namespaces = objects.IsEmpty ? _namespaces.Remove(shelf) : _namespaces.SetItem(shelf, objects);
-        var shelves = _shelves;
-        for (var i = 0; i < _indexes.Length; i++)
-        {
-            shelves = shelves.SetItem(i, Reshelve(shelves[i], _indexes[i], change));
-        }
-
-        var count = Count + (change.IsAdded ? 1 : 0) - (change.IsDeleted ? 1 : 0);
-        return new(namespaces, _indexes, shelves, count, revision);
-    }
-
-    /// <summary>The same objects, known to be current at a later revision.</summary>
-    internal ObjectCache At(long revision) => new(_namespaces, _indexes, _shelves, Count, revision);
-
     private static readonly ObjectsByName EmptyObjects =
         ImmutableSortedDictionary.Create<string, ResourceObject>(StringComparer.Ordinal);
 
     private static readonly Shelf EmptyShelf =
         ImmutableSortedDictionary.Create<ObjectName, ResourceObject>(NameOrder.Instance);
 
-    private static ImmutableDictionary<string, Shelf> Reshelve(
-        ImmutableDictionary<string, Shelf> shelves, ObjectIndex index, CacheChange change)
+    private static ObjectName NameOf(ResourceObject item) => new(item.Namespace, item.Name);
+
+    /// <summary>Makes the cache that follows from a burst of changes. One caller.</summary>
+    internal sealed class Editor(ObjectCache before)
     {
-        var name = change.Name;
-        var keys = change.New is null ? [] : index.KeysOf(change.New).ToList();
-        if (change.Old is not null)
+        private readonly ShelfEditor<string> _namespaces = new(before._namespaces, EmptyObjects);
+        private readonly ShelfEditor<ObjectName>[] _shelves =
+            [.. before._shelves.Select(shelves => new ShelfEditor<ObjectName>(shelves, EmptyShelf))];
+
+        private int _count = before.Count;
+
+        /// <summary>The object after the changes so far, or null.</summary>
+        public ResourceObject? Get(string? @namespace, string name) =>
+            _namespaces[@namespace ?? ""].GetValueOrDefault(name);
+
+        public void Apply(CacheChange change)
         {
-            foreach (var key in index.KeysOf(change.Old))
+            var (name, objects) = (change.Name, _namespaces[change.Latest.Namespace ?? ""]);
+            if (change.New is null) objects.Remove(name.Name);
+            else objects[name.Name] = change.New;
+            _count += (change.IsAdded ? 1 : 0) - (change.IsDeleted ? 1 : 0);
+            for (var i = 0; i < _shelves.Length; i++)
             {
-                if (keys.Contains(key)) continue;
-                var rest = shelves[key].Remove(name);
-                shelves = rest.IsEmpty ? shelves.Remove(key) : shelves.SetItem(key, rest);
+                var keysOf = before._indexes[i].KeysOf;
+                var keys = change.New is null ? [] : keysOf(change.New);
+                foreach (var key in change.Old is null ? [] : keysOf(change.Old))
+                {
+                    if (!keys.Contains(key)) _shelves[i][key].Remove(name);
+                }
+
+                foreach (var key in keys) _shelves[i][key][name] = change.New!;
             }
         }
 
-        foreach (var key in keys)
-        {
-            shelves = shelves.SetItem(key, (shelves.GetValueOrDefault(key) ?? EmptyShelf).SetItem(name, change.New!));
-        }
-
-        return shelves;
+        public ObjectCache Finish(long revision) => new(
+            _namespaces.Finish(), before._indexes, [.. _shelves.Select(shelves => shelves.Finish())], _count, revision);
     }
-
-    private static ObjectName NameOf(ResourceObject item) => new(item.Namespace, item.Name);
 
     private sealed class NameOrder : IComparer<ObjectName>
     {

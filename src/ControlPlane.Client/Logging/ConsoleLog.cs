@@ -32,6 +32,8 @@ public sealed class ConsoleLog(TextWriter writer) : ILoggerFactory, ILogger
         category.StartsWith("ControlPlane", StringComparison.Ordinal) ? this
         // The generic host tells of a failed start that its caller tells better.
         : category.StartsWith("Microsoft.Extensions.Hosting", StringComparison.Ordinal) ? NullLogger.Instance
+        // With any level of this log on, each request gets an Activity and a scope. Our middleware logs failures.
+        : category == "Microsoft.AspNetCore.Hosting.Diagnostics" ? NullLogger.Instance
         : new WarningLog(this);
 
     public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException("the console is the only log");

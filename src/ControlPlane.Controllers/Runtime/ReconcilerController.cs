@@ -135,7 +135,7 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
     private void WakeOwner(ResourceObject? owned, TimeSpan delay)
     {
         // Five controllers own pods, and a pod concerns one of them at most.
-        if (owned is null || owned.Content.Span.IndexOf(KindName) < 0) return;
+        if (owned is not { MayHaveOwners: true } || owned.Content.Span.IndexOf(KindName) < 0) return;
         foreach (var owner in Lineage.Read(owned.Content.Span).Owners)
         {
             if (!owner.IsController || owner.Kind != T.Resource.Kind.Kind || owner.ApiVersion != T.Resource.Kind.ApiVersion) continue;

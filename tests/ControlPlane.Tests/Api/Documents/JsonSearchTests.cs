@@ -23,12 +23,15 @@ public sealed class JsonSearchTests
         {
             var json = JsonSerializer.SerializeToUtf8Bytes(Members(3), options);
             Assert.True(JsonSearch.Find(json, "absent"u8).IsEmpty);
-            foreach (var member in JsonElement.Parse(json).EnumerateObject())
+            var members = JsonElement.Parse(json).EnumerateObject().ToList();
+            foreach (var member in members)
             {
                 var found = JsonSearch.Find(json, Encoding.UTF8.GetBytes(member.Name));
                 Assert.Equal(member.Value.GetRawText(), Encoding.UTF8.GetString(found));
                 Assert.Equal(member.Value.ValueKind == JsonValueKind.String ? member.Value.GetString() : "",
                     JsonSearch.TextOf(found));
+                var other = JsonSearch.Find(json, Encoding.UTF8.GetBytes(members[chance.Next(members.Count)].Name));
+                Assert.True(found == JsonSearch.FindBehind(json, other, Encoding.UTF8.GetBytes(member.Name)));
             }
         }
 

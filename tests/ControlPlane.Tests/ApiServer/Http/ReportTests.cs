@@ -36,10 +36,47 @@ public sealed class ReportTests(ServerFixture server) : IClassFixture<ServerFixt
     }
 
     [Theory]
+    [InlineData("""{"phase":"Running","podIPs":[{"ip":"10.0.0.1"}],"conditions":[{"type":"Ready","reason":null}]}""")]
+    [InlineData("""{"phase":"Pending"}""")]
+    [InlineData("""{"qosClass":"Guaranteed"}""")]
+    [InlineData("""{"phase":"Running","startTime":"yesterday"}""")]
+    [InlineData("null")]
+    public async Task A_report_with_the_uid_has_the_effect_of_a_single_patch(string status)
+    {
+        var home = await server.NewNamespaceAsync();
+        var pods = $"/api/v1/namespaces/{home}/pods";
+        using var agent = server.Client(ServerFixture.NodeToken);
+
+        Assert.Equal(await EffectAsync("alone", PatchAsync), await EffectAsync("shared", ReportAsync));
+
+        async Task<(bool IsTaken, bool IsChanged, string?)> EffectAsync(string name, Func<string, Task<bool>> send)
+        {
+            await CreatePodAsync(home, name, "n1");
+            var (_, before) = await server.SendAsync("GET", $"{pods}/{name}");
+            var uid = before.Text("metadata", "uid");
+            var isTaken = await send($$"""{"metadata":{"uid":"{{uid}}"},"status":{{status}}}""");
+            var (_, after) = await server.SendAsync("GET", $"{pods}/{name}");
+            return (isTaken, before!.ToJsonString() != after!.ToJsonString(), after["status"]?.ToJsonString());
+        }
+
+        async Task<bool> PatchAsync(string patch) => (await ServerFixture.SendAsync(
+            agent, "PATCH", $"{pods}/alone/status", patch, "application/strategic-merge-patch+json")).Code == 200;
+
+        async Task<bool> ReportAsync(string patch)
+        {
+            var body = $$"""[{"namespace":"{{home}}","name":"shared","patch":{{patch}}}]""";
+            return (bool)(await ServerFixture.SendAsync(agent, "POST", PodReports.Path, body)).Answer!["stored"]![0]!;
+        }
+    }
+
+    [Theory]
     [InlineData(null, "[]", 401)]
     [InlineData(ServerFixture.NobodyToken, "[]", 403)]
     [InlineData(ServerFixture.NodeToken, "{}", 400)]
     [InlineData(ServerFixture.NodeToken, """[{"name":1},null]""", 400)]
+    [InlineData(ServerFixture.NodeToken, """[{"namespace":"a","name":"\ud800","patch":{}}]""", 400)]
+    [InlineData(ServerFixture.NodeToken, """[{"namespace":"a","name":"b","patch":{"x":1,"x":2}}]""", 400)]
+    [InlineData(ServerFixture.NodeToken, "[", 400)]
     [InlineData(ServerFixture.NodeToken, "[]", 200)]
     public async Task Strangers_and_wrong_bodies_are_refused(string? token, string body, int code)
     {
@@ -57,19 +94,21 @@ public sealed class ReportTests(ServerFixture server) : IClassFixture<ServerFixt
         for (var number = 0; number < count; number++) await CreatePodAsync(home, $"p{number}", "n1");
         using var connection = new ApiConnection(ClientConfig.ForToken($"{server.Address}", ServerFixture.NodeToken));
         var agent = new HttpResourceClient(connection);
+        var pods = (await server.Host.Client.ListAsync(Pod.Resource, new(home), CancellationToken.None)).Items;
 
         foreach (var (phase, used) in new[] { ("Running", count), ("Succeeded", 0) })
         {
-            await Task.WhenAll(Enumerable.Range(0, count).Select(number => ReportAsync($"p{number}", phase)));
+            await Task.WhenAll(pods.Select(pod => ReportAsync(pod.Name, pod.Uid, phase)));
             Assert.Equal(Enumerable.Repeat($"n1 {phase}", count), await PodsAsync(home));
             var (_, quota) = await server.SendAsync("GET", $"{quotas}/q");
             Assert.Equal($"{used}", quota.Text("status", "used", "pods"));
         }
 
-        Assert.True((await Assert.ThrowsAsync<ApiException>(() => ReportAsync("gone", "Running"))).IsNotFound);
+        Assert.True((await Assert.ThrowsAsync<ApiException>(() => ReportAsync("gone", "", "Running"))).IsNotFound);
 
-        Task ReportAsync(string name, string phase) => agent.ReportAsync(new(Pod.Resource, home, name),
-            Encoding.UTF8.GetBytes(Running.Replace("Running", phase)), CancellationToken.None);
+        Task ReportAsync(string name, string uid, string phase) => agent.ReportAsync(new(Pod.Resource, home, name),
+            Encoding.UTF8.GetBytes($$"""{"metadata":{"uid":"{{uid}}"},"status":{"phase":"{{phase}}"} }"""),
+            CancellationToken.None);
     }
 
     private async Task<IEnumerable<string>> PodsAsync(string home) =>

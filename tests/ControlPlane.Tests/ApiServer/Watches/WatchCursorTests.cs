@@ -32,6 +32,31 @@ public sealed class WatchCursorTests
     }
 
     [Fact]
+    public async Task The_forms_of_a_change_are_shared_until_every_cursor_has_read_it()
+    {
+        var store = new LocalStore();
+        await using var feeds = new WatchFeeds(store, new ValueCheck(NullLogger.Instance));
+        using var quick = feeds.Open(Everything, 0);
+        using var slow = feeds.Open(Everything, 0);
+        await ChangeAsync(1);
+        var first = ReadAll(quick)[0];
+        var made = first.Object;
+
+        await ChangeAsync(2);
+        Assert.Same(made, ReadAll(slow)[0].Object);
+
+        await ChangeAsync(3);
+        Assert.NotSame(made, first.Object);
+        Assert.Equal(made.Json.ToArray(), first.Object.Json.ToArray());
+
+        async Task ChangeAsync(int revision)
+        {
+            await PutAsync(store, ConfigMap.Resource, $"m{revision}");
+            await ProcessedAsync(feeds, revision);
+        }
+    }
+
+    [Fact]
     public async Task A_cursor_below_the_history_is_told_that_it_is_expired()
     {
         var store = new LocalStore();

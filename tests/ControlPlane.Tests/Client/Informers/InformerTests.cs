@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 using Microsoft.Extensions.Time.Testing;
 using static ControlPlane.Tests.Client.Informers.ScriptedClient;
@@ -179,11 +180,43 @@ public sealed class InformerTests : IAsyncDisposable
         for (var i = 0; i < 1_000; i++)
         {
             var old = pods[i * 17];
-            cache = cache.With(new(old, Pod(old.Name, 60_000 + i, old.Namespace!, $"owner{i * 17 / 10}")), 60_000 + i);
+            var editor = new ObjectCache.Editor(cache);
+            editor.Apply(new(old, Pod(old.Name, 60_000 + i, old.Namespace!, $"owner{i * 17 / 10}")));
+            cache = editor.Finish(60_000 + i);
         }
 
         Assert.InRange((GC.GetAllocatedBytesForCurrentThread() - before) / 1_000, 0, 16_000);
         Assert.Equal(50_000, cache.Count);
+    }
+
+    [Fact]
+    public void A_cache_after_bursts_of_changes_equals_one_made_of_a_list()
+    {
+        var chance = new Random(1);
+        var empty = ObjectCache.Empty(ObjectIndex.ControllerOwner);
+        var (cache, pods) = (empty, new Dictionary<(string, string), ResourceObject>());
+        for (var burst = 1; burst <= 300; burst++)
+        {
+            var (before, shownBefore) = (cache, Show(cache));
+            var editor = new ObjectCache.Editor(cache);
+            for (var step = chance.Next(20); step > 0; step--)
+            {
+                var (home, name) = ($"ns{chance.Next(3)}", $"p{chance.Next(3)}");
+                var old = editor.Get(home, name);
+                if (chance.Next(2) == 0 && pods.Remove((home, name))) editor.Apply(new(old, null));
+                else editor.Apply(new(old, pods[(home, name)] = Pod(name, burst, home, $"owner{chance.Next(3)}")));
+            }
+
+            cache = editor.Finish(burst);
+            Assert.Equal(Show(empty.Replace([.. pods.Values], burst)), Show(cache));
+            Assert.Equal(shownBefore, Show(before));
+        }
+
+        static List<object> Show(ObjectCache cache) =>
+        [
+            cache.Count, .. cache.All(),
+            .. Enumerable.Range(0, 3).SelectMany(owner => cache.OwnedBy($"owner{owner}").Append<object>(owner)),
+        ];
     }
 
     public async ValueTask DisposeAsync()
