@@ -12,6 +12,8 @@ internal static class Program
     public static async Task<int> Main(string[] arguments) => arguments switch
     {
         ["seeds", .. var rest] => Seeds(rest),
+        ["controlplane", var count, .. var rest] when rest.Contains("--twice") =>
+            ControlRun.RunTwice(Option(rest, "--from") ?? 1, Number(count)),
         ["controlplane", .. var rest] => ControlRun.Run(
             Option(rest, "--from") ?? 1, rest.Length > 0 ? Number(rest[0]) : 200,
             (int)(Option(rest, "--processes") ?? (ulong)Environment.ProcessorCount)),

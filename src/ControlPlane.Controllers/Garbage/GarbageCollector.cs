@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Collections.Immutable;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
@@ -17,8 +16,8 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
     // Uids of owners proven absent; a uid never comes back. Forgotten all at once when full: that costs a few reads.
     private const int AbsentMax = 100_000;
 
-    private readonly ImmutableDictionary<GroupVersionKind, Informer> _informers;
-    private readonly ImmutableDictionary<GroupVersionKind, ResourceDescriptor> _kinds;
+    // In the order of the kinds. The order of a hash differs in each process, and a seed would not replay.
+    private readonly OrderedDictionary<GroupVersionKind, Informer> _informers = [];
     private readonly CustomKinds _custom;
     private readonly PlanExecutor _executor;
     private readonly ConcurrentDictionary<string, bool> _absent = [];
@@ -37,8 +36,7 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
         // Events are never owners nor owned, and there are many of them.
         var followed = resources.Where(resource => resource.Kind.Kind != "Event" && resource.Verbs.Contains("list")
             && resource.Verbs.Contains("watch") && resource.Verbs.Contains("delete")).ToList();
-        _kinds = followed.ToImmutableDictionary(resource => resource.Kind);
-        _informers = followed.ToImmutableDictionary(resource => resource.Kind, context.Informers.For);
+        foreach (var resource in followed) _informers.Add(resource.Kind, context.Informers.For(resource));
         foreach (var informer in _informers.Values) informer.OnChange(Follow);
     }
 
@@ -140,7 +138,8 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
         ResourceObject owner, CancellationToken cancellationToken)
     {
         var dependents = new List<ResourceObject>();
-        foreach (var kind in _kinds.Values.Concat(await CustomKinds.ReadAsync(Context.Client, cancellationToken)))
+        var builtIn = _informers.Values.Select(informer => informer.Resource);
+        foreach (var kind in builtIn.Concat(await CustomKinds.ReadAsync(Context.Client, cancellationToken)))
         {
             // What lives in a namespace owns only there.
             if (owner.Namespace is not null && !kind.IsNamespaced) continue;

@@ -37,8 +37,7 @@ public sealed class ControlPlaneTests
         Assert.Contains("all promises kept", output);
     }
 
+    // This seed once depended on the order in which garbage collection went through the kinds.
     [Fact]
-    public void A_seed_happens_the_same_way_in_two_processes() => Assert.Equal(PrintOf(7), PrintOf(7));
-
-    private static string PrintOf(ulong seed) => ControlRun.RunApart(seed, 1).Output.Split("print ")[1];
+    public void A_seed_happens_the_same_way_in_two_processes() => Assert.Equal(0, ControlRun.RunTwice(36, 1));
 }

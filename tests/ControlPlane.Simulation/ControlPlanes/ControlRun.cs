@@ -5,7 +5,8 @@ using ControlPlane.Simulation.Mutants;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 
-/// <summary>Runs seeds of whole control planes: <c>controlplane COUNT [--from FIRST] [--processes N]</c>.</summary>
+/// <summary>Runs seeds of whole control planes: <c>controlplane COUNT [--from FIRST] [--processes N |
+/// --twice]</c>.</summary>
 internal static class ControlRun
 {
     private const int NodeCountMax = 4;
@@ -29,6 +30,20 @@ internal static class ControlRun
         Parallel.For(0, parts.Count, index => results[index] = RunApart(parts[index].First, parts[index].Count));
         foreach (var (_, output, _) in results) Console.Write(output);
         return results.Max(result => result.ExitCode);
+    }
+
+    /// <summary>Runs the same seeds in two processes, which hash texts differently.</summary>
+    /// <returns>The exit code: 0 when all promises were kept, and both wrote the same.</returns>
+    public static int RunTwice(ulong first, ulong count)
+    {
+        var results = new (int ExitCode, string Output, bool IsOverdue)[2];
+        Parallel.For(0, results.Length, index => results[index] = RunApart(first, count));
+        foreach (var (_, output, _) in results) Console.Write(output);
+        if (results.Any(result => result.ExitCode != 0)) return 1;
+        if (results[0].Output.Split("print ")[1] == results[1].Output.Split("print ")[1]) return 0;
+        Console.WriteLine("the two runs differ, so a seed would not replay: look for a loop over a table that is in"
+            + " the order of hashes (ImmutableDictionary, ImmutableHashSet, ConcurrentDictionary)");
+        return 1;
     }
 
     /// <summary>Runs seeds in a process of their own.</summary>
