@@ -217,7 +217,8 @@ internal sealed class PodRunner : IAsyncDisposable
     private PodState ShareConditions(PodState state)
     {
         if (!state.Conditions["Ready"].IsTrue) return state;
-        if (_lastReady?.Conditions is { } known && known.SequenceEqual(state.Conditions))
+        if (_lastReady?.Conditions is { } known && known.Count == state.Conditions.Count
+            && known.All(state.Conditions.Contains))
         {
             return state with { Conditions = known };
         }

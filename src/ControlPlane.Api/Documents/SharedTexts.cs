@@ -27,7 +27,7 @@ public static class SharedTexts
         return slot is { } known && Ascii.Equals(utf8, known) ? known : slot = Encoding.UTF8.GetString(utf8);
     }
 
-    /// <summary>A quick hash, for tables in which a collision costs only a miss.</summary>
+    /// <summary>A quick hash (CRC-32C). A collision is easy to make on purpose.</summary>
     public static uint HashOf(ReadOnlySpan<byte> bytes)
     {
         var hash = 0U;

@@ -128,6 +128,8 @@ public sealed class ApiServerHost : IAsyncDisposable
             app.Use((http, next) =>
                 http.Request.Path == EventStreamEndpoint.Path ? events.ServeAsync(http) : next(http));
             app.UseRouting();
+            // SignalR brings it. If it is not named here, it is put before everything, and each request pays for it.
+            app.UseAuthorization();
             app.MapHub<LiveHub>(LiveHub.Path);
 
             await app.StartAsync(cancellationToken);

@@ -54,6 +54,7 @@ internal sealed partial class ValueCheck(ILogger logger)
         Volatile.Write(ref _written[(print >> 32) % WrittenCount], print);
     }
 
+    // The checksum guards against accidents. A client that could forge it has the etcd port, and may delete anything.
     private bool WasWrittenHere(Record record)
     {
         var print = PrintOf(record.Key.Span, SharedTexts.HashOf(record.Value.Span));
