@@ -46,7 +46,7 @@ public sealed class ResourceObject(ResourceDescriptor resource, string? @namespa
     /// <summary>The JSON without a copy, for readers that need no resourceVersion: that may be missing.</summary>
     public ReadOnlyMemory<byte> Content => json;
 
-    /// <summary>False: it certainly has no <c>ownerReferences</c>. A dozen controllers and indexes ask at each change,
+    /// <summary>False: it certainly has no <c>ownerReferences</c>. Several controllers and indexes ask at each change,
     /// and the bytes are searched once.</summary>
     public bool MayHaveOwners
     {

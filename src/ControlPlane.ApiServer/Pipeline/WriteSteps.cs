@@ -55,7 +55,7 @@ internal static class WriteSteps
     }
 
     /// <summary>The answer to a write, still without a revision: the bytes that were or would be stored. A write keeps
-    /// this while it waits for its commit, and not the document, which takes ten times the memory.</summary>
+    /// this while it waits for its commit, and not the document, which takes far more memory.</summary>
     public static ResourceObject ToObject(JsonObject document, byte[] stored, ResourceDescriptor resource)
     {
         var metadata = document.Metadata();

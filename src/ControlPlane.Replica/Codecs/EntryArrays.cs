@@ -5,7 +5,7 @@ namespace ControlPlane.Replica.Codecs;
 /// collector would copy each twice, and they would leave holes there that it cannot fill.</remarks>
 internal static class EntryArrays
 {
-    // The heap of pinned objects takes a lock for each array: too slow for a single small write.
+    // The heap of pinned objects takes a lock for each array. A single small write does not pay for that.
     private const int PinnedSizeMin = 4 << 10;
 
     // The runtime has a heap of its own for these, and can compact it.

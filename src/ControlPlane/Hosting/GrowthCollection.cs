@@ -9,7 +9,7 @@ internal static class GrowthCollection
     // Below this, the garbage is not worth the processor time.
     private const long HeapBytesMin = 1L << 30;
 
-    // Smaller: less memory, and more time in collections. Each takes over a second for a gigabyte.
+    // Smaller: less memory, and more time in collections.
     private const double GrowthMax = 1.25;
 
     public static async Task RunAsync(CancellationToken cancellationToken)
