@@ -49,6 +49,46 @@ public static class JsonSearch
         return start + value.Length;
     }
 
+    /// <summary>Copies an object without some of its members.</summary>
+    /// <param name="copy">As long as the object at least.</param>
+    /// <param name="values">Gets the place of the value for each name; an empty one if there is no such member.</param>
+    /// <returns>The part of the copy that was written. Bytes that are no object are copied as they are.</returns>
+    public static Span<byte> CopyWithout(
+        ReadOnlySpan<byte> json, ReadOnlySpan<byte[]> names, Span<byte> copy, Span<Range> values)
+    {
+        values.Clear();
+        if (json is not [(byte)'{', .. var rest])
+        {
+            json.CopyTo(copy);
+            return copy[..json.Length];
+        }
+
+        var length = 0;
+        while ((rest = SkipSpace(rest)) is [(byte)'"', ..])
+        {
+            var quoted = NameAt(rest, out var isEscaped);
+            var start = json.Length - SkipSpace(rest[quoted.Length..]).Length;
+            var end = start + LengthOf(json[start..]);
+            var index = 0;
+            while (index < names.Length && !Says(quoted, isEscaped, names[index])) index++;
+            if (index < names.Length) values[index] = start..end;
+            else
+            {
+                var member = json[^rest.Length..end];
+                copy[length++] = (byte)',';
+                member.CopyTo(copy[length..]);
+                length += member.Length;
+            }
+
+            rest = json[end..];
+        }
+
+        // The opening brace takes the place of the first comma.
+        length = Math.Max(length, 1);
+        (copy[0], copy[length]) = ((byte)'{', (byte)'}');
+        return copy[..(length + 1)];
+    }
+
     // The bytes from the member's value on.
     private static ReadOnlySpan<byte> From(ReadOnlySpan<byte> json, ReadOnlySpan<byte> name) =>
         SkipSpace(json) is [(byte)'{', .. var members] ? FromMember(members, name) : [];
@@ -58,22 +98,27 @@ public static class JsonSearch
     {
         while ((rest = SkipSpace(rest)) is [(byte)'"', ..])
         {
-            var (length, isEscaped) = (1, false);
-            for (; rest[length] != '"'; length++)
-            {
-                if (rest[length] == '\\') (length, isEscaped) = (length + 1, true);
-            }
-
-            var isIt = isEscaped ? Says(rest[..(length + 1)], name) : rest[1..length].SequenceEqual(name);
-            rest = SkipSpace(rest[(length + 1)..]);
-            if (isIt) return rest;
+            var quoted = NameAt(rest, out var isEscaped);
+            rest = SkipSpace(rest[quoted.Length..]);
+            if (Says(quoted, isEscaped, name)) return rest;
             rest = rest[LengthOf(rest)..];
         }
 
         return [];
     }
 
-    private static bool Says(ReadOnlySpan<byte> quoted, ReadOnlySpan<byte> text)
+    // The name that the bytes begin with, with its quotes.
+    private static ReadOnlySpan<byte> NameAt(ReadOnlySpan<byte> json, out bool isEscaped)
+    {
+        var end = 1 + json[1..].IndexOfAny((byte)'"', (byte)'\\');
+        isEscaped = json[end] == '\\';
+        return json[..(isEscaped ? LengthOf(json) : end + 1)];
+    }
+
+    private static bool Says(ReadOnlySpan<byte> quoted, bool isEscaped, ReadOnlySpan<byte> text) =>
+        isEscaped ? SaysEscaped(quoted, text) : quoted[1..^1].SequenceEqual(text);
+
+    private static bool SaysEscaped(ReadOnlySpan<byte> quoted, ReadOnlySpan<byte> text)
     {
         var reader = new Utf8JsonReader(quoted);
         return reader.Read() && reader.ValueTextEquals(text);

@@ -30,6 +30,14 @@ internal sealed class SharedParts<T>
     public T? Read(ReadOnlySpan<byte> json, JsonTypeInfo<T> type) => json.IsEmpty ? default
         : TryFind(json, out var part) ? part : Keep(json, JsonSerializer.Deserialize(json, type));
 
+    /// <summary>The same for an object without the members that set it apart from its siblings.</summary>
+    /// <param name="values">Gets the places of those members' values.</param>
+    public T? ReadWithout(ReadOnlySpan<byte> json, ReadOnlySpan<byte[]> names, Span<Range> values, JsonTypeInfo<T> type)
+    {
+        var copy = json.Length <= SizeMaxBytes ? stackalloc byte[json.Length] : new byte[json.Length];
+        return Read(JsonSearch.CopyWithout(json, names, copy, values), type);
+    }
+
     private ref Known? SlotOf(ReadOnlySpan<byte> json) => ref _known[SharedTexts.HashOf(json) % SlotCount];
 
     private sealed record Known(byte[] Bytes, T? Part);

@@ -16,6 +16,7 @@ using ControlPlane.ApiServer.Sessions;
 using ControlPlane.ApiServer.Usage;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Hosting.Server;
 using Microsoft.AspNetCore.Hosting.Server.Features;
@@ -207,6 +208,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         // Sockets complete on the thread pool already. With Kestrel's own queues between them and us, a watch waited
         // behind all requests for each piece that it sent, and fell seconds behind a flood of writes.
         builder.WebHost.UseSockets(sockets => sockets.UnsafePreferInlineScheduling = true);
+        builder.Services.AddSingleton<IMemoryPoolFactory<byte>, ConnectionBuffers>();
         builder.Services.AddSingleton<IHostLifetime, NoSignals>();
         builder.Services.AddSingleton(logging);
         builder.Services.AddRoutingCore();

@@ -43,8 +43,7 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         _current = [.. interest.Sources.Where(source => source.IsCurrent).Select(source => context.Informers.For(source.Resource))];
         _owned = [.. interest.Sources.Where(source => source.IsOwned).Select(source => source.Resource).Distinct()];
         _primary.OnChange(interest.Concerns is { } concerns
-            ? change => Wake(() => concerns(change.Latest) || concerns(change.Old ?? change.Latest)
-                ? [change.Name] : [])
+            ? change => Wake((change, concerns), static state => Concerned(state.change, state.concerns))
             : change => Queue.Add(change.Name));
         foreach (var source in interest.Sources) Follow(source);
     }
@@ -109,17 +108,25 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
             });
         }
 
-        if (source.Wakes is { } wakes) informer.OnChange(change => Wake(() => wakes(change.Latest)));
+        // While there are no objects to wake, changes are not looked at. An object that comes later is woken by its own
+        // arrival, and sees them then.
+        if (source.Wakes is { } wakes)
+        {
+            informer.OnChange(change =>
+            {
+                if (_primary.Cache.Count > 0) Wake(change.Latest, wakes);
+            });
+        }
+
         if (source.WakesInWorld is { } wakesInWorld)
         {
             informer.OnChange(change =>
             {
-                // An object that comes later is woken by its own arrival, and sees this change then.
                 if (_primary.Cache.Count == 0) return;
                 var world = new CacheWorld(_informers, Context.Time.GetUtcNow());
-                Wake(() => wakesInWorld(change.Latest, world), source.GatherTime);
+                Wake(change.Latest, world, wakesInWorld, source.GatherTime);
                 // A pod whose labels change also concerns the service that it leaves.
-                if (change is { Old: { } old, New: not null }) Wake(() => wakesInWorld(old, world), source.GatherTime);
+                if (change is { Old: { } old, New: not null }) Wake(old, world, wakesInWorld, source.GatherTime);
             });
         }
 
@@ -127,10 +134,13 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         {
             informer.OnChange(change =>
             {
-                if (change.IsDeleted) Wake(() => wakesWhenGone(change.Latest, new CacheWorld(_informers, Context.Time.GetUtcNow())));
+                if (change.IsDeleted) Wake(change.Latest, new(_informers, Context.Time.GetUtcNow()), wakesWhenGone);
             });
         }
     }
+
+    private static ObjectName[] Concerned(CacheChange change, Func<ResourceObject, bool> concerns) =>
+        concerns(change.Latest) || concerns(change.Old ?? change.Latest) ? [change.Name] : [];
 
     private void WakeOwner(ResourceObject? owned, TimeSpan delay)
     {
@@ -143,12 +153,16 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         }
     }
 
+    private void Wake(ResourceObject changed, CacheWorld world,
+        Func<ResourceObject, World, IEnumerable<ObjectName>> names, TimeSpan delay = default) =>
+        Wake((changed, world, names), static state => state.names(state.changed, state.world), delay);
+
     // Runs on the informer's task, which must not fall to a plug-in's mistake.
-    private void Wake(Func<IEnumerable<ObjectName>> names, TimeSpan delay = default)
+    private void Wake<TState>(TState state, Func<TState, IEnumerable<ObjectName>> names, TimeSpan delay = default)
     {
         try
         {
-            foreach (var name in names()) Queue.AddAfter(name, delay);
+            foreach (var name in names(state)) Queue.AddAfter(name, delay);
         }
         catch (Exception error)
         {
