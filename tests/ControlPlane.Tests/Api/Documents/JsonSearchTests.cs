@@ -33,6 +33,9 @@ public sealed class JsonSearchTests
                 var other = JsonSearch.Find(json, Encoding.UTF8.GetBytes(members[chance.Next(members.Count)].Name));
                 Assert.True(found == JsonSearch.FindBehind(json, other, Encoding.UTF8.GetBytes(member.Name)));
             }
+
+            var some = members.Where(_ => chance.Next(2) == 0).Select(member => member.Name);
+            CheckCopyWithout(json, [.. some, "absent"]);
         }
 
         string Text() => chance.GetString("\"\\\\{}[]|,: aé\n", chance.Next(12));
@@ -56,4 +59,15 @@ public sealed class JsonSearchTests
     [InlineData("""{"other":{"node":"other"},"spec":{"a":1,"node":"n"}}""", "n")]
     public void A_search_stays_in_its_section(string json, string text) =>
         Assert.Equal(text, JsonSearch.TextOf(JsonSearch.Find(Encoding.UTF8.GetBytes(json), "spec"u8, "node"u8)));
+
+    private static void CheckCopyWithout(byte[] json, string[] names)
+    {
+        var values = new Range[names.Length];
+        byte[][] encoded = [.. names.Select(Encoding.UTF8.GetBytes)];
+        var copy = JsonSearch.CopyWithout(json, encoded, new byte[json.Length], values);
+        var rest = JsonNode.Parse(json)!.AsObject();
+        foreach (var name in names) rest.Remove(name);
+        Assert.Equal(rest.ToJsonString(), JsonNode.Parse(copy)!.ToJsonString());
+        Assert.Equal(encoded.Select(name => JsonSearch.Find(json, name).ToArray()), values.Select(at => json[at]));
+    }
 }

@@ -15,6 +15,8 @@ public sealed class SharedPartTests
     [InlineData(""" "spec":{"nodeSelector":{"a":"b","nodeName":"n1"}} """)]
     [InlineData(""" "spec":{"hostname":",\"nodeName\":\"n1"} """)]
     [InlineData(""" "status":{"containerStatuses":[{"containerID":"c","state":{"running":{}}}]} """)]
+    [InlineData(""" "status":{"phase":"Running","containerStatuses":null,"podIP":"10.0.0.1"},"spec":{} """)]
+    [InlineData(""" "spec":{"nodeName":null},"status":{ "containerStatuses" : [ {"name":"c"} ] , "phase":"Failed"} """)]
     public void A_stored_pod_that_is_read_in_parts_is_the_pod_that_clients_read(string members)
     {
         var stored = Encoding.UTF8.GetBytes($$"""{"metadata":{"name":"a","uid":"u"},{{members}}}""");
@@ -23,6 +25,33 @@ public sealed class SharedPartTests
         Assert.Equal("7", item.As<Pod>().Metadata.ResourceVersion);
         Assert.Equal(JsonSerializer.Serialize(JsonSerializer.Deserialize(item.Json.Span, Pod.TypeInfo)!, Pod.TypeInfo),
             JsonSerializer.Serialize(item.As<Pod>(), Pod.TypeInfo));
+    }
+
+    [Theory]
+    [InlineData("""{"resourceVersion":"w","name":"\u0062","uid":null,"labels":{"name":"l"}}""", "b", "", "w")]
+    [InlineData("""{"uid":"other"}""", "", "other", null)]
+    [InlineData("null", "", "", null)]
+    public void The_view_of_a_pod_has_the_name_and_uid_of_its_bytes(
+        string metadata, string name, string uid, string? version)
+    {
+        var json = Encoding.UTF8.GetBytes($$"""{"metadata":{{metadata}} }""");
+        var read = new ResourceObject(Pod.Resource, "n", "a", "u", 0, json).As<Pod>().Metadata;
+
+        Assert.Equal((name, uid, version), (read.Name, read.Uid, read.ResourceVersion));
+    }
+
+    [Fact]
+    public void Siblings_keep_their_own_containers_also_through_copies()
+    {
+        var (first, second) = (StatusWith("first"), StatusWith("second"));
+
+        Assert.Equal("first", (first with { Phase = "Failed" }).ContainerStatuses.Single().ContainerID);
+        Assert.Equal("second", second.ContainerStatuses.Single().ContainerID);
+        Assert.Empty((first with { ContainerStatuses = [] }).ContainerStatuses);
+
+        static PodStatus StatusWith(string id) => new ResourceObject(Pod.Resource, "n", id, id, 1,
+            Encoding.UTF8.GetBytes($$"""{"status":{"containerStatuses":[{"containerID":"{{id}}"}]} }"""))
+            .As<Pod>().Status;
     }
 
     [Fact]
