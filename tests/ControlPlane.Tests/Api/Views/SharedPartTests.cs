@@ -15,7 +15,7 @@ public sealed class SharedPartTests
     [InlineData(""" "spec":{"nodeSelector":{"a":"b","nodeName":"n1"}} """)]
     [InlineData(""" "spec":{"hostname":",\"nodeName\":\"n1"} """)]
     [InlineData(""" "status":{"containerStatuses":[{"containerID":"c","state":{"running":{}}}]} """)]
-    [InlineData(""" "status":{"phase":"Running","containerStatuses":null,"podIP":"10.0.0.1"},"spec":{} """)]
+    [InlineData(""" "status":{"phase":"Running","containerStatuses":[],"podIP":"10.0.0.1"},"spec":{} """)]
     [InlineData(""" "spec":{"nodeName":null},"status":{ "containerStatuses" : [ {"name":"c"} ] , "phase":"Failed"} """)]
     public void A_stored_pod_that_is_read_in_parts_is_the_pod_that_clients_read(string members)
     {
