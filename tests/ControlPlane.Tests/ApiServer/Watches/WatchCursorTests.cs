@@ -57,6 +57,31 @@ public sealed class WatchCursorTests
     }
 
     [Fact]
+    public async Task Watchers_that_ask_for_an_object_in_the_same_moment_get_the_same_one()
+    {
+        const int Changes = 2000;
+        var store = new LocalStore();
+        await using var feeds = new WatchFeeds(store, new ValueCheck(NullLogger.Instance));
+        using var cursor = feeds.Open(Everything, 0);
+        for (var i = 1; i <= Changes; i++) await PutAsync(store, ConfigMap.Resource, $"m{i}");
+        await ProcessedAsync(feeds, Changes);
+        var changes = ReadAll(cursor);
+        using var together = new Barrier(2);
+
+        var seen = await Task.WhenAll(WatchAsync(), WatchAsync());
+
+        Assert.Equal(Changes, seen[0].Zip(seen[1]).Count(pair => ReferenceEquals(pair.First, pair.Second)));
+
+        Task<List<ResourceObject>> WatchAsync() => Task.Factory.StartNew(
+            () => changes.ConvertAll(change =>
+            {
+                together.SignalAndWait();
+                return change.Object;
+            }),
+            CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+    }
+
+    [Fact]
     public async Task A_cursor_below_the_history_is_told_that_it_is_expired()
     {
         var store = new LocalStore();
