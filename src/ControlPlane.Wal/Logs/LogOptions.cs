@@ -7,7 +7,7 @@ public sealed record LogOptions
     /// new file. Too large: a first start takes the room at once, and compaction frees it late.</summary>
     public long SegmentBytes { get; init; } = 16L << 20;
 
-    /// <summary>Emptied segments kept for the next roll, so that a sync writes into blocks the file already owns. 0:
-    /// each roll allocates a file. More than two only take room.</summary>
-    public int SpareSegmentsMax { get; init; } = 2;
+    /// <summary>Emptied segments kept for later rolls, so that a sync writes into blocks the file already owns. 0: each
+    /// roll allocates a file. The log keeps at most one more than its last compaction freed (ADR 61).</summary>
+    public int SpareSegmentsMax { get; init; } = 64;
 }

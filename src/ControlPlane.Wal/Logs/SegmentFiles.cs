@@ -72,14 +72,16 @@ internal sealed class SegmentFiles(IStorageDirectory directory, LogOptions optio
         }
     }
 
-    /// <summary>Gives up segments, oldest first; a few are kept as spares.</summary>
+    /// <summary>Gives up segments, oldest first. They become the spares, because the log will need about as many until
+    /// its next compaction; spares that it did not need since the last one go.</summary>
     public void Free(IReadOnlyList<Segment> segments)
     {
+        var sparesMax = Math.Min(options.SpareSegmentsMax, segments.Count + 1);
         foreach (var segment in segments)
         {
             segment.Dispose();
             var name = SegmentNames.Of(segment.Sequence);
-            if (_spares.Count < options.SpareSegmentsMax && segment.Capacity == options.SegmentBytes)
+            if (_spares.Count < sparesMax && segment.Capacity == options.SegmentBytes)
             {
                 directory.Rename(name, SegmentNames.SpareOf(segment.Sequence));
                 _spares.Add(SegmentNames.SpareOf(segment.Sequence));
@@ -88,6 +90,12 @@ internal sealed class SegmentFiles(IStorageDirectory directory, LogOptions optio
             {
                 directory.Delete(name);
             }
+        }
+
+        while (_spares.Count > sparesMax)
+        {
+            directory.Delete(_spares[0]);
+            _spares.RemoveAt(0);
         }
 
         directory.Sync();

@@ -38,11 +38,12 @@ internal sealed class PendingFile : IDisposable
 
     public string FullPath => Path.Combine(_directory.Path, _name);
 
-    public void Append(ReadOnlySpan<byte> bytes)
+    public void Append(ReadOnlySpan<byte> bytes, bool isUncached = false)
     {
         try
         {
-            _file.Write(Length, bytes);
+            if (isUncached) _file.WriteUncached(Length, bytes);
+            else _file.Write(Length, bytes);
             Length += bytes.Length;
         }
         catch (IOException exception)

@@ -9,11 +9,13 @@ public sealed class SnapshotWriter : IDisposable
     private readonly SnapshotShelf _shelf;
     private readonly PendingFile _file;
     private readonly SnapshotInfo _info;
+    private readonly UncachedAppender _appender;
     private readonly SnapshotEncoder _encoder;
 
     internal SnapshotWriter(SnapshotShelf shelf, PendingFile file, SnapshotInfo info)
     {
-        (_shelf, _file, _info, _encoder) = (shelf, file, info, new SnapshotEncoder(file.Append));
+        (_shelf, _file, _info, _appender) = (shelf, file, info, new UncachedAppender(file));
+        _encoder = new SnapshotEncoder(_appender.Append);
         _encoder.Begin(info);
     }
 
@@ -26,6 +28,7 @@ public sealed class SnapshotWriter : IDisposable
     public void Complete()
     {
         _encoder.End();
+        _appender.End();
         _shelf.Admit(_file, _info);
     }
 

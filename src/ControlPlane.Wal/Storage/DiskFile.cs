@@ -33,6 +33,13 @@ internal sealed class DiskFile : IStorageFile
 
     public void Write(long offset, ReadOnlySpan<byte> bytes) => RandomAccess.Write(_handle, bytes, offset);
 
+    public void WriteUncached(long offset, ReadOnlySpan<byte> bytes)
+    {
+        // Whatever stood in the way, the ordinary write gets past it or reports it.
+        var written = LinuxCalls.WriteDirect(_handle, _path, offset, bytes);
+        Write(offset + written, bytes[written..]);
+    }
+
     public void Allocate(long length)
     {
         if (Length < length && !LinuxCalls.TryAllocate(_handle, _path, length)) RandomAccess.SetLength(_handle, length);

@@ -15,6 +15,10 @@ public interface IStorageFile : IDisposable
     /// <summary>Writes all of <paramref name="bytes"/>, extending the file where it must.</summary>
     void Write(long offset, ReadOnlySpan<byte> bytes);
 
+    /// <summary>As <see cref="Write"/>, for bytes that are not read again soon. They go past the system's cache where
+    /// offset, length and memory are whole pages and the file system can. No other call runs beside it.</summary>
+    void WriteUncached(long offset, ReadOnlySpan<byte> bytes) => Write(offset, bytes);
+
     /// <summary>Reserves space up to <paramref name="length"/> and makes the file at least that long; new bytes read as
     /// zero.</summary>
     void Allocate(long length);

@@ -4,13 +4,23 @@ using Microsoft.Win32.SafeHandles;
 namespace ControlPlane.Wal.Storage;
 
 /// <summary>The calls that .NET does not offer: syncing data without metadata, syncing a directory, reserving
-/// space.</summary>
+/// space, writing past the cache.</summary>
 internal static partial class LinuxCalls
 {
     private const int OpenReadOnlyCloseOnExec = 0x80000;
     private const int Interrupted = 4;
     private const int NotSupported = 95;
     private const int Invalid = 22;
+    private const int GetFlags = 3;
+    private const int SetFlags = 4;
+
+    // O_DIRECT has another number on each kind of processor. Zero: not known, and writes go through the cache.
+    private static readonly int Direct = RuntimeInformation.ProcessArchitecture switch
+    {
+        Architecture.X64 => 0x4000,
+        Architecture.Arm64 => 0x10000,
+        _ => 0,
+    };
 
     /// <summary>fdatasync: the data and the metadata needed to read it back, but not the time stamps, which would cost
     /// a second write.</summary>
@@ -41,6 +51,17 @@ internal static partial class LinuxCalls
         throw Failure($"reserve {length} bytes for", path, error);
     }
 
+    /// <summary>One write with O_DIRECT.</summary>
+    /// <returns>The number of bytes written; 0 when the write failed or the file system cannot.</returns>
+    public static int WriteDirect(SafeFileHandle handle, string path, long offset, ReadOnlySpan<byte> bytes)
+    {
+        var flags = Fcntl(handle, GetFlags, 0);
+        if (flags < 0 || Fcntl(handle, SetFlags, flags | Direct) != 0) return 0;
+        var written = Pwrite(handle, bytes, bytes.Length, offset);
+        if (Fcntl(handle, SetFlags, flags) != 0) throw Failure("set flags of", path, Marshal.GetLastPInvokeError());
+        return (int)Math.Max(0, written);
+    }
+
     private static void ThrowUnlessInterrupted(string action, string path)
     {
         var error = Marshal.GetLastPInvokeError();
@@ -49,6 +70,12 @@ internal static partial class LinuxCalls
 
     private static IOException Failure(string action, string path, int error) =>
         new($"{action} '{path}': {Marshal.GetPInvokeErrorMessage(error)} (errno {error})");
+
+    [LibraryImport("libc", EntryPoint = "fcntl", SetLastError = true)]
+    private static partial int Fcntl(SafeFileHandle handle, int command, int argument);
+
+    [LibraryImport("libc", EntryPoint = "pwrite")]
+    private static partial nint Pwrite(SafeFileHandle handle, ReadOnlySpan<byte> bytes, nint length, long offset);
 
     [LibraryImport("libc", EntryPoint = "fdatasync", SetLastError = true)]
     private static partial int FdataSync(SafeFileHandle handle);

@@ -30,6 +30,24 @@ public sealed class RealDiskTests
         }
     }
 
+    [Fact]
+    public void Bytes_that_cannot_go_past_the_cache_go_through_it()
+    {
+        var directory = Directory.CreateTempSubdirectory("cp-wal-");
+        try
+        {
+            using var file = new DiskDirectory(directory.FullName).Create("odd");
+            file.WriteUncached(0, "no whole page"u8);
+            file.Write(13, "!"u8);
+
+            Assert.Equal("no whole page!", File.ReadAllText(Path.Combine(directory.FullName, "odd")));
+        }
+        finally
+        {
+            directory.Delete(recursive: true);
+        }
+    }
+
     /// <summary>Appends, rolls, compaction, a snapshot, a restart with a torn tail.</summary>
     private static void Live(IStorageDirectory directory)
     {
@@ -43,7 +61,8 @@ public sealed class RealDiskTests
             }
 
             using var writer = storage.Snapshots.Create(new SnapshotInfo(new LogPoint(50, 1), default));
-            writer.Write(new byte[300_000]);
+            // A block through the cache, two past it, and a rest.
+            writer.Write([.. Enumerable.Range(0, 3_500_000).Select(index => (byte)(index % 251))]);
             writer.Complete();
             storage.Log.Compact(50);
             storage.Log.Append(Entry(61, 1, "last"));

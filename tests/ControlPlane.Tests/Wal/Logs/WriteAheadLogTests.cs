@@ -103,10 +103,34 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
+    public void The_log_keeps_the_segments_that_it_frees_until_it_has_needed_fewer()
+    {
+        var disk = new FakeDisk();
+        using var log = WriteAheadLog.Open(disk, Small);
+        AppendThrough(100);
+        var fileCount = disk.List().Count;
+        log.Compact(100);
+        Assert.Equal(fileCount, disk.List().Count);
+
+        AppendThrough(180);
+        Assert.Equal(fileCount, disk.List().Count);
+
+        log.Compact(180);
+        AppendThrough(190);
+        log.Compact(190);
+        Assert.InRange(disk.List().Count, 2, fileCount / 2);
+
+        void AppendThrough(ulong last)
+        {
+            while (log.Last.Index < last) log.Append(Entry(log.Last.Index + 1, 1, "same"));
+        }
+    }
+
+    [Fact]
     public void Freed_segments_are_used_again_and_their_old_records_stay_dead()
     {
         var disk = new FakeDisk();
-        using (var log = WriteAheadLog.Open(disk, Small))
+        using (var log = WriteAheadLog.Open(disk, Small with { SpareSegmentsMax = 2 }))
         {
             for (ulong index = 1; index <= 50; index++) log.Append(Entry(index, 1, "same"));
             log.Compact(50);

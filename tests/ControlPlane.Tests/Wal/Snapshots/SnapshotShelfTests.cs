@@ -13,6 +13,8 @@ public sealed class SnapshotShelfTests
     [InlineData(262_143)]
     [InlineData(262_144)]
     [InlineData(600_000)]
+    [InlineData(1_048_576)]
+    [InlineData(3_500_000)]
     public void A_snapshot_reads_back_as_it_was_written(int length)
     {
         var disk = new FakeDisk();
