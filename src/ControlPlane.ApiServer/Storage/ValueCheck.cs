@@ -94,7 +94,7 @@ internal sealed partial class ValueCheck(ILogger logger)
     /// next to nothing while the whole cluster has none.</summary>
     public IEnumerable<(Record Record, T Object)> All<T>(StoreView view, string? @namespace)
         where T : class, IResource<T> =>
-        view.Count(KeysOf<T>.Start, KeysOf<T>.End) == 0 ? [] : Read<T>(view, @namespace);
+        view.HasAny(KeysOf<T>.Start, KeysOf<T>.End) ? Read<T>(view, @namespace) : [];
 
     private IEnumerable<(Record Record, T Object)> Read<T>(StoreView view, string? @namespace)
         where T : class, IResource<T>

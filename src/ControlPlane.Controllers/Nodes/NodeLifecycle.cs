@@ -22,18 +22,28 @@ internal static class NodeLifecycle
     public static Plan Sweep(World world, NodeOptions options, Func<string, DateTimeOffset?> lastHeard)
     {
         var plan = new Plan();
-        var nodes = new List<(Node Node, ImmutableArray<Condition> Conditions)>();
+        var nodeCount = 0;
+        // A look at a node of a large cluster is mostly a wait for memory, so the untroubled ones get only one.
+        var troubled = new List<(Node Node, ImmutableArray<Condition> Conditions)>();
         foreach (var node in world.All<Node>())
         {
-            plan.Consider(node, () => nodes.Add((node, ConditionsNow(node, world.Now, options, lastHeard, plan))));
+            plan.Consider(node, () =>
+            {
+                var conditions = ConditionsNow(node, world.Now, options, lastHeard, plan);
+                if (conditions != node.Status.Conditions || !NodeTaints.IsUntroubled(node))
+                {
+                    troubled.Add((node, conditions));
+                }
+
+                nodeCount++;
+            });
         }
 
-        var pool = PoolHealth.Of(nodes.Select(node => node.Node).ToList(),
-            nodes.Count(node => NodeTaints.Trouble(node.Conditions) == NodeTaints.Unreachable), options, world.Now);
+        var silentCount = troubled.Count(node => NodeTaints.Trouble(node.Conditions) == NodeTaints.Unreachable);
+        var pool = PoolHealth.Of(nodeCount, silentCount, troubled.Select(node => node.Node), options, world.Now);
         var allowance = pool.Allowance;
-        foreach (var (node, conditions) in nodes)
+        foreach (var (node, conditions) in troubled)
         {
-            if (conditions == node.Status.Conditions && NodeTaints.IsUntroubled(node)) continue;
             var isNew = NodeTaints.Trouble(conditions) is not null && !NodeTaints.IsGivenUp(node);
             var mayGiveUp = isNew && allowance-- > 0;
             plan.Consider(node, () =>

@@ -12,17 +12,18 @@ internal readonly record struct PoolHealth(bool IsCutOff, int Allowance)
     // One or two lost nodes of three are lost nodes, not a partition.
     private const int SilentNodesMin = 3;
 
-    public static PoolHealth Of(IReadOnlyCollection<Node> nodes, int silentCount, NodeOptions options,
-        DateTimeOffset now)
+    /// <param name="troubled">At least the nodes that were given up.</param>
+    public static PoolHealth Of(
+        int nodeCount, int silentCount, IEnumerable<Node> troubled, NodeOptions options, DateTimeOffset now)
     {
-        var isMost = silentCount >= SilentNodesMin && silentCount >= nodes.Count * options.CutOffShare;
-        if (isMost || (nodes.Count > 0 && silentCount == nodes.Count)) return new(true, 0);
-        return new(false, AllowanceAt(options.EvictionsPerSecond, nodes, now));
+        var isMost = silentCount >= SilentNodesMin && silentCount >= nodeCount * options.CutOffShare;
+        if (isMost || (nodeCount > 0 && silentCount == nodeCount)) return new(true, 0);
+        return new(false, AllowanceAt(options.EvictionsPerSecond, troubled, now));
     }
 
     // The nodes themselves remember when they were given up: the rate holds across a change of leader, and there is no
     // state to lose.
-    private static int AllowanceAt(double perSecond, IReadOnlyCollection<Node> nodes, DateTimeOffset now)
+    private static int AllowanceAt(double perSecond, IEnumerable<Node> nodes, DateTimeOffset now)
     {
         if (perSecond <= 0) return 0;
         var window = Saturating.Seconds(Math.Max(1, 1 / perSecond));

@@ -102,6 +102,11 @@ public sealed class StoreView
     public long Count(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte>? end) =>
         Math.Max(0, (end is { } bound ? _tree.Rank(bound.Span) : _tree.Count) - _tree.Rank(start.Span));
 
+    /// <summary>Whether a key lies in [start, end). Cheaper than <see cref="Count"/>.</summary>
+    public bool HasAny(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte>? end) =>
+        _tree.Root?.KeyFrom(start.Span) is { } key
+        && (end is not { } bound || key.Span.SequenceCompareTo(bound.Span) < 0);
+
     /// <summary>The store as it was at <paramref name="revision"/>; null below <see cref="Floor"/> and above
     /// <see cref="Revision"/>. The floor itself can still be read: what is gone there are the changes that led to
     /// it.</summary>

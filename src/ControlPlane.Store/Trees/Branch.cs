@@ -1,15 +1,28 @@
 namespace ControlPlane.Store.Trees;
 
 /// <summary>Children in key order, all of one depth.</summary>
-internal sealed class Branch(TreeNode[] children) : TreeNode(children[0].First, CountOf(children))
+internal sealed class Branch(TreeNode[] children, int count) : TreeNode(children[0].FirstKey, count)
 {
     private readonly TreeNode[] _children = children;
+
+    /// <summary>Counts the records, which takes a look at every child.</summary>
+    public Branch(TreeNode[] children) : this(children, CountOf(children))
+    {
+    }
 
     public ReadOnlySpan<TreeNode> Children => _children;
 
     public override int Width => _children.Length;
 
     public override Record? Find(ReadOnlySpan<byte> key) => _children[ChildOf(key)].Find(key);
+
+    public override ReadOnlyMemory<byte>? KeyFrom(ReadOnlySpan<byte> start)
+    {
+        var slot = ChildOf(start);
+        if (_children[slot].KeyFrom(start) is { } key) return key;
+        if (slot + 1 == _children.Length) return null;
+        return _children[slot + 1].FirstKey;
+    }
 
     public override int Rank(ReadOnlySpan<byte> key)
     {
@@ -25,7 +38,7 @@ internal sealed class Branch(TreeNode[] children) : TreeNode(children[0].First, 
         var slot = ChildOf(record.Key.Span);
         var child = _children[slot].Put(record, out previous, out var sibling);
         var changed = PersistentArray.With(_children, slot, child);
-        if (sibling is null) return new Branch(changed);
+        if (sibling is null) return new Branch(changed, previous is null ? Count + 1 : Count);
 
         var wider = PersistentArray.Inserted(changed, slot + 1, sibling);
         if (wider.Length <= WidthMax) return new Branch(wider);
@@ -43,7 +56,7 @@ internal sealed class Branch(TreeNode[] children) : TreeNode(children[0].First, 
         if (child is null) return _children.Length == 1 ? null : new Branch(PersistentArray.Removed(_children, slot));
         if (child.Width >= WidthMin || _children.Length == 1)
         {
-            return new Branch(PersistentArray.With(_children, slot, child));
+            return new Branch(PersistentArray.With(_children, slot, child), Count - 1);
         }
 
         var leftSlot = slot > 0 ? slot - 1 : 0;
@@ -71,7 +84,7 @@ internal sealed class Branch(TreeNode[] children) : TreeNode(children[0].First, 
         while (low <= high)
         {
             var middle = (low + high) >>> 1;
-            if (_children[middle].First.Key.Span.SequenceCompareTo(key) <= 0) low = middle + 1;
+            if (_children[middle].FirstKey.Span.SequenceCompareTo(key) <= 0) low = middle + 1;
             else high = middle - 1;
         }
 

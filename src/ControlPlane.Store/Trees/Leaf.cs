@@ -1,7 +1,7 @@
 namespace ControlPlane.Store.Trees;
 
 /// <summary>Records in key order.</summary>
-internal sealed class Leaf(Record[] records) : TreeNode(records[0], records.Length)
+internal sealed class Leaf(Record[] records) : TreeNode(records[0].Key, records.Length)
 {
     private readonly Record[] _records = records;
 
@@ -13,6 +13,13 @@ internal sealed class Leaf(Record[] records) : TreeNode(records[0], records.Leng
     {
         var index = IndexOf(key);
         return index >= 0 ? _records[index] : null;
+    }
+
+    public override ReadOnlyMemory<byte>? KeyFrom(ReadOnlySpan<byte> start)
+    {
+        var slot = Rank(start);
+        if (slot == _records.Length) return null;
+        return _records[slot].Key;
     }
 
     public override int Rank(ReadOnlySpan<byte> key)

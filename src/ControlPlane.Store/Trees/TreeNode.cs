@@ -1,9 +1,9 @@
 namespace ControlPlane.Store.Trees;
 
 /// <summary>A node of the persistent B+tree: immutable, shared by every tree that contains it. Never empty.</summary>
-/// <param name="first">The record with the lowest key below this node.</param>
+/// <param name="firstKey">The lowest key below this node.</param>
 /// <param name="count">Number of records below this node.</param>
-internal abstract class TreeNode(Record first, int count)
+internal abstract class TreeNode(ReadOnlyMemory<byte> firstKey, int count)
 {
     /// <summary>Slots of a full node. 32 pointers: a path copy of a tree of 200,000 keys is 4 nodes, about 1.2 KB, and
     /// a leaf is half a page.</summary>
@@ -13,9 +13,9 @@ internal abstract class TreeNode(Record first, int count)
     /// does not split again.</summary>
     public const int WidthMin = WidthMax / 4;
 
-    /// <summary>Separators are not stored: a node knows its lowest record, so a replaced or deleted key's bytes are not
+    /// <summary>Separators are not stored: a node knows its lowest key, so a replaced or deleted record's bytes are not
     /// kept alive by the tree.</summary>
-    public readonly Record First = first;
+    public readonly ReadOnlyMemory<byte> FirstKey = firstKey;
 
     public readonly int Count = count;
 
@@ -23,6 +23,9 @@ internal abstract class TreeNode(Record first, int count)
     public abstract int Width { get; }
 
     public abstract Record? Find(ReadOnlySpan<byte> key);
+
+    /// <summary>The lowest key at or above <paramref name="start"/>, or null.</summary>
+    public abstract ReadOnlyMemory<byte>? KeyFrom(ReadOnlySpan<byte> start);
 
     /// <summary>The number of records below that have a key lower than <paramref name="key"/>.</summary>
     public abstract int Rank(ReadOnlySpan<byte> key);

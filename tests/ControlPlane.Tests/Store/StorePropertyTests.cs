@@ -245,6 +245,7 @@ public sealed class StorePropertyTests
             .Select(Describe).ToList();
         Assert.Equal(expected, view.Range(Bytes(start), Bytes(end)).Select(Describe));
         Assert.Equal(expected.Count, view.Count(Bytes(start), Bytes(end)));
+        Assert.Equal(expected.Count > 0, view.HasAny(Bytes(start), Bytes(end)));
         Assert.Equal(model.At(model.Revision).GetValueOrDefault(start)?.Modified, view.Get(start)?.Modified);
         for (long lease = 1; lease < 4; lease++)
         {
