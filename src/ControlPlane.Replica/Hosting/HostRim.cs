@@ -35,6 +35,7 @@ internal sealed class HostRim : IReplicaRim, IAsyncDisposable
     private volatile IReadOnlyList<MemberStatus> _members = [];
     private IReadOnlyDictionary<ReplicaId, string> _addresses = new Dictionary<ReplicaId, string>();
     private CancellationTokenSource _leading;
+    private volatile bool _isHandOverPutOff;
     private int _ticks;
 
     /// <param name="post">Waits when the loop is far behind; never called by the loop itself.</param>
@@ -66,6 +67,16 @@ internal sealed class HostRim : IReplicaRim, IAsyncDisposable
     public IReadOnlyList<MemberStatus> Members => _members;
 
     public void Persist(LogWrite write) => _diskThread.Write(write);
+
+    public bool TryPutOffHandOver()
+    {
+        if (_isHandOverPutOff) return true;
+        if (ThreadPool.PendingWorkItemCount <= Environment.ProcessorCount) return false;
+        _isHandOverPutOff = true;
+        // At the end of the pool's common queue: what waits there now has its turn first.
+        ThreadPool.UnsafeQueueUserWorkItem(static rim => rim.AskForHandOver(), this, preferLocal: false);
+        return true;
+    }
 
     public void Send(PeerMessage message) => LinkTo(message.To)?.Send(message);
 
@@ -215,6 +226,12 @@ internal sealed class HostRim : IReplicaRim, IAsyncDisposable
         {
             if (refusal.IsFinal) _expel(refusal.Message);
         });
+
+    private void AskForHandOver()
+    {
+        _isHandOverPutOff = false;
+        _tryPost(TurnInput.HandOver.One);
+    }
 
     private void InBackground(Func<Task> work)
     {

@@ -14,6 +14,10 @@ internal interface IReplicaRim
     /// <summary>Writes in the order of the calls; ends with <see cref="TurnInput.Durable"/>.</summary>
     void Persist(LogWrite write);
 
+    /// <summary>Asks whether proposals should wait for more, because work waits for a processor (ADR 62). True ends
+    /// with <see cref="TurnInput.HandOver"/>; should that be lost, the next tick does as well.</summary>
+    bool TryPutOffHandOver();
+
     /// <summary>Sends or loses.</summary>
     void Send(PeerMessage message);
 

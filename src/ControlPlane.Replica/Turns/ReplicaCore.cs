@@ -49,6 +49,9 @@ internal sealed class ReplicaCore
     private (Configuration Newest, Configuration Committed) _followed;
     private (ReplicaId? Leader, Term Term) _handedOverTo;
     private long _nowTick;
+
+    // The proposals that wait were put off once, or have seen a tick: they are not put off again.
+    private bool _isHandOverDue;
     private bool _mayAskForReads = true;
 
     /// <param name="state">The state of the newest snapshot; the core applies the log from there.</param>
@@ -136,6 +139,9 @@ internal sealed class ReplicaCore
             case TurnInput.Propose(var command, var complete):
                 Propose(command, complete);
                 break;
+            case TurnInput.HandOver:
+                _isHandOverDue = _toHandOver.Count > 0;
+                break;
             case TurnInput.Read(var complete):
                 _reads.Add(complete, _nowTick);
                 break;
@@ -202,6 +208,7 @@ internal sealed class ReplicaCore
 
         _disk.Tick(_effects);
         _duties.Tick(_node.IsReady, _state, (due, settled) => Propose(CommandCodec.Encode(due), _ => settled()));
+        _isHandOverDue = _toHandOver.Count > 0;
         _mayAskForReads = true;
         _rim.Publish(_membership.Members);
     }
@@ -350,6 +357,8 @@ internal sealed class ReplicaCore
         // While this member's disk is at work another entry would only queue behind it: what comes meanwhile shares the
         // next one.
         if (leader == _node.Self && _node.Durable < _node.LastIndex && _toHandOver.Count < HeldProposalsMax) return;
+        if (!_isHandOverDue && _toHandOver.Count < HeldProposalsMax && _rim.TryPutOffHandOver()) return;
+        _isHandOverDue = false;
         var batch = new List<OpenProposal>(_toHandOver.Count);
         var sizeBytes = 0;
         while (_toHandOver.TryDequeue(out var proposal))

@@ -21,6 +21,12 @@ internal abstract record TurnInput
     /// <param name="Complete">Called once, within a turn; must not block.</param>
     public sealed record Propose(ReadOnlyMemory<byte> Command, Action<ProposalOutcome> Complete) : TurnInput;
 
+    /// <summary>The proposals that were put off have waited long enough.</summary>
+    public sealed record HandOver : TurnInput
+    {
+        public static readonly HandOver One = new();
+    }
+
     /// <param name="Complete">Called once with a state to read, or null when leadership was not confirmed in
     /// time.</param>
     public sealed record Read(Action<StoreView?> Complete) : TurnInput;

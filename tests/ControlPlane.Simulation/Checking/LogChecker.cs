@@ -105,6 +105,9 @@ internal sealed class LogChecker(SimulatedCluster cluster)
     /// (Raft §5.3).</summary>
     public void Accepted(SimulatedMember member, SimulatedProcess process, AppendAccepted accepted)
     {
+        // An answer to an earlier leader has waited for the disk, and a later leader has replaced entries meanwhile.
+        // That is no different from an answer that is late on the network, and the log no longer shows what it meant.
+        if (accepted.Term < process.ReplacedInTerm) return;
         if (process.Core.Node.TermAt(accepted.Match) is not { } term || accepted.Match <= process.Core.Node.CompactedTo)
         {
             return;

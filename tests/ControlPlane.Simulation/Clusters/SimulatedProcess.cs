@@ -26,6 +26,7 @@ internal sealed class SimulatedProcess : IReplicaRim
     private readonly MemberDisk _disk;
     private readonly LogWriter _writer;
     private readonly SnapshotReception _reception;
+    private LogIndex _lastWritten;
 
     public SimulatedProcess(
         SimulatedCluster cluster, SimulatedMember member, MemberDisk disk, ClusterIdentity identity, ulong incarnation)
@@ -59,6 +60,7 @@ internal sealed class SimulatedProcess : IReplicaRim
             LeaseGraceTicks = 2 * SimulatedMember.ElectionTicks,
         };
         View = remembered.State.View;
+        _lastWritten = node.LastIndex;
         CheckedCommit = node.Commit;
         CheckedConfiguration = node.Configuration;
         Core = new ReplicaCore(options, node, remembered.State, incarnation, this);
@@ -103,6 +105,9 @@ internal sealed class SimulatedProcess : IReplicaRim
     /// <inheritdoc cref="LogWriter.PendingBytes"/>
     public long PendingBytes => _writer.PendingBytes;
 
+    /// <summary>The last term in which this life has replaced entries of its log.</summary>
+    public Term ReplacedInTerm { get; private set; }
+
     /// <summary>The largest entry that this life has written.</summary>
     public long LargestEntryBytes { get; private set; }
 
@@ -136,8 +141,25 @@ internal sealed class SimulatedProcess : IReplicaRim
         _cluster.Checkers.Logs.Written(_member, write);
         if (write.Install is { } install) RestoredRevision = install.State.View.Revision;
         foreach (var entry in write.Entries) LargestEntryBytes = Math.Max(LargestEntryBytes, entry.SizeBytes);
+        if (write.Install is not null || (write.Entries is [var first, ..] && first.Index <= _lastWritten))
+        {
+            ReplacedInTerm = Core.Node.Term;
+        }
+
+        _lastWritten = Core.Node.LastIndex;
         _member.Durable.Written(write);
         _writer.Write(write);
+    }
+
+    public bool TryPutOffHandOver()
+    {
+        if (!_cluster.Plan.HasBusyMembers || _cluster.Random.Chance(0.5)) return false;
+        if (_cluster.Random.Chance(0.9))
+        {
+            _member.After(this, _cluster.Random.Between(0, 20_000), () => _member.Post(TurnInput.HandOver.One));
+        }
+
+        return true;
     }
 
     public void Send(PeerMessage message)

@@ -72,6 +72,9 @@ internal sealed record WorldPlan
 
     public bool HasSlowSnapshots { get; init; }
 
+    /// <summary>Members often put proposals off, and sometimes lose the word that ends the wait.</summary>
+    public bool HasBusyMembers { get; init; }
+
     public bool HasMembershipChanges { get; init; }
 
     /// <summary>Between two changes of the group, at most.</summary>
@@ -115,6 +118,7 @@ internal sealed record WorldPlan
             HasPartitions = random.Chance(0.6),
             HasPauses = random.Chance(0.25),
             HasStalls = random.Chance(0.2),
+            HasBusyMembers = random.Chance(0.25),
             HasHangs = random.Chance(0.15),
             HasFullDisks = random.Chance(0.12),
             HasDiskErrors = random.Chance(0.12),
@@ -141,7 +145,7 @@ internal sealed record WorldPlan
             HasPauses ? "pauses" : null, HasStalls ? "stalls" : null, HasHangs ? "hanging disks" : null,
             HasFullDisks ? "full disks" : null, HasDiskErrors ? "disk errors" : null, HasRot ? "rot" : null,
             HasClockJumps ? "clock jumps" : null, HasTransfers ? "transfers" : null,
-            HasSlowSnapshots ? "slow snapshots" : null,
+            HasSlowSnapshots ? "slow snapshots" : null, HasBusyMembers ? "busy members" : null,
             HasMembershipChanges ? "membership changes" : null, IsStable ? "only isolated followers" : null,
         ];
         return $"{MemberCount} members, latency ≤ {LatencyMicrosecondsMax / 1000.0} ms, "

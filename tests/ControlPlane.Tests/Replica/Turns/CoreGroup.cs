@@ -95,6 +95,9 @@ internal sealed class CoreGroup
         /// <summary>While true, nothing that is written becomes durable.</summary>
         public bool IsDiskHeld { get; set; }
 
+        /// <summary>While true, the member puts proposals off, and is not told that they have waited.</summary>
+        public bool IsBusy { get; set; }
+
         /// <summary>Gets the news of saved snapshots instead of the member. Null: the member gets it.</summary>
         public List<TurnInput>? HeldSnapshots { get; set; }
 
@@ -145,6 +148,8 @@ internal sealed class CoreGroup
             _written = write.Number;
             if (!IsDiskHeld) Inbox.Add(new TurnInput.Durable(write.Number));
         }
+
+        bool IReplicaRim.TryPutOffHandOver() => IsBusy;
 
         void IReplicaRim.Send(PeerMessage message) => _group.Deliver(message);
 

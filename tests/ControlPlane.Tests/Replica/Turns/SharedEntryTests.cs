@@ -44,6 +44,31 @@ public sealed class SharedEntryTests
             outcomes.Select(outcome => RevisionOf(outcome())));
     }
 
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    [InlineData(false, false)]
+    public void A_busy_member_puts_proposals_off_once_and_at_most_until_the_next_tick(bool isLeader, bool isTold)
+    {
+        var group = Elected();
+        var member = group.Members.First(one => (one == group.Leader) == isLeader);
+        member.IsBusy = true;
+        for (var round = 0; round < 2; round++)
+        {
+            var last = group.Leader.Core.Node.LastIndex.Value;
+            var outcomes = Enumerable.Range(0, 10).Select(number => member.Propose(Put(number))).ToList();
+            Assert.Equal(last, group.Leader.Core.Node.LastIndex.Value);
+
+            if (isTold) member.Inbox.Add(TurnInput.HandOver.One);
+            else member.IsTickDue = true;
+            group.Settle();
+
+            Assert.Equal(last + 1, group.Leader.Core.Node.LastIndex.Value);
+            Assert.All(outcomes, outcome => Assert.IsType<ProposalOutcome.Committed>(outcome()));
+        }
+    }
+
     [Fact]
     public void What_a_follower_forwards_in_one_turn_becomes_one_entry()
     {
