@@ -92,11 +92,17 @@ internal sealed class Binding(PipelineContext context, PodBinding binding, bool 
         if (!spec.StartsWith("{\""u8) || !status.StartsWith("{\""u8)) return null;
         var (inSpec, inStatus) = (JsonSearch.EndOf(pod, spec) - 1, JsonSearch.EndOf(pod, status) - 1);
         if (inStatus < inSpec) return null;
-        var node = Encoding.UTF8.GetBytes($",\"nodeName\":\"{binding.NodeName}\"");
-        var condition = Encoding.UTF8.GetBytes(
-            ""","conditions":[{"type":"PodScheduled","status":"True","lastProbeTime":null,"""
-                + $"\"lastTransitionTime\":\"{Timestamps.Format(context.Now)}\"}}]");
-        return [.. pod[..inSpec], .. node, .. pod[inSpec..inStatus], .. condition, .. pod[inStatus..]];
+        var node = $",\"nodeName\":\"{binding.NodeName}\"";
+        var condition = ""","conditions":[{"type":"PodScheduled","status":"True","lastProbeTime":null,"""
+            + $"\"lastTransitionTime\":\"{Timestamps.Format(context.Now)}\"}}]";
+        // Both texts are ASCII.
+        var bound = new byte[pod.Length + node.Length + condition.Length];
+        pod[..inSpec].CopyTo(bound);
+        Encoding.ASCII.GetBytes(node, bound.AsSpan(inSpec));
+        pod[inSpec..inStatus].CopyTo(bound.AsSpan(inSpec + node.Length));
+        Encoding.ASCII.GetBytes(condition, bound.AsSpan(inStatus + node.Length));
+        pod[inStatus..].CopyTo(bound.AsSpan(inStatus + node.Length + condition.Length));
+        return bound;
     }
 
     private ApiException Conflict(string detail) => ApiErrors.Conflict(Pod.Resource, binding.Name, detail);

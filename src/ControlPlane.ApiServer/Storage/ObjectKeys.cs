@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Resources;
@@ -18,18 +17,19 @@ public static class ObjectKeys
     public static string FeedName(ResourceDescriptor resource)
     {
         var stored = Spellings.StoredAs(resource);
-        return $"{(stored.Group.Length == 0 ? "core" : stored.Group)}/{stored.Plural}";
+        return $"{GroupOf(stored)}/{stored.Plural}";
     }
 
     /// <summary>The key of one object.</summary>
     public static byte[] Of(ResourceKey key) => Of(key.Resource, key.Namespace, key.Name);
 
     /// <summary>The key of one object.</summary>
-    public static byte[] Of(ResourceDescriptor resource, string? @namespace, string name) =>
-        Encoding.UTF8.GetBytes(
-            @namespace is null
-                ? $"{Root}{FeedName(resource)}/{name}"
-                : $"{Root}{FeedName(resource)}/{@namespace}/{name}");
+    public static byte[] Of(ResourceDescriptor resource, string? @namespace, string name)
+    {
+        var stored = Spellings.StoredAs(resource);
+        return Encoding.UTF8.GetBytes(string.Concat(
+            Root, GroupOf(stored), "/", stored.Plural, "/", @namespace, @namespace is null ? "" : "/", name));
+    }
 
     /// <summary>The common beginning of the keys of a kind, or of a kind in one namespace.</summary>
     /// <param name="namespace">Null: all namespaces, or a cluster-scoped kind.</param>
@@ -48,31 +48,23 @@ public static class ObjectKeys
         return end;
     }
 
-    /// <summary>Splits a key; false for keys that are not objects.</summary>
-    /// <param name="feedName">Such as <c>batch/jobs</c>.</param>
-    /// <param name="path"><c>name</c>, or <c>namespace/name</c>.</param>
-    public static bool TrySplit(
-        ReadOnlySpan<byte> key, [NotNullWhen(true)] out string? feedName, [NotNullWhen(true)] out string? path)
+    /// <summary>The <see cref="FeedName"/> in a key; null for keys that are not objects.</summary>
+    public static string? FeedNameOf(ReadOnlySpan<byte> key)
     {
-        feedName = null;
-        path = null;
-        if (!key.StartsWith("/registry/"u8)) return false;
+        if (!key.StartsWith("/registry/"u8)) return null;
         var rest = key[Root.Length..];
         var first = rest.IndexOf((byte)'/');
-        if (first < 0) return false;
+        if (first < 0) return null;
         var second = rest[(first + 1)..].IndexOf((byte)'/');
-        if (second < 0) return false;
-        var split = first + 1 + second;
-        feedName = Encoding.UTF8.GetString(rest[..split]);
-        path = Encoding.UTF8.GetString(rest[(split + 1)..]);
-        return path.Length > 0;
+        var end = first + 1 + second;
+        return second < 0 || end == rest.Length - 1 ? null : SharedTexts.Of(rest[..end]);
     }
 
     /// <summary>Whether a key of a kind's range names an object: with a namespace exactly when the kind has
     /// one.</summary>
     public static bool IsOf(ResourceDescriptor resource, ReadOnlySpan<byte> key)
     {
-        var path = key[(Root.Length + FeedName(resource).Length + 1)..];
+        var path = PathOf(resource, key);
         var slash = path.IndexOf((byte)'/');
         if (!resource.IsNamespaced) return path.Length > 0 && slash < 0;
         return slash > 0 && slash < path.Length - 1 && path[(slash + 1)..].IndexOf((byte)'/') < 0;
@@ -81,10 +73,19 @@ public static class ObjectKeys
     /// <summary>Namespace and name of a key of a known kind.</summary>
     public static (string? Namespace, string Name) NameOf(ResourceDescriptor resource, ReadOnlySpan<byte> key)
     {
-        var path = key[(Root.Length + FeedName(resource).Length + 1)..];
+        var path = PathOf(resource, key);
         if (!resource.IsNamespaced) return (null, Encoding.UTF8.GetString(path));
         var slash = path.IndexOf((byte)'/');
         Invariant.That(slash > 0);
         return (SharedTexts.Of(path[..slash]), Encoding.UTF8.GetString(path[(slash + 1)..]));
     }
+
+    // Name, or namespace/name.
+    private static ReadOnlySpan<byte> PathOf(ResourceDescriptor resource, ReadOnlySpan<byte> key)
+    {
+        var stored = Spellings.StoredAs(resource);
+        return key[(Root.Length + GroupOf(stored).Length + 1 + stored.Plural.Length + 1)..];
+    }
+
+    private static string GroupOf(ResourceDescriptor stored) => stored.Group.Length == 0 ? "core" : stored.Group;
 }

@@ -131,7 +131,7 @@ internal sealed class WatchFeeds : IAsyncDisposable
     {
         foreach (var change in changes)
         {
-            if (!ObjectKeys.TrySplit(change.Key.Span, out var feedName, out _)) continue;
+            if (ObjectKeys.FeedNameOf(change.Key.Span) is not { } feedName) continue;
             if (feedName == Definitions && RedefinedBy(change) is { } redefined) _redefined.Add(redefined);
             if (!_feeds.TryGetValue(feedName, out var feed)) continue;
 

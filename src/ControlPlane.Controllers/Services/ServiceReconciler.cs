@@ -40,7 +40,10 @@ public sealed class ServiceReconciler : IReconciler<Service>
         return plan;
     }
 
-    private static IEnumerable<ObjectName> Selecting(Pod pod, World world) => world.All<Service>(pod.Metadata.Namespace)
-        .Where(service => service.Selects(pod.Metadata.Labels))
-        .Select(service => new ObjectName(service.Metadata.Namespace, service.Metadata.Name));
+    // A pod without an address is no backend. One that has just lost it is also asked about as it was before.
+    private static IEnumerable<ObjectName> Selecting(Pod pod, World world) => string.IsNullOrEmpty(pod.Status.PodIP)
+        ? []
+        : world.All<Service>(pod.Metadata.Namespace)
+            .Where(service => service.Selects(pod.Metadata.Labels))
+            .Select(service => new ObjectName(service.Metadata.Namespace, service.Metadata.Name));
 }

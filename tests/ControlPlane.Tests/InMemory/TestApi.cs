@@ -160,7 +160,7 @@ internal sealed class TestApi : ApiGate
 
     private static WatchEvent? ToEvent(Change change)
     {
-        if (!ObjectKeys.TrySplit(change.Key.Span, out var feed, out _)) return null;
+        if (ObjectKeys.FeedNameOf(change.Key.Span) is not { } feed) return null;
         var resource = KindTable.Served.All.First(resource => ObjectKeys.FeedName(resource) == feed);
         var (type, record) = change.Current is not { } current ? (WatchEventType.Deleted, change.Previous!)
             : (change.Previous is null ? WatchEventType.Added : WatchEventType.Modified, current);
