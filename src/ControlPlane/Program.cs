@@ -3,8 +3,8 @@ using ControlPlane.Hosting;
 using ControlPlane.Plugins;
 using ControlPlane.Terminals;
 
-// Two more than processors, so that a snapshot and a long list do not hold up the ticks of the log.
-ThreadPool.SetMinThreads(Environment.ProcessorCount + 2, 1);
+// One more than processors, so that a long list does not hold up the ticks of the log. Each further one costs switches.
+ThreadPool.SetMinThreads(Environment.ProcessorCount + 1, 1);
 var terminal = Terminal.OfProcess();
 // The commands that are a server themselves come first in the help.
 var (server, agent) = (ServerCommand.Create(), AgentCommand.Create());

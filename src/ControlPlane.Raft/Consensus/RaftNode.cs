@@ -78,6 +78,9 @@ public sealed class RaftNode
     /// <summary>The last index compacted away.</summary>
     public LogIndex CompactedTo => Log.Base;
 
+    /// <summary>The size of the entries after it, which are all in memory.</summary>
+    public long LogSizeBytes => Log.SizeBytes;
+
     /// <summary>The newest snapshot, which followers that are too far behind receive.</summary>
     public SnapshotMark Snapshot { get; private set; }
 

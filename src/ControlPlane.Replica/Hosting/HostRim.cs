@@ -116,7 +116,11 @@ internal sealed class HostRim : IReplicaRim, IAsyncDisposable
         });
     }
 
-    public void SaveSnapshot(ReplicaImage image) => InBackground(() =>
+    // On a thread of its own: it takes seconds, and the pool has few threads for the ticks of the log.
+    public void SaveSnapshot(ReplicaImage image) => InBackground(() => Task.Factory.StartNew(
+        () => Save(image), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default));
+
+    private void Save(ReplicaImage image)
     {
         try
         {
@@ -128,9 +132,7 @@ internal sealed class HostRim : IReplicaRim, IAsyncDisposable
             _options.Logger.LogError("no new snapshot: {Problem}", problem.Message);
             _post(new TurnInput.SnapshotNotSaved());
         }
-
-        return Task.CompletedTask;
-    });
+    }
 
     public void CompactLog(LogIndex newBase) => _diskThread.Compact(newBase);
 

@@ -116,6 +116,9 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
     /// <summary>The lowest version level that a member's program may have.</summary>
     public int VersionFloor => _guests.Committed.VersionFloor;
 
+    /// <summary>The size of the log's entries in memory. It grows until a snapshot is saved.</summary>
+    public long LogSizeBytes => _core.LogSizeBytes;
+
     public MemberState State
     {
         get

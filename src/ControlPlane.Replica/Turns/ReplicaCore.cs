@@ -94,6 +94,9 @@ internal sealed class ReplicaCore
     /// <summary>The time that a lease has left by this member's count; any thread.</summary>
     public TimeSpan? LeaseRemaining(LeaseId lease) => _leases.Remaining(lease);
 
+    /// <summary>The size of the entries in memory; any thread.</summary>
+    public long LogSizeBytes => _node.LogSizeBytes;
+
     public int OpenProposalCount => _proposals.Count;
 
     /// <summary>One turn. Ticks in <paramref name="inputs"/> must come last.</summary>

@@ -44,7 +44,8 @@ internal sealed class ServerHost : IAsyncDisposable
             logger: log,
             others: [context => new SchedulingLoop(context), NewPluginHost]);
         _collection = Task.WhenAll(
-            QuietCollection.RunAsync(_stopping.Token), GrowthCollection.RunAsync(_stopping.Token));
+            QuietCollection.RunAsync(_stopping.Token),
+            GrowthCollection.RunAsync(() => opened.Member?.LogSizeBytes ?? 0, _stopping.Token));
         _duties = new LeaderWork(opened.Store, controllers.RunAsync, log).RunAsync(_stopping.Token);
         _renewal = new CertificateRenewal(identity, TimeProvider.System, log).RunAsync(_stopping.Token);
     }
