@@ -44,7 +44,7 @@ internal static class BuiltIns
             new AutoscalerController(context, "horizontal-pod-autoscaler", options.Workers),
             new SweepController(
                 context, "node-controller", options.Nodes.SweepPeriod, [Node.Resource, Pod.Resource],
-                world => NodeLifecycle.Sweep(world, options.Nodes, heartbeats.LastOf), wakes: Node.Resource),
+                heartbeats.Sweep, wakes: Node.Resource),
             new SweepController(
                 context, "pod-garbage-collector-controller", options.PodGarbageSweepPeriod,
                 [Pod.Resource, Node.Resource],

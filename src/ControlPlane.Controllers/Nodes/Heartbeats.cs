@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Leases;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Quantities;
@@ -28,8 +29,16 @@ internal sealed class Heartbeats : IController
 
     public string Name => "node-heartbeat-controller";
 
-    /// <summary>A node that the informer has listed and not handed out yet counts as heard now.</summary>
-    public DateTimeOffset? LastOf(string node) => _pulses.GetValueOrDefault(node)?.HeardAt ?? _time.GetUtcNow();
+    /// <summary>The plan for the nodes that are troubled, or may fall silent before the next sweep. In a large cluster
+    /// a look at all nodes is mostly a wait for memory.</summary>
+    public Plan Sweep(World world)
+    {
+        var lately = world.Now + _options.SweepPeriod - _options.GracePeriod;
+        var doubtful = _pulses.Where(pulse => !pulse.Value.IsUntroubled || pulse.Value.HeardAt <= lately)
+            .Select(pulse => pulse.Key).Order(StringComparer.Ordinal);
+        return NodeLifecycle.Sweep(
+            world, doubtful, _nodes.Cache.Count, _options, name => _pulses.GetValueOrDefault(name)?.HeardAt ?? world.Now);
+    }
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -79,6 +88,7 @@ internal sealed class Heartbeats : IController
 
         var pulse = _pulses.GetOrAdd(change.New.Name, _ => new() { HeardAt = _time.GetUtcNow() });
         pulse.IsReady = node.IsReady;
+        pulse.IsUntroubled = node.IsReady && NodeTaints.IsUntroubled(node);
         // Only the node itself moves its heartbeat time; a condition that this server wrote, or a
         // label that a client set, is no sign of life.
         if (change.Old is null || HeartbeatOf(change.Old.As<Node>()) == HeartbeatOf(node)) return;
@@ -99,6 +109,8 @@ internal sealed class Heartbeats : IController
         }
 
         public bool IsReady { get; set; }
+
+        public bool IsUntroubled { get; set; }
 
         public bool IsLeaseWanted { get; set; }
     }

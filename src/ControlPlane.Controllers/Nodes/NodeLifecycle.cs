@@ -17,15 +17,16 @@ internal static class NodeLifecycle
     private static readonly ImmutableArray<string> ToldByAgents =
         ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure"];
 
-    /// <summary>One look at all nodes.</summary>
+    /// <summary>One look at the nodes that may need a change.</summary>
+    /// <param name="doubtful">Their names, in order. All others are untroubled and were heard lately.</param>
+    /// <param name="nodeCount">Of the whole cluster.</param>
     /// <param name="lastHeard">When a node was last heard of; null: never.</param>
-    public static Plan Sweep(World world, NodeOptions options, Func<string, DateTimeOffset?> lastHeard)
+    public static Plan Sweep(World world, IEnumerable<string> doubtful, int nodeCount, NodeOptions options,
+        Func<string, DateTimeOffset?> lastHeard)
     {
         var plan = new Plan();
-        var nodeCount = 0;
-        // A look at a node of a large cluster is mostly a wait for memory, so the untroubled ones get only one.
         var troubled = new List<(Node Node, ImmutableArray<Condition> Conditions)>();
-        foreach (var node in world.All<Node>())
+        foreach (var node in doubtful.Select(name => world.Get<Node>(null, name)).OfType<Node>())
         {
             plan.Consider(node, () =>
             {
@@ -34,8 +35,6 @@ internal static class NodeLifecycle
                 {
                     troubled.Add((node, conditions));
                 }
-
-                nodeCount++;
             });
         }
 

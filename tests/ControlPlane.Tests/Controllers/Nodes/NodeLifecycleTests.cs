@@ -171,7 +171,7 @@ public sealed class NodeLifecycleTests
     {
         AddNodes(3);
         _time.Advance(TimeSpan.FromSeconds(50));
-        var plan = NodeLifecycle.Sweep(new ApiWorld(_api, _time.GetUtcNow()), _options, name => name switch
+        var plan = Sweep(name => name switch
         {
             "n0" => throw new OverflowException("planted"),
             "n1" => Start,
@@ -195,12 +195,17 @@ public sealed class NodeLifecycleTests
     {
         _time.Advance(TimeSpan.FromSeconds(seconds));
         foreach (var node in _api.All<Node>().Skip(silent)) _heard[node.Metadata.Name] = _time.GetUtcNow();
-        var plan = NodeLifecycle.Sweep(new ApiWorld(_api, _time.GetUtcNow()), _options,
-            name => _heard.TryGetValue(name, out var time) ? time : null);
+        var plan = Sweep(name => _heard.TryGetValue(name, out var time) ? time : null);
         var outcomes = await new PlanExecutor(_api, new(_api, _time, NullLogger.Instance), "node-controller")
             .CarryOutByObjectAsync(plan, CancellationToken.None);
         Assert.All(outcomes, outcome => Assert.IsType<PlanOutcome.Carried>(outcome));
         return plan;
+    }
+
+    private Plan Sweep(Func<string, DateTimeOffset?> lastHeard)
+    {
+        var names = _api.All<Node>().Select(node => node.Metadata.Name).ToList();
+        return NodeLifecycle.Sweep(new ApiWorld(_api, _time.GetUtcNow()), names, names.Count, _options, lastHeard);
     }
 
     private void AddNodes(int count)
