@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Threading.Channels;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Pods;
@@ -20,7 +19,7 @@ internal sealed class PodRunner : IAsyncDisposable
 
     private static readonly TimeSpan TroubleRetryInterval = TimeSpan.FromSeconds(10);
 
-    private readonly ConcurrentDictionary<string, PodActor> _actors = new();
+    private readonly LockedMap<string, PodActor> _actors = new();
 
     // Unbounded, but an actor is in it at most once.
     private readonly Channel<PodActor> _ready = Channel.CreateUnbounded<PodActor>();
@@ -51,18 +50,15 @@ internal sealed class PodRunner : IAsyncDisposable
 
     public int Count => _actors.Count;
 
-    public IReadOnlyCollection<PodActor> Actors => (IReadOnlyCollection<PodActor>)_actors.Values;
+    public IReadOnlyCollection<PodActor> Actors => _actors.All();
 
     /// <summary>Null when this agent does not hold the pod.</summary>
-    public PodActor? Find(string uid) => _actors.GetValueOrDefault(uid);
+    public PodActor? Find(string uid) => _actors.Find(uid);
 
     /// <summary>The API shows this pod on one of our nodes.</summary>
     public void Observe(Pod pod)
     {
-        if (!_actors.TryGetValue(pod.Metadata.Uid, out var actor))
-        {
-            actor = _actors.GetOrAdd(pod.Metadata.Uid, _ => new(pod));
-        }
+        var actor = Find(pod.Metadata.Uid) ?? _actors.FindOrAdd(pod.Metadata.Uid, new(pod));
 
         // A server that is behind, or was restored, may show the pod without a container that already runs in it.
         var added = actor.Pod.Spec.EphemeralContainers;
@@ -75,7 +71,7 @@ internal sealed class PodRunner : IAsyncDisposable
     /// removed.</summary>
     public void ObserveGone(string uid)
     {
-        if (!_actors.TryGetValue(uid, out var actor)) return;
+        if (Find(uid) is not { } actor) return;
         actor.Tell(new PodInput.Stop(StopCause.Gone, PodMachine.GraceOf(actor.Pod)));
         Enqueue(actor);
     }
@@ -87,13 +83,13 @@ internal sealed class PodRunner : IAsyncDisposable
     /// have ended and the API was told, or the token is cancelled.</summary>
     public async Task StopAllAsync(CancellationToken cancellationToken)
     {
-        foreach (var actor in _actors.Values)
+        foreach (var actor in Actors)
         {
             actor.Tell(new PodInput.Stop(StopCause.AgentStops, PodMachine.GraceOf(actor.Pod)));
             Enqueue(actor);
         }
 
-        while (_actors.Values.Any(actor => actor.State is not { } state || !IsAtRest(state)))
+        while (Actors.Any(actor => actor.State is not { } state || !IsAtRest(state)))
         {
             await Task.Delay(TimeSpan.FromMilliseconds(20), _time, cancellationToken);
         }
@@ -208,7 +204,7 @@ internal sealed class PodRunner : IAsyncDisposable
         _probes?.Observe(actor, news => Report(actor, news));
         if (state is { IsOver: true, Stop.Cause: StopCause.Gone })
         {
-            _actors.TryRemove(actor.Uid, out _);
+            _actors.Remove(actor.Uid);
             _runtime.Forget(pod);
         }
     }

@@ -1,5 +1,4 @@
-using System.Buffers.Binary;
-using System.Security.Cryptography;
+using System.IO.Hashing;
 using System.Threading.Channels;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Clients;
@@ -118,7 +117,7 @@ internal sealed class StatusWriter : IAsyncDisposable
             if (!actor.IsForeign)
             {
                 var status = StatusOf(pod, state);
-                var digest = BinaryPrimitives.ReadUInt128LittleEndian(SHA256.HashData(status));
+                var digest = XxHash128.HashToUInt128(status);
                 if (actor.WrittenStatus != digest || IsContradicted(pod, state))
                 {
                     await _client.ReportAsync(key, status, cancellationToken);

@@ -1,8 +1,8 @@
-using System.Collections.Concurrent;
 using System.Globalization;
 using System.Text;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Running;
 using ControlPlane.Agent.Runtimes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
@@ -18,7 +18,7 @@ internal sealed class SimulatedRuntime : IContainerRuntime
 
     public const string ExitCodeAnnotation = "controlplane.dev/exit-code";
 
-    private readonly ConcurrentDictionary<(string Uid, int Container), Run> _runs = new();
+    private readonly LockedMap<(string Uid, int Container), Run> _runs = new();
     private readonly Deadlines _deadlines;
     private readonly TimeProvider _time;
     private readonly TimeSpan _runTime;
@@ -43,7 +43,7 @@ internal sealed class SimulatedRuntime : IContainerRuntime
 
     public void Signal(Pod pod, int container, int attempt, bool isKill)
     {
-        if (_runs.TryGetValue((pod.Metadata.Uid, container), out var run) && run.Attempt == attempt)
+        if (_runs.Find((pod.Metadata.Uid, container)) is { } run && run.Attempt == attempt)
         {
             End(pod.Metadata.Uid, container, run, isKill ? 137 : 143);
         }
@@ -92,7 +92,7 @@ internal sealed class SimulatedRuntime : IContainerRuntime
     {
         for (var container = 0; container < pod.Spec.InitContainers.Length + pod.Spec.Containers.Length; container++)
         {
-            _runs.TryRemove((pod.Metadata.Uid, container), out _);
+            _runs.Remove((pod.Metadata.Uid, container));
         }
     }
 
@@ -122,7 +122,7 @@ internal sealed class SimulatedRuntime : IContainerRuntime
     private void Play(Pod pod, int container, int attempt, DateTimeOffset startedAt, Action<PodInput> report)
     {
         var run = new Run(attempt, report);
-        _runs[(pod.Metadata.Uid, container)] = run;
+        _runs.Set((pod.Metadata.Uid, container), run);
         if (RunTimeOf(pod, container, _runTime) is not { } lasts) return;
         var isMain = container >= pod.Spec.InitContainers.Length;
         var exitCode = isMain && int.TryParse(pod.Metadata.Annotations?.GetValueOrDefault(ExitCodeAnnotation),
@@ -134,7 +134,7 @@ internal sealed class SimulatedRuntime : IContainerRuntime
     private void End(string uid, int container, Run run, int exitCode)
     {
         // The call that takes the run out ends it; a deadline that comes after a signal finds nothing.
-        if (_runs.TryRemove(KeyValuePair.Create((uid, container), run)))
+        if (_runs.TryRemove((uid, container), run))
         {
             run.Report(new PodInput.Exited(container, run.Attempt, exitCode, _time.GetUtcNow()));
         }

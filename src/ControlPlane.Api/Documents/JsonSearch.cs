@@ -1,4 +1,5 @@
 using System.Numerics;
+using System.Runtime.CompilerServices;
 using System.Runtime.Intrinsics;
 using System.Text;
 using System.Text.Json;
@@ -112,7 +113,7 @@ public static class JsonSearch
     {
         var end = 1 + json[1..].IndexOfAny((byte)'"', (byte)'\\');
         isEscaped = json[end] == '\\';
-        return json[..(isEscaped ? LengthOf(json) : end + 1)];
+        return json[..(isEscaped ? LengthOfText(json) : end + 1)];
     }
 
     private static bool Says(ReadOnlySpan<byte> quoted, bool isEscaped, ReadOnlySpan<byte> text) =>
@@ -133,37 +134,93 @@ public static class JsonSearch
     }
 
     // Of the value that the bytes begin with.
-    private static int LengthOf(ReadOnlySpan<byte> json)
+    private static int LengthOf(ReadOnlySpan<byte> json) => json switch
     {
-        if (json.IsEmpty) return 0;
-        if (json[0] is not ((byte)'"' or (byte)'{' or (byte)'[')) return json.IndexOfAny(",} \t\r\n"u8);
-        var (depth, isInText, escaped) = (0, false, -1);
+        [] => 0,
+        [(byte)'"', ..] => LengthOfText(json),
+        [(byte)'{' or (byte)'[', ..] => LengthOfNested(json),
+        _ => json.IndexOfAny(",} \t\r\n"u8),
+    };
+
+    private static int LengthOfText(ReadOnlySpan<byte> json)
+    {
+        var at = 1;
+        while (json[at += json[at..].IndexOfAny((byte)'"', (byte)'\\')] == '\\') at += 2;
+        return at + 1;
+    }
+
+    // Reads blocks of 32 bytes. Each number stands for a block, with one bit a byte.
+    private static int LengthOfNested(ReadOnlySpan<byte> json)
+    {
+        var (depth, inText, escaped) = (0, 0U, 0UL);
         for (var block = 0; block < json.Length; block += Vector256<byte>.Count)
         {
-            for (var marks = MarksOf(json[block..]); marks != 0; marks &= marks - 1)
+            var bytes = json.Length - block >= Vector256<byte>.Count
+                ? Vector256.Create(json[block..])
+                : Padded(json[block..]);
+
+            // The last byte of the block before may escape the first of this one, or lie within a text.
+            escaped = Escaped(PlacesOf(bytes, '\\'), escaped >> 32);
+            inText = BetweenPairs(PlacesOf(bytes, '"') & ~(uint)escaped) ^ (uint)((int)inText >> 31);
+
+            // With this bit set, [ and ] become { and }.
+            bytes |= Vector256.Create((byte)0x20);
+            var (opening, closing) = (PlacesOf(bytes, '{') & ~inText, PlacesOf(bytes, '}') & ~inText);
+            if (BitOperations.PopCount(closing) >= depth && LastClosing(opening, closing, depth) is >= 0 and var at)
             {
-                var at = block + BitOperations.TrailingZeroCount(marks);
-                if (at == escaped) continue;
-                var mark = (char)json[at];
-                if (mark == '"') isInText = !isInText;
-                else if (mark == '\\') escaped = at + 1;
-                else if (!isInText) depth += mark is '{' or '[' ? 1 : mark is '}' or ']' ? -1 : 0;
-                if (depth == 0 && !isInText) return at + 1;
+                return block + at + 1;
             }
+
+            depth += BitOperations.PopCount(opening) - BitOperations.PopCount(closing);
         }
 
         return json.Length;
     }
 
-    // One bit for each of the first 32 bytes that may be a quote, a bracket or a backslash.
-    private static uint MarksOf(ReadOnlySpan<byte> json)
+    // The place of the bracket that brings the depth to 0, or -1.
+    private static int LastClosing(uint opening, uint closing, int depth)
     {
-        if (json.Length < Vector256<byte>.Count) return (1U << json.Length) - 1;
-        var bytes = Vector256.Create(json);
+        for (; closing != 0; closing &= closing - 1)
+        {
+            var before = (closing - 1) & ~closing;
+            if (--depth + BitOperations.PopCount(opening & before) == 0) return BitOperations.PopCount(before);
+        }
 
-        // With this bit set, [ \ ] become { | }, which stand side by side.
-        var distance = (bytes | Vector256.Create((byte)0x20)) - Vector256.Create((byte)'{');
-        return (Vector256.LessThan(distance, Vector256.Create((byte)3))
-            | Vector256.Equals(bytes, Vector256.Create((byte)'"'))).ExtractMostSignificantBits();
+        return -1;
+    }
+
+    // Adds each byte behind a backslash that is not escaped itself.
+    private static ulong Escaped(ulong backslashes, ulong escaped)
+    {
+        while ((backslashes &= ~escaped) != 0)
+        {
+            escaped |= 2UL << BitOperations.TrailingZeroCount(backslashes);
+            backslashes &= backslashes - 1;
+        }
+
+        return escaped;
+    }
+
+    // The bytes that have an odd number of quotes up to them.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static uint BetweenPairs(uint quotes)
+    {
+        quotes ^= quotes << 1;
+        quotes ^= quotes << 2;
+        quotes ^= quotes << 4;
+        quotes ^= quotes << 8;
+        return quotes ^ (quotes << 16);
+    }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private static uint PlacesOf(Vector256<byte> bytes, char wanted) =>
+        Vector256.Equals(bytes, Vector256.Create((byte)wanted)).ExtractMostSignificantBits();
+
+    private static Vector256<byte> Padded(ReadOnlySpan<byte> last)
+    {
+        Span<byte> block = stackalloc byte[Vector256<byte>.Count];
+        block.Clear();
+        last.CopyTo(block);
+        return Vector256.Create<byte>(block);
     }
 }

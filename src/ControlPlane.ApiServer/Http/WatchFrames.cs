@@ -29,6 +29,9 @@ internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, 
     // among these make more events than the watch has sent.
     private const int PieceSizeBytes = 256 * 1024, PiecesPerTurn = 4;
 
+    private static readonly byte[][] JsonHeads = [.. Enum.GetValues<WatchEventType>()
+        .Select(byte[] (type) => [.. "{\"type\":\""u8, .. NameOf(type), .. "\",\"object\":"u8])];
+
     private readonly bool _isPlainJson = form is { Shape: AnswerShape.Object, Media: not MediaKind.Protobuf };
     private bool _hasColumns;
     private int _pieceCount;
@@ -147,12 +150,9 @@ internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, 
             ? ProtobufTranscoder.TryEncode(document) ?? []
             : AnswerWriter.ToJson(document, isPretty: false);
 
-    private static void BeginJson(IBufferWriter<byte> output, WatchEventType type)
-    {
-        output.Write("{\"type\":\""u8);
-        output.Write(NameOf(type));
-        output.Write("\",\"object\":"u8);
-    }
+    // In one piece: each write to a connection takes its lock twice.
+    private static void BeginJson(IBufferWriter<byte> output, WatchEventType type) =>
+        output.Write(JsonHeads[(int)type]);
 
     private static void BeginProtobuf(IBufferWriter<byte> output, ReadOnlySpan<byte> type, int length)
     {

@@ -15,8 +15,6 @@ internal sealed class RequestLimits
     // Long enough for a burst to pass; a client that waits longer had better see why.
     private static readonly TimeSpan SeatPatience = TimeSpan.FromSeconds(5);
 
-    private static readonly object ClientItem = new();
-
     private readonly TimeSpan _durationMax;
     private readonly TimeProvider _time;
     private readonly SeatGate _reads;
@@ -50,12 +48,9 @@ internal sealed class RequestLimits
         await using var timer = _time.CreateTimer(
             static state => ((CancellationTokenSource)state!).Cancel(), ending, _durationMax, Timeout.InfiniteTimeSpan);
         http.RequestAborted = ending.Token;
-        // Many people share an administrator's credentials, so the machine counts too.
-        var client = $"{caller.Name} {http.Connection.RemoteIpAddress}";
-        http.Items[ClientItem] = client;
         try
         {
-            using var seat = await GateFor(http.Request, caller).TakeAsync(client, ending.Token);
+            using var seat = await GateFor(http.Request, caller).TakeAsync(ClientOf(http), ending.Token);
             await serve();
         }
         finally
@@ -80,5 +75,7 @@ internal sealed class RequestLimits
         return isRead ? _reads : _writes;
     }
 
-    private static string ClientOf(HttpContext http) => http.Items[ClientItem] as string ?? "";
+    // Many people share an administrator's credentials, so the machine counts too.
+    private static string ClientOf(HttpContext http) =>
+        http.Caller().Name + " " + http.Connection.RemoteIpAddress?.ToString();
 }

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Text.Json;
+using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Controllers.Runtime;
 
@@ -42,24 +43,14 @@ internal sealed record Lineage(ImmutableArray<Lineage.Owner> Owners, ImmutableAr
     /// <summary>Reads the metadata of an object; the rest of the document is skipped.</summary>
     public static Lineage Read(ReadOnlySpan<byte> json)
     {
+        var metadata = JsonSearch.Find(json, "metadata"u8);
+
         // Three vectorised searches cost less than the first tokens of a parse.
-        if (json.IndexOf("ownerReferences"u8) < 0 && json.IndexOf("finalizers"u8) < 0
-            && json.IndexOf("deletionTimestamp"u8) < 0) return None;
-        var reader = new Utf8JsonReader(json);
-        if (!reader.Read() || reader.TokenType != JsonTokenType.StartObject) return None;
-        while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
-        {
-            if (reader.ValueTextEquals("metadata"u8))
-            {
-                reader.Read();
-                return ReadMetadata(ref reader);
-            }
-
-            reader.Read();
-            reader.Skip();
-        }
-
-        return None;
+        if (metadata.IndexOf("ownerReferences"u8) < 0 && metadata.IndexOf("finalizers"u8) < 0
+            && metadata.IndexOf("deletionTimestamp"u8) < 0) return None;
+        var reader = new Utf8JsonReader(metadata);
+        reader.Read();
+        return ReadMetadata(ref reader);
     }
 
     private static Lineage ReadMetadata(ref Utf8JsonReader reader)

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
 using ControlPlane.Store.Leases;
@@ -95,14 +94,14 @@ internal static class CommandCodec
                 return ReadParts(ref reader);
             case 2:
                 Pack.ExpectFields(tag, count, 1);
-                return new Batch([.. Pack.ReadList(ref reader, ReadTransaction)]);
+                return new Batch(Pack.ReadList(ref reader, ReadTransaction));
             case 3:
                 Pack.ExpectFields(tag, count, 2);
                 return new GrantLease(new LeaseId(reader.ReadInt64()), reader.ReadInt64());
             case 4:
                 Pack.ExpectFields(tag, count, 1);
                 return new RenewLeases(
-                    [.. Pack.ReadList(ref reader, static (ref MessagePackReader r) => new LeaseId(r.ReadInt64()))]);
+                    Pack.ReadList(ref reader, static (ref MessagePackReader r) => new LeaseId(r.ReadInt64())));
             case 5:
                 Pack.ExpectFields(tag, count, 1);
                 return new RevokeLease(new LeaseId(reader.ReadInt64()));
@@ -111,18 +110,18 @@ internal static class CommandCodec
                 return new Compact(new Revision(reader.ReadInt64()));
             case 7:
                 Pack.ExpectFields(tag, count, 1);
-                return new ExpireLeases([.. Pack.ReadList(ref reader, static (ref MessagePackReader r) =>
+                return new ExpireLeases(Pack.ReadList(ref reader, static (ref MessagePackReader r) =>
                 {
                     Pack.Expect(ref r, 2);
                     return ReadSighting(ref r);
-                })]);
+                }));
             case 8:
                 Pack.ExpectFields(tag, count, 1);
-                return new CheckpointLeases([.. Pack.ReadList(ref reader, static (ref MessagePackReader r) =>
+                return new CheckpointLeases(Pack.ReadList(ref reader, static (ref MessagePackReader r) =>
                 {
                     Pack.Expect(ref r, 3);
                     return new LeaseCheckpoint(ReadSighting(ref r), r.ReadInt64());
-                })]);
+                }));
             case 9:
                 Pack.ExpectFields(tag, count, 1);
                 return new SetQuota(reader.ReadInt64());
@@ -178,9 +177,9 @@ internal static class CommandCodec
 
     private static Transaction ReadParts(ref MessagePackReader reader)
     {
-        ImmutableArray<Compare> compares = [.. Pack.ReadList(ref reader, ReadCompare)];
-        ImmutableArray<Operation> success = [.. Pack.ReadList(ref reader, ReadOperation)];
-        return new Transaction(compares, success, [.. Pack.ReadList(ref reader, ReadOperation)]);
+        var compares = Pack.ReadList(ref reader, ReadCompare);
+        var success = Pack.ReadList(ref reader, ReadOperation);
+        return new Transaction(compares, success, Pack.ReadList(ref reader, ReadOperation));
     }
 
     private static void WriteCompare(ref MessagePackWriter writer, Compare compare)

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using ControlPlane.Raft;
 using ControlPlane.Raft.Entries;
 using ControlPlane.Raft.Membership;
@@ -103,12 +102,11 @@ internal static class EntryCodec
     public static Configuration ReadConfiguration(ref MessagePackReader reader)
     {
         var isLong = Pack.ExpectOneOf(ref reader, 3, 5) == 5;
-        ImmutableArray<Member> voters = [.. Pack.ReadList(ref reader, ReadMember)];
-        ImmutableArray<Member> outgoing = [.. Pack.ReadList(ref reader, ReadMember)];
-        var configuration = new Configuration(voters, outgoing, [.. Pack.ReadList(ref reader, ReadMember)]);
+        var voters = Pack.ReadList(ref reader, ReadMember);
+        var outgoing = Pack.ReadList(ref reader, ReadMember);
+        var configuration = new Configuration(voters, outgoing, Pack.ReadList(ref reader, ReadMember));
         if (!isLong) return configuration;
-        ImmutableArray<ReplicaId> removed = [
-            .. Pack.ReadList(ref reader, static (ref MessagePackReader r) => new ReplicaId(r.ReadUInt64()))];
+        var removed = Pack.ReadList(ref reader, static (ref MessagePackReader r) => new ReplicaId(r.ReadUInt64()));
         return configuration with { Removed = removed, VersionFloor = reader.ReadInt32() };
     }
 

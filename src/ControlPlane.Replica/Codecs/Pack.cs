@@ -1,4 +1,6 @@
 using System.Buffers;
+using System.Collections.Immutable;
+using System.Runtime.InteropServices;
 using MessagePack;
 
 namespace ControlPlane.Replica.Codecs;
@@ -115,14 +117,21 @@ internal static class Pack
         else writer.WriteNil();
     }
 
-    public static List<T> ReadList<T>(ref MessagePackReader reader, Reading<T> reading)
+    public static ImmutableArray<T> ReadList<T>(ref MessagePackReader reader, Reading<T> reading)
     {
         // The header is checked against the bytes that are there, so that a damaged count cannot ask for more memory
         // than the input has bytes.
         var count = reader.ReadArrayHeader();
-        var list = new List<T>(count);
-        for (var i = 0; i < count; i++) list.Add(reading(ref reader));
-        return list;
+        if (count == 0) return [];
+        var list = new T[count];
+        for (var i = 0; i < count; i++) list[i] = reading(ref reader);
+        return ImmutableCollectionsMarshal.AsImmutableArray(list);
+    }
+
+    public static void WriteList<T>(ref MessagePackWriter writer, ImmutableArray<T> list, Writing<T> writing)
+    {
+        writer.WriteArrayHeader(list.Length);
+        foreach (var item in list) writing(ref writer, item);
     }
 
     public static void WriteList<T>(ref MessagePackWriter writer, IReadOnlyCollection<T> list, Writing<T> writing)

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Collections.Immutable;
 using ControlPlane.Replica.Codecs;
 using ControlPlane.Replica.Turns;
 using ControlPlane.Store;
@@ -201,9 +202,9 @@ internal static class SnapshotCodec
         return runs;
     }
 
-    private static IEnumerable<ulong> NumbersOf(List<ulong> runs)
+    private static IEnumerable<ulong> NumbersOf(ImmutableArray<ulong> runs)
     {
-        for (var at = 0; at + 1 < runs.Count; at += 2)
+        for (var at = 0; at + 1 < runs.Length; at += 2)
         {
             for (ulong offset = 0; offset < runs[at + 1]; offset++) yield return runs[at] + offset;
         }
@@ -227,7 +228,7 @@ internal static class SnapshotCodec
             2 => Pack.ReadList(ref reader, ReadLease),
             _ => [],
         };
-        var leaseCount = version <= 2 ? leases.Count : reader.ReadInt32();
+        var leaseCount = version <= 2 ? leases.Length : reader.ReadInt32();
         var store = new StoreHead(revision, floor)
         {
             LeaseRenewals = renewals,
@@ -239,11 +240,11 @@ internal static class SnapshotCodec
             ? Pack.ReadList(
                 ref reader, static (ref MessagePackReader r) => ReadSession(ref r, static numbers => numbers))
             : Pack.ReadList(ref reader, static (ref MessagePackReader r) => ReadSession(ref r, NumbersOf));
-        return new Head(store, leases, leaseCount, sessions, reader.ReadInt64(), reader.ReadUInt64());
+        return new Head(store, [.. leases], leaseCount, sessions, reader.ReadInt64(), reader.ReadUInt64());
     }
 
     private static SessionRecord ReadSession(
-        ref MessagePackReader reader, Func<List<ulong>, IEnumerable<ulong>> sequencesOf)
+        ref MessagePackReader reader, Func<ImmutableArray<ulong>, IEnumerable<ulong>> sequencesOf)
     {
         Pack.Expect(ref reader, 4);
         return new SessionRecord(new MemberId(reader.ReadUInt64()), reader.ReadUInt64(), reader.ReadUInt64(),
@@ -291,7 +292,7 @@ internal static class SnapshotCodec
         writer.Flush();
     }
 
-    private static List<Record> ReadRecords(ref MessagePackReader reader) =>
+    private static ImmutableArray<Record> ReadRecords(ref MessagePackReader reader) =>
         Pack.ReadList(ref reader, static (ref MessagePackReader r) =>
     {
         Pack.Expect(ref r, 6);
@@ -302,6 +303,6 @@ internal static class SnapshotCodec
 
     /// <param name="Leases">Those that were read with the head: until version 3 all of them.</param>
     private sealed record Head(
-        StoreHead Store, List<Lease> Leases, int LeaseCount, List<SessionRecord> Sessions, long KeyCount,
+        StoreHead Store, List<Lease> Leases, int LeaseCount, ImmutableArray<SessionRecord> Sessions, long KeyCount,
         ulong StateHash);
 }

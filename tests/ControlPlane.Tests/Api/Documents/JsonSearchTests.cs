@@ -53,6 +53,22 @@ public sealed class JsonSearchTests
         };
     }
 
+    [Fact]
+    public void Backslashes_and_brackets_count_rightly_at_every_place_of_a_block()
+    {
+        for (var lead = 0; lead < 70; lead++)
+        {
+            for (var count = 0; count < 70; count++)
+            {
+                // An odd number of backslashes escapes the quote behind them, and the text goes on.
+                var text = new string('x', lead) + new string('\\', count) + (count % 2 == 1 ? "\"]}" : "");
+                var value = $"{new string('[', count + 1)}\"{text}\"{new string(']', count + 1)}";
+                var json = Encoding.UTF8.GetBytes($$"""{"a":{{value}},"b":["}"]}""");
+                Assert.Equal(value, Encoding.UTF8.GetString(JsonSearch.Find(json, "a"u8)));
+            }
+        }
+    }
+
     [Theory]
     [InlineData("""{"spec":{"a":{"node":"inner"}},"node":"outer"}""", "")]
     [InlineData("""{"spec":[{"node":"listed"}]}""", "")]
