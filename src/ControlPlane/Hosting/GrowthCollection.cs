@@ -11,8 +11,8 @@ internal static class GrowthCollection
     // Below this, the garbage is not worth the processor time.
     private const long HeapBytesMin = 1L << 30;
 
-    // Smaller: less memory, and more time in collections.
-    private const double GrowthMax = 1.3;
+    // Smaller: less memory, and more time in collections. A store that fills grows by some 30 % between two snapshots.
+    private const double GrowthMax = 1.4;
 
     public static async Task RunAsync(Func<long> logSizeBytes, CancellationToken cancellationToken)
     {
