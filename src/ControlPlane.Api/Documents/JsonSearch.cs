@@ -144,9 +144,16 @@ public static class JsonSearch
 
     private static int LengthOfText(ReadOnlySpan<byte> json)
     {
-        var at = 1;
-        while (json[at += json[at..].IndexOfAny((byte)'"', (byte)'\\')] == '\\') at += 2;
-        return at + 1;
+        // Each round ends at a backslash, and the next begins behind the byte that it escapes.
+        for (var at = 1; at < json.Length; at += 2)
+        {
+            var plainLength = json[at..].IndexOfAny((byte)'"', (byte)'\\');
+            if (plainLength < 0) break;
+            at += plainLength;
+            if (json[at] == '"') return at + 1;
+        }
+
+        return json.Length;
     }
 
     // Reads blocks of 32 bytes. Each number stands for a block, with one bit a byte.

@@ -36,8 +36,8 @@ internal sealed class Heartbeats : IController
         var lately = world.Now + _options.SweepPeriod - _options.GracePeriod;
         var doubtful = _pulses.Where(pulse => !pulse.Value.IsUntroubled || pulse.Value.HeardAt <= lately)
             .Select(pulse => pulse.Key).Order(StringComparer.Ordinal);
-        return NodeLifecycle.Sweep(
-            world, doubtful, _nodes.Cache.Count, _options, name => _pulses.GetValueOrDefault(name)?.HeardAt ?? world.Now);
+        return NodeLifecycle.Sweep(world, doubtful, _nodes.Cache.Count, _options,
+            name => _pulses.GetValueOrDefault(name)?.HeardAt ?? world.Now);
     }
 
     public async Task RunAsync(CancellationToken cancellationToken)
