@@ -81,8 +81,10 @@ internal sealed class CustomKinds : IController
 
     private async Task UpdateAsync(CancellationToken cancellationToken)
     {
-        var wanted = _definitions.Cache.All().Select(CustomDefinition.Read)
+        var definitions = _definitions.Cache;
+        var wanted = definitions.All().Select(CustomDefinition.Read)
             .OfType<CustomDefinition>().ToDictionary(definition => definition.Name);
+        var inherited = new Dictionary<string, IReadOnlyList<ResourceObject>>();
         foreach (var (name, followed) in _followed)
         {
             // An informer that has fallen throws here, and the controllers start anew.
@@ -95,47 +97,70 @@ internal sealed class CustomKinds : IController
 
             _followed = _followed.Remove(name);
             await followed.StopAsync();
+            IReadOnlyList<ResourceObject> known = [.. followed.Inherited, .. followed.Informer.Cache.All()];
+            if (wanted.ContainsKey(name)) inherited[name] = known;
             // A definition goes after its last object. Its informer may not have heard of that object's end.
-            if (_definitions.Cache.Get(null, name) is not null) continue;
-            foreach (var gone in followed.Informer.Cache.All()) _follow(new(gone, null));
+            else if (definitions.Get(null, name) is null) TellGone(known);
         }
 
         foreach (var (name, definition) in wanted)
         {
             var informer = _context.Informers.MakeFor(definition.Stored);
             informer.OnChange(_follow);
-            _followed = _followed.Add(
-                name, new Followed(definition.Fingerprint, informer, _changed, cancellationToken));
-            _ = informer.WhenSynced(cancellationToken).ContinueWith(
-                _ => _joined(), CancellationToken.None, TaskContinuationOptions.OnlyOnRanToCompletion,
-                TaskScheduler.Default);
+            var followed = new Followed(definition.Fingerprint, informer, cancellationToken)
+            {
+                Inherited = inherited.GetValueOrDefault(name, []),
+            };
+
+            // In this order: a worker that is told of an object and finds no informer takes the object for gone.
+            _followed = _followed.Add(name, followed);
+            followed.Start(_changed, Join);
         }
     }
 
-    /// <summary>An informer at work.</summary>
-    private sealed class Followed
+    // No informer has heard of the objects that were deleted between the end of one and the first list of the next.
+    private void Join(Followed followed)
     {
-        private readonly CancellationTokenSource _stopping;
-        private readonly Task _running;
+        var cache = followed.Informer.Cache;
+        TellGone(followed.Inherited.Where(known => cache.Get(known.Namespace, known.Name)?.Uid != known.Uid));
+        followed.Inherited = [];
+        _joined();
+    }
+
+    private void TellGone(IEnumerable<ResourceObject> objects)
+    {
+        foreach (var gone in objects) _follow(new(gone, null));
+    }
+
+    /// <summary>An informer at work.</summary>
+    private sealed class Followed(string fingerprint, Informer informer, CancellationToken cancellationToken)
+    {
+        private readonly CancellationTokenSource _stopping =
+            CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+
+        private Task _running = Task.CompletedTask;
+
+        public bool HasFallen => _running.IsFaulted;
+
+        public string Fingerprint => fingerprint;
+
+        public Informer Informer => informer;
+
+        /// <summary>The objects that earlier informers of the kind knew, until this one has listed.</summary>
+        public IReadOnlyList<ResourceObject> Inherited { get; set; } = [];
 
         /// <param name="fallen">Released should the informer fall.</param>
-        public Followed(
-            string fingerprint, Informer informer, SemaphoreSlim fallen, CancellationToken cancellationToken)
+        /// <param name="listed">Called after its first list.</param>
+        public void Start(SemaphoreSlim fallen, Action<Followed> listed)
         {
-            Fingerprint = fingerprint;
-            Informer = informer;
-            _stopping = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
             _running = informer.RunAsync(_stopping.Token);
             _ = _running.ContinueWith(
                 _ => fallen.Release(), CancellationToken.None, TaskContinuationOptions.OnlyOnFaulted,
                 TaskScheduler.Default);
+            _ = informer.WhenSynced(_stopping.Token).ContinueWith(
+                _ => listed(this), CancellationToken.None, TaskContinuationOptions.OnlyOnRanToCompletion,
+                TaskScheduler.Default);
         }
-
-        public bool HasFallen => _running.IsFaulted;
-
-        public string Fingerprint { get; }
-
-        public Informer Informer { get; }
 
         public async Task StopAsync()
         {

@@ -5,7 +5,10 @@ using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers;
+using ControlPlane.Controllers.Definitions;
+using ControlPlane.Controllers.Runtime;
 using ControlPlane.Tests.InMemory;
+using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Tests.Controllers.Definitions;
 
@@ -60,6 +63,39 @@ public sealed class DefinitionDeletionTests : IAsyncLifetime
         await _api.Until(() => _api.Find(first.Key) is null ? _api : null, "the kind is followed");
         _api.Delete(new(CustomResourceDefinition.Resource, null, "sites.example.test"));
         await _api.Until(() => _api.Find(below.Key) is null ? _api : null, "the config map is gone");
+    }
+
+    [Fact]
+    public async Task An_owner_that_goes_while_its_definition_changes_takes_its_dependents_along()
+    {
+        var kind = Define("Site");
+        var owner = Create(kind, "owner");
+        var below = _api.Create(ConfigMap.Resource, Owned("below", owner));
+        var first = Create(kind, "first", """{"finalizers":["foregroundDeletion"]}""");
+        _api.Delete(first.Key);
+        await _api.Until(() => _api.Find(first.Key) is null ? _api : null, "the kind is followed");
+
+        // The informer that knows the owner never hears of its end, and the next one lists after it.
+        var never = new TaskCompletionSource().Task;
+        _api.DelayOf = resource => resource == kind ? never : Task.CompletedTask;
+        _api.Delete(owner.Key);
+        _api.Patch(new(CustomResourceDefinition.Resource, null, "sites.example.test"),
+            JsonNode.Parse("""{"spec":{"names":{"shortNames":["si"]}}}""")!.AsObject());
+        await _api.Until(() => _api.Find(below.Key) is null ? _api : null, "the config map is gone");
+    }
+
+    [Fact]
+    public async Task The_informer_of_a_kind_can_be_found_when_it_tells_of_its_first_object()
+    {
+        var site = Create(Define("Site"), "a");
+        var informers = new InformerSet(_api, TimeProvider.System, NullLogger.Instance);
+        var kinds = new CustomKinds(new(_api, informers, new(_api, TimeProvider.System, NullLogger.Instance),
+            TimeProvider.System, NullLogger.Instance));
+        var isFound = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        kinds.OnChange(_ => isFound.TrySetResult(kinds.Find(site.Resource.Kind) is not null));
+
+        _running = Task.WhenAll(_running, informers.RunAsync(_leadership.Token), kinds.RunAsync(_leadership.Token));
+        Assert.True(await isFound.Task.WaitAsync(TimeSpan.FromSeconds(60), TestContext.Current.CancellationToken));
     }
 
     [Fact]
