@@ -12,7 +12,7 @@ public sealed class RenewableCertificate(X509Certificate2 certificate)
 
     public X509Certificate2 Current => _context.TargetCertificate;
 
-    /// <summary>The same for handshakes as server; made once for all of them.</summary>
+    /// <summary>The same for handshakes; made once for all of them.</summary>
     public SslStreamCertificateContext Context => _context;
 
     public void Replace(X509Certificate2 certificate) => _context = ContextOf(certificate);

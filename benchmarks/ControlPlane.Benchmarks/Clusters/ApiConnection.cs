@@ -3,6 +3,7 @@ using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json;
+using ControlPlane.Replica;
 
 namespace ControlPlane.Benchmarks.Clusters;
 
@@ -23,13 +24,9 @@ internal sealed class ApiConnection : IDisposable
             MaxConnectionsPerServer = connectionCountMax,
             SslOptions = new SslClientAuthenticationOptions
             {
-                ClientCertificates = [identity],
-                CertificateChainPolicy = new X509ChainPolicy
-                {
-                    TrustMode = X509ChainTrustMode.CustomRootTrust,
-                    CustomTrustStore = { authority },
-                    RevocationMode = X509RevocationMode.NoCheck,
-                },
+                // Made once, not for each connection.
+                ClientCertificateContext = SslStreamCertificateContext.Create(identity, null, offline: true),
+                CertificateChainPolicy = Trust.Only([authority]),
             },
         };
         _http = new HttpClient(handler) { BaseAddress = new Uri(url), Timeout = Timeout.InfiniteTimeSpan };

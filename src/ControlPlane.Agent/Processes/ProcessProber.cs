@@ -9,6 +9,7 @@ using ControlPlane.Agent.Runtimes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Views;
+using ControlPlane.Client.Http;
 
 namespace ControlPlane.Agent.Processes;
 
@@ -23,7 +24,7 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
     private static readonly HttpClient Http = new(new SocketsHttpHandler
     {
         // As Kubernetes: a probe asks whether something answers, not who.
-        SslOptions = { RemoteCertificateValidationCallback = (_, _, _, _) => true },
+        SslOptions = ClientTls.AcceptingAnyServer(),
         AllowAutoRedirect = false,
         UseProxy = false,
         UseCookies = false,

@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Net.WebSockets;
+using System.Security.Cryptography.X509Certificates;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Namespaces;
@@ -95,10 +96,9 @@ public sealed class ApiServerHost : IAsyncDisposable
     {
         var stopping = new CancellationTokenSource();
         var logging = options.Logging ?? NullLoggerFactory.Instance;
-        var authenticator = new Authenticator(options.Tokens, options.ClientAuthority, options.Nodes, options.Time);
         // The first use of the kinds and of Kestrel cost about the same at start; two cores do both at once.
         var preparing = Task.Run(() => PreparePipeline(options, store), cancellationToken);
-        var app = Build(options, preparing, authenticator, logging, stopping.Token);
+        var app = Build(options, preparing, logging, stopping.Token);
         var pipeline = await preparing;
         try
         {
@@ -111,8 +111,8 @@ public sealed class ApiServerHost : IAsyncDisposable
             var logs = new AgentLogs(pipeline, connections);
             var sessions = new AgentSessions(pipeline, connections, options.Time, stopping.Token);
             var middleware = Compose(
-                options, store, pipeline, authenticator, bootstrap, () => advertised, logging, connections, logs,
-                sessions, stopping.Token);
+                options, store, pipeline, bootstrap, () => advertised, logging, connections, logs, sessions,
+                stopping.Token);
             app.UseWebSockets(
                 new WebSocketOptions
                 {
@@ -156,9 +156,8 @@ public sealed class ApiServerHost : IAsyncDisposable
     {
         _ = KindTable.RulesOf(Namespace.Resource);
         var options = new ApiServerOptions { Listen = [] };
-        var authenticator = new Authenticator(options.Tokens, options.ClientAuthority, options.Nodes, options.Time);
         var never = new TaskCompletionSource<ApiPipeline>();
-        using var app = Build(options, never.Task, authenticator, NullLoggerFactory.Instance, CancellationToken.None);
+        using var app = Build(options, never.Task, NullLoggerFactory.Instance, CancellationToken.None);
         _ = app.Services.GetRequiredService<IServer>();
     }
 
@@ -195,16 +194,12 @@ public sealed class ApiServerHost : IAsyncDisposable
     }
 
     private static WebApplication Build(
-        ApiServerOptions options,
-        Task<ApiPipeline> pipeline,
-        Authenticator authenticator,
-        ILoggerFactory logging,
-        CancellationToken stopping)
+        ApiServerOptions options, Task<ApiPipeline> pipeline, ILoggerFactory logging, CancellationToken stopping)
     {
         // The empty builder: no configuration files, no environment, no console, so nothing outside the options decides
         // anything, and it starts fast.
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listen(kestrel, options, authenticator));
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listen(kestrel, options));
         // Sockets complete on the thread pool already. With Kestrel's own queues between them and us, a watch waited
         // behind all requests for each piece that it sent, and fell seconds behind a flood of writes.
         builder.WebHost.UseSockets(sockets => sockets.UnsafePreferInlineScheduling = true);
@@ -218,7 +213,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         return builder.Build();
     }
 
-    private static void Listen(KestrelServerOptions kestrel, ApiServerOptions options, Authenticator authenticator)
+    private static void Listen(KestrelServerOptions kestrel, ApiServerOptions options)
     {
         kestrel.AddServerHeader = false;
         kestrel.Limits.MaxRequestBodySize = RequestBody.DrainedSizeMax;
@@ -228,6 +223,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         kestrel.Limits.MinResponseDataRate = null;
         kestrel.Limits.Http2.MaxStreamsPerConnection = StreamsPerConnection;
         kestrel.Limits.Http2.KeepAlivePingDelay = TimeSpan.FromSeconds(30);
+        X509Certificate2Collection authorities = options.ClientAuthority is { } authority ? [authority] : [];
         foreach (var endpoint in options.Listen)
         {
             kestrel.Listen(endpoint, listen =>
@@ -239,11 +235,14 @@ public sealed class ApiServerHost : IAsyncDisposable
                 listen.UseHttps(new HttpsConnectionAdapterOptions
                 {
                     ServerCertificate = certificate.Current,
-                    OnAuthenticate = (_, tls) => tls.ServerCertificateContext = certificate.Context,
+                    OnAuthenticate = (_, tls) =>
+                    {
+                        tls.ServerCertificateContext = certificate.Context;
+                        tls.CertificateChainPolicy = Trust.Only(authorities);
+                    },
                     ClientCertificateMode = options.ClientAuthority is null
                         ? ClientCertificateMode.NoCertificate
                         : ClientCertificateMode.AllowCertificate,
-                    ClientCertificateValidation = (certificate, _, _) => authenticator.IsTrusted(certificate),
                 });
             });
         }
@@ -253,7 +252,6 @@ public sealed class ApiServerHost : IAsyncDisposable
         ApiServerOptions options,
         IReplicatedStore store,
         ApiPipeline pipeline,
-        Authenticator authenticator,
         Bootstrap bootstrap,
         Func<string> address,
         ILoggerFactory logging,
@@ -290,7 +288,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             new NodeRestriction(store, pipeline.Context.Values),
             subresources);
         return new ApiMiddleware(
-            authenticator,
+            new Authenticator(options.Tokens, options.Nodes),
             options.Authorizer,
             new PageOrigins(options.AllowedOrigins),
             pipeline.Context.Kinds,

@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Http.Headers;
 using System.Net.Sockets;
 using System.Runtime.CompilerServices;
-using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Quantities;
@@ -272,45 +271,20 @@ public sealed class ApiConnection : IDisposable
         (text is ['"', .., '"'] ? text[1..^1] : text).Replace("\\\"", "\"", StringComparison.Ordinal)
             .Replace(@"\\", @"\", StringComparison.Ordinal);
 
-    private static SocketsHttpHandler NewHandler(ClientConfig config)
+    private static SocketsHttpHandler NewHandler(ClientConfig config) => new()
     {
-        var handler = new SocketsHttpHandler
-        {
-            // Watches are many and long: they share connections over HTTP/2, and over 1.1 each has its own.
-            EnableMultipleHttp2Connections = true,
-            // A busy server hears late that a watch was read. With the usual 64 KiB it would wait for that.
-            InitialHttp2StreamWindowSize = 2 << 20,
-            ConnectTimeout = TimeSpan.FromSeconds(5),
-            // A peer that vanished without a word is noticed by unanswered pings, not by the next write.
-            KeepAlivePingDelay = TimeSpan.FromSeconds(15),
-            KeepAlivePingTimeout = TimeSpan.FromSeconds(10),
-            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
-            UseProxy = !config.Servers.All(server => server.IsLoopback),
-            AllowAutoRedirect = false,
-            UseCookies = false,
-        };
-        var tls = handler.SslOptions;
-        if (config.ServerName is not null) tls.TargetHost = config.ServerName;
-        if (config.ClientCertificate is { } certificate)
-        {
-            // The server may not list our CA among those it accepts; the certificate is offered all the same.
-            tls.LocalCertificateSelectionCallback = (_, _, _, _, _) => certificate();
-        }
-
-        if (config.SkipsServerVerification)
-        {
-            tls.RemoteCertificateValidationCallback = (_, _, _, _) => true;
-        }
-        else if (config.CertificateAuthorities.Count > 0)
-        {
-            tls.CertificateChainPolicy = new X509ChainPolicy
-            {
-                TrustMode = X509ChainTrustMode.CustomRootTrust,
-                RevocationMode = X509RevocationMode.NoCheck,
-            };
-            tls.CertificateChainPolicy.CustomTrustStore.AddRange(config.CertificateAuthorities);
-        }
-
-        return handler;
-    }
+        // Watches are many and long: they share connections over HTTP/2, and over 1.1 each has its own.
+        EnableMultipleHttp2Connections = true,
+        // A busy server hears late that a watch was read. With the usual 64 KiB it would wait for that.
+        InitialHttp2StreamWindowSize = 2 << 20,
+        ConnectTimeout = TimeSpan.FromSeconds(5),
+        // A peer that vanished without a word is noticed by unanswered pings, not by the next write.
+        KeepAlivePingDelay = TimeSpan.FromSeconds(15),
+        KeepAlivePingTimeout = TimeSpan.FromSeconds(10),
+        KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
+        UseProxy = !config.Servers.All(server => server.IsLoopback),
+        AllowAutoRedirect = false,
+        UseCookies = false,
+        SslOptions = ClientTls.Of(config),
+    };
 }

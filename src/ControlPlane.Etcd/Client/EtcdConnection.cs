@@ -1,6 +1,6 @@
 using System.Net.Security;
-using System.Security.Cryptography.X509Certificates;
 using ControlPlane.Etcd.Protocol;
+using ControlPlane.Replica;
 using Grpc.Core;
 using Grpc.Net.Client;
 using LeaseService = ControlPlane.Etcd.Protocol.Lease;
@@ -67,13 +67,7 @@ internal sealed class EtcdConnection : IDisposable
     {
         var options = new SslClientAuthenticationOptions();
         if (credentials.Certificate is { } certificate) options.ClientCertificates = [certificate];
-        if (credentials.Authorities.Count == 0) return options;
-        options.CertificateChainPolicy = new X509ChainPolicy
-        {
-            TrustMode = X509ChainTrustMode.CustomRootTrust,
-            RevocationMode = X509RevocationMode.NoCheck,
-        };
-        options.CertificateChainPolicy.CustomTrustStore.AddRange(credentials.Authorities);
+        if (credentials.Authorities.Count > 0) options.CertificateChainPolicy = Trust.Only(credentials.Authorities);
         return options;
     }
 }

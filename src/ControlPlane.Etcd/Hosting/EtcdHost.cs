@@ -1,3 +1,4 @@
+using System.Net.Security;
 using ControlPlane.Etcd.Leases;
 using ControlPlane.Etcd.Services;
 using ControlPlane.Etcd.Stores;
@@ -169,9 +170,14 @@ public sealed class EtcdHost : IAsyncDisposable
             listen.UseHttps(new HttpsConnectionAdapterOptions
             {
                 ServerCertificate = tls.Certificate.Current,
-                OnAuthenticate = (_, handshake) => handshake.ServerCertificateContext = tls.Certificate.Context,
+                OnAuthenticate = (_, handshake) =>
+                {
+                    handshake.ServerCertificateContext = tls.Certificate.Context;
+                    handshake.CertificateChainPolicy = Trust.Only([tls.Authority]);
+                },
                 ClientCertificateMode = ClientCertificateMode.RequireCertificate,
-                ClientCertificateValidation = (certificate, _, _) => tls.MayConnect(certificate),
+                ClientCertificateValidation = (certificate, _, errors) =>
+                    errors == SslPolicyErrors.None && tls.MayConnect(certificate),
             });
             listen.Use(SharedPort.Filter);
         });

@@ -34,6 +34,8 @@ public sealed record EtcdHostOptions
 }
 
 /// <param name="Certificate">The server's.</param>
-/// <param name="MayConnect">Decides whether a client with this certificate may connect; it may do everything then.
-/// Clients without one may not.</param>
-public sealed record EtcdTls(RenewableCertificate Certificate, Func<X509Certificate2, bool> MayConnect);
+/// <param name="Authority">Must have issued the certificate of each client.</param>
+/// <param name="MayConnect">Decides whether a client with such a certificate may connect; it may do everything then.
+/// </param>
+public sealed record EtcdTls(
+    RenewableCertificate Certificate, X509Certificate2 Authority, Func<X509Certificate2, bool> MayConnect);

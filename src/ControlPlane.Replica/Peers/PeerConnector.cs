@@ -118,9 +118,11 @@ internal sealed class PeerConnector(
             new SslClientAuthenticationOptions
             {
                 TargetHost = host,
-                ClientCertificates = [tls.Certificate.Current],
-                LocalCertificateSelectionCallback = (_, _, _, _, _) => tls.Certificate.Current,
-                RemoteCertificateValidationCallback = (_, certificate, _, _) => IsServerOfOurs(certificate, tls),
+                ClientCertificateContext = tls.Certificate.Context,
+                CertificateChainPolicy = ServersOfOurs(tls),
+                // A member says who it is in its hello; its certificate need not name the address that we called.
+                RemoteCertificateValidationCallback = (_, _, _, errors) =>
+                    errors is SslPolicyErrors.None or SslPolicyErrors.RemoteCertificateNameMismatch,
                 EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
             },
             cancellationToken);
@@ -135,7 +137,7 @@ internal sealed class PeerConnector(
             {
                 ServerCertificateContext = tls.Certificate.Context,
                 ClientCertificateRequired = true,
-                RemoteCertificateValidationCallback = (_, certificate, _, _) => IsServerOfOurs(certificate, tls),
+                CertificateChainPolicy = ServersOfOurs(tls),
                 EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
             },
             cancellationToken);
@@ -143,15 +145,10 @@ internal sealed class PeerConnector(
     }
 
     // Both sides of a connection between members are servers.
-    private static bool IsServerOfOurs(X509Certificate? certificate, PeerTls tls)
+    private static X509ChainPolicy ServersOfOurs(PeerTls tls)
     {
-        if (certificate is null) return false;
-        using var peer = new X509Certificate2(certificate);
-        using var chain = new X509Chain();
-        chain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
-        chain.ChainPolicy.CustomTrustStore.AddRange(tls.Authorities);
-        chain.ChainPolicy.RevocationMode = X509RevocationMode.NoCheck;
-        chain.ChainPolicy.ApplicationPolicy.Add(new System.Security.Cryptography.Oid(ServerAuthentication));
-        return chain.Build(peer);
+        var policy = Trust.Only(tls.Authorities);
+        policy.ApplicationPolicy.Add(new(ServerAuthentication));
+        return policy;
     }
 }

@@ -1,5 +1,4 @@
 using System.Net.WebSockets;
-using System.Security.Cryptography.X509Certificates;
 using ControlPlane.Agent;
 using ControlPlane.Api.Wire;
 using ControlPlane.Client.Configuration;
@@ -20,19 +19,8 @@ internal sealed class AgentConnector : IDisposable
         _config = config;
         _connection = new ApiConnection(config);
         Client = new HttpResourceClient(_connection);
-        var handler = new SocketsHttpHandler { ConnectTimeout = TimeSpan.FromSeconds(5) };
-        handler.SslOptions.CertificateChainPolicy = new X509ChainPolicy
-        {
-            TrustMode = X509ChainTrustMode.CustomRootTrust,
-            RevocationMode = X509RevocationMode.NoCheck,
-        };
-        handler.SslOptions.CertificateChainPolicy.CustomTrustStore.AddRange(config.CertificateAuthorities);
-        if (config.ClientCertificate is { } certificate)
-        {
-            handler.SslOptions.LocalCertificateSelectionCallback = (_, _, _, _, _) => certificate();
-        }
-
-        _sockets = new HttpMessageInvoker(handler);
+        _sockets = new HttpMessageInvoker(
+            new SocketsHttpHandler { ConnectTimeout = TimeSpan.FromSeconds(5), SslOptions = ClientTls.Of(config) });
     }
 
     public HttpResourceClient Client { get; }

@@ -34,8 +34,7 @@ internal static class EtcdFace
                     Listen = listen,
                     HasSecurePeers = true,
                     PublishesUrls = true,
-                    Tls = settings.HasEtcdTls ? new EtcdTls(
-                        identity.Certificate, certificate => IsAdministrator(certificate, identity.Authority)) : null,
+                    Tls = settings.HasEtcdTls ? new(identity.Certificate, identity.Authority, IsAdministrator) : null,
                 },
                 store,
                 store,
@@ -62,19 +61,7 @@ internal static class EtcdFace
 
     // An agent's certificate is of the same authority; what it may do, the API decides object by object. Here, all or
     // nothing.
-    private static bool IsAdministrator(X509Certificate2 certificate, X509Certificate2 authority)
-    {
-        if (!certificate.SubjectName.EnumerateRelativeDistinguishedNames().Any(name =>
-            name.GetSingleElementType().Value == "2.5.4.10" && name.GetSingleElementValue() == "system:masters"))
-        {
-            return false;
-        }
-
-        using var chain = new X509Chain();
-        chain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
-        chain.ChainPolicy.CustomTrustStore.Add(authority);
-        chain.ChainPolicy.RevocationMode = X509RevocationMode.NoCheck;
-        chain.ChainPolicy.ApplicationPolicy.Add(new("1.3.6.1.5.5.7.3.2"));
-        return chain.Build(certificate);
-    }
+    private static bool IsAdministrator(X509Certificate2 certificate) =>
+        certificate.SubjectName.EnumerateRelativeDistinguishedNames().Any(name =>
+            name.GetSingleElementType().Value == "2.5.4.10" && name.GetSingleElementValue() == "system:masters");
 }

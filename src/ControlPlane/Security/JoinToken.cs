@@ -1,4 +1,3 @@
-using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using ControlPlane.Client.Configuration;
@@ -30,10 +29,7 @@ internal sealed record JoinToken(string Fingerprint, string Secret)
         using var handler = new SocketsHttpHandler
         {
             // Not trusted, only listened to: what it says is compared with the fingerprint.
-            SslOptions = new SslClientAuthenticationOptions
-            {
-                RemoteCertificateValidationCallback = (_, _, _, _) => true,
-            },
+            SslOptions = ClientTls.AcceptingAnyServer(),
             ConnectTimeout = FetchPatience,
         };
         using var http = new HttpClient(handler) { Timeout = FetchPatience };

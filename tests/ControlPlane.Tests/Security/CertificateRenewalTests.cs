@@ -35,7 +35,7 @@ public sealed class CertificateRenewalTests : IDisposable
         await using var api = await ApiServerHost.StartAsync(
             new ApiServerOptions { Listen = [anyPort], ServerCertificate = identity.Certificate, ClientAuthority = identity.Authority }, new LocalStore(), CancellationToken.None);
         await using var etcd = await EtcdHost.StartAsync(
-            new EtcdHostOptions { Listen = anyPort, Tls = new EtcdTls(identity.Certificate, _ => true) }, new LocalStore(), null, CancellationToken.None);
+            new EtcdHostOptions { Listen = anyPort, Tls = new EtcdTls(identity.Certificate, identity.Authority, _ => true) }, new LocalStore(), null, CancellationToken.None);
         await using var members = await HostGroup.StartAsync(
             1, options => options with { Tls = new PeerTls(identity.Certificate, [identity.Authority]) });
         int[] ports = [api.Addresses[0].Port, etcd.Url.Port, IPEndPoint.Parse(members.Options(0).PeerListen!).Port];

@@ -114,7 +114,7 @@ public sealed class PortTests
         var options = new EtcdHostOptions
         {
             Listen = new IPEndPoint(IPAddress.Loopback, 0),
-            Tls = new EtcdTls(new(server), certificate => certificate.Thumbprint == welcome.Thumbprint),
+            Tls = new EtcdTls(new(server), welcome, _ => true),
         };
         await using var host = await EtcdHost.StartAsync(options, new LocalStore(), null, CancellationToken.None);
         Assert.Equal("https", host.Url.Scheme);

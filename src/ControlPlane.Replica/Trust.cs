@@ -1,0 +1,23 @@
+using System.Security.Cryptography.X509Certificates;
+
+namespace ControlPlane.Replica;
+
+/// <summary>Makes the policy by which a handshake checks the certificate of the other side.</summary>
+/// <remarks>A handshake without a policy trusts the machine's roots. It also downloads a missing issuer from the
+/// address that the certificate names, and blocks a thread meanwhile: any stranger could stop a server that way.
+/// </remarks>
+public static class Trust
+{
+    /// <summary>Trusts these authorities and no others, and asks no network.</summary>
+    public static X509ChainPolicy Only(X509Certificate2Collection authorities)
+    {
+        var policy = new X509ChainPolicy
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+            DisableCertificateDownloads = true,
+        };
+        policy.CustomTrustStore.AddRange(authorities);
+        return policy;
+    }
+}

@@ -1,0 +1,128 @@
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Authentication;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Client.Configuration;
+using ControlPlane.Client.Http;
+using ControlPlane.Etcd.Hosting;
+using ControlPlane.Harness;
+using ControlPlane.Replica;
+using ControlPlane.Tests.ApiServer;
+using ControlPlane.Tests.Replica.Hosting;
+using PkiFolder = ControlPlane.Security.PkiFolder;
+
+namespace ControlPlane.Tests.Security;
+
+/// <summary>A stranger presents a certificate that says where its issuer can be downloaded. That address is
+/// silent.</summary>
+public sealed class StrangerTests : IDisposable
+{
+    private static readonly IPEndPoint AnyPort = new(IPAddress.Loopback, 0);
+
+    private readonly Scratch _scratch = new();
+    private readonly TcpListener _issuerAddress = new(AnyPort);
+    private readonly RenewableCertificate _stranger;
+
+    public StrangerTests()
+    {
+        _issuerAddress.Start();
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        var request = new CertificateRequest("CN=admin, O=system:masters", key, HashAlgorithmName.SHA256);
+        request.CertificateExtensions.Add(
+            new X509AuthorityInformationAccessExtension(null, [$"http://{_issuerAddress.LocalEndpoint}/issuer.crt"]));
+        var now = DateTimeOffset.UtcNow;
+        using var issued = request.Create(
+            new("CN=unknown"), X509SignatureGenerator.CreateForECDsa(key), now.AddDays(-1), now.AddDays(1), [1]);
+        _stranger = new(issued.CopyWithPrivateKey(key));
+    }
+
+    public void Dispose()
+    {
+        _issuerAddress.Dispose();
+        _scratch.Dispose();
+    }
+
+    [Fact]
+    public async Task The_api_refuses_the_stranger_and_downloads_nothing()
+    {
+        var identity = Identity();
+        var options = new ApiServerOptions
+        {
+            Listen = [AnyPort],
+            ServerCertificate = identity.Certificate,
+            ClientAuthority = identity.Authority,
+        };
+        await using var api = await ApiServerHost.StartAsync(options, new LocalStore(), CancellationToken.None);
+        await AssertRefusedAsync(api.Addresses[0].Port);
+    }
+
+    [Fact]
+    public async Task The_port_for_etcds_clients_refuses_the_stranger_and_downloads_nothing()
+    {
+        var identity = Identity();
+        var options =
+            new EtcdHostOptions { Listen = AnyPort, Tls = new(identity.Certificate, identity.Authority, _ => true) };
+        await using var etcd = await EtcdHost.StartAsync(options, new LocalStore(), null, CancellationToken.None);
+        await AssertRefusedAsync(etcd.Url.Port);
+    }
+
+    [Fact]
+    public async Task The_port_for_members_refuses_the_stranger_and_downloads_nothing()
+    {
+        var identity = Identity();
+        await using var members = await HostGroup.StartAsync(
+            1, options => options with { Tls = new(identity.Certificate, [identity.Authority]) });
+        await AssertRefusedAsync(IPEndPoint.Parse(members.Options(0).PeerListen!).Port);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_client_downloads_nothing_for_a_strange_server(bool skipsVerification)
+    {
+        using var server = new TcpListener(AnyPort);
+        server.Start();
+        var config = new ClientConfig { Servers = [], SkipsServerVerification = skipsVerification };
+        await using var secured = await ConnectAsync(((IPEndPoint)server.LocalEndpoint).Port);
+        await using var served = new SslStream(new NetworkStream(await server.AcceptSocketAsync(), ownsSocket: true));
+        var serving = Record.ExceptionAsync(() => served.AuthenticateAsServerAsync(
+            new SslServerAuthenticationOptions { ServerCertificateContext = _stranger.Context }));
+
+        var refusal = await Record.ExceptionAsync(() => secured.AuthenticateAsClientAsync(ClientTls.Of(config)));
+
+        Assert.Equal(skipsVerification ? null : typeof(AuthenticationException), refusal?.GetType());
+        Assert.False(_issuerAddress.Pending());
+        await serving;
+    }
+
+    private PkiFolder Identity() => PkiFolder.OpenOrCreate(_scratch["pki"], [], TimeProvider.System);
+
+    private async Task AssertRefusedAsync(int port)
+    {
+        var tls = ClientTls.AcceptingAnyServer();
+        tls.ClientCertificateContext = _stranger.Context;
+        await using var secured = await ConnectAsync(port);
+        var answerLength = 0;
+
+        var ending = await Record.ExceptionAsync(async () =>
+        {
+            await secured.AuthenticateAsClientAsync(tls);
+            await secured.WriteAsync("GET /version HTTP/1.1\r\nHost: server\r\n\r\n"u8.ToArray());
+            answerLength = await secured.ReadAsync(new byte[1]).AsTask().WaitAsync(ServerFixture.Deadline);
+        });
+
+        Assert.False(_issuerAddress.Pending());
+        Assert.True(ending is null or IOException or AuthenticationException, $"{ending}");
+        Assert.Equal(0, answerLength);
+    }
+
+    private static async Task<SslStream> ConnectAsync(int port)
+    {
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        await socket.ConnectAsync(IPAddress.Loopback, port);
+        return new(new NetworkStream(socket, ownsSocket: true));
+    }
+}
