@@ -293,6 +293,7 @@ public sealed class AgentHost : IAsyncDisposable
         Client = options.Client,
         Servers = options.Servers,
         OnServersKnown = options.OnServersKnown,
+        WhenRegistered = _keeper.WhenRegistered,
         OnHeard = _keeper.Heed,
         ConnectAsync = options.ConnectStreamAsync,
         Time = options.Time,

@@ -121,13 +121,17 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         var interval = Saturating.TimerWait(Saturating.Seconds(server.NodeGraceSeconds / 4));
         while (interval > TimeSpan.Zero)
         {
+            var wereRegistered = _settings.WhenRegistered.IsCompleted;
             foreach (var (index, nodes) in _nodes.Chunk(NodesMax).Index())
             {
                 var beat = new NodeBeat(_settings.Time.GetUtcNow(), index * NodesMax, nodes);
                 await session.SendAsync(new() { Beat = beat }, cancellationToken);
             }
 
-            await Task.Delay(interval, _settings.Time, cancellationToken);
+            // A beat counts only for nodes that the leader knows. Without one more, the others would all renew.
+            var pause = Task.Delay(interval, _settings.Time, cancellationToken);
+            await (wereRegistered ? pause : Task.WhenAny(pause, _settings.WhenRegistered));
+            cancellationToken.ThrowIfCancellationRequested();
         }
     }
 

@@ -21,6 +21,9 @@ internal sealed record StreamSettings
     /// <summary>Opens a WebSocket with the agent's credentials; null: without any.</summary>
     public required Func<Uri, CancellationToken, Task<WebSocket>>? ConnectAsync { get; init; }
 
+    /// <summary>Completes when all nodes of the agent are in the API.</summary>
+    public required Task WhenRegistered { get; init; }
+
     /// <summary>Told the answers to beats, on any thread.</summary>
     public required Action<BeatAnswer> OnHeard { get; init; }
 

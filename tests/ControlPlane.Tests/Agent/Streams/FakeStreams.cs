@@ -55,9 +55,7 @@ internal sealed class FakeStreams : IDisposable
     /// <summary>Asks for a log and reads it to its end.</summary>
     public static async Task<(string Text, AgentRefusal? Refusal)> ReadLogAsync(WebSocket socket, LogRequest request)
     {
-        var open = JsonSerializer.SerializeToUtf8Bytes(new() { OpenLog = request },
-            AgentStreamJson.Default.AgentStreamMessage);
-        await socket.SendAsync(open, WebSocketMessageType.Text, endOfMessage: true, CancellationToken.None);
+        await SendAsync(socket, new() { OpenLog = request });
         var text = new StringBuilder();
         while (true)
         {
@@ -73,16 +71,18 @@ internal sealed class FakeStreams : IDisposable
     public async Task<(WebSocket Session, AgentRefusal? Refusal)> OpenSessionAsync(
         WebSocket stream, SessionRequest request)
     {
-        await stream.SendAsync(
-            JsonSerializer.SerializeToUtf8Bytes(
-                new() { DialSession = "k" }, AgentStreamJson.Default.AgentStreamMessage),
-            WebSocketMessageType.Text, endOfMessage: true, CancellationToken.None);
+        await SendAsync(stream, new() { DialSession = "k" });
         var session = await NextAsync();
         await session.SendAsync(JsonSerializer.SerializeToUtf8Bytes(request, PodSessionJson.Default.SessionRequest),
             WebSocketMessageType.Text, endOfMessage: true, CancellationToken.None);
         var (_, answer) = await ReceiveMessageAsync(session);
         return (session, JsonSerializer.Deserialize(answer, PodSessionJson.Default.SessionAnswer)!.Refusal);
     }
+
+    /// <summary>Sends a message on an agent's stream.</summary>
+    public static Task SendAsync(WebSocket stream, AgentStreamMessage message) => stream.SendAsync(
+        JsonSerializer.SerializeToUtf8Bytes(message, AgentStreamJson.Default.AgentStreamMessage),
+        WebSocketMessageType.Text, endOfMessage: true, CancellationToken.None);
 
     /// <summary>Sends a message on a channel of a session.</summary>
     public static Task SendAsync(WebSocket session, byte channel, string text) => session.SendAsync(

@@ -1,5 +1,6 @@
 using System.Net.WebSockets;
 using ControlPlane.Agent;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Wire;
 using Microsoft.Extensions.Time.Testing;
 using static ControlPlane.Tests.Agent.TestAgent;
@@ -46,6 +47,27 @@ public sealed class StreamTests
             Assert.Equal(named.Count > 0, message!.Hello!.IsMore);
             named.UnionWith(message.Hello.Nodes);
         }
+    }
+
+    [Fact]
+    public async Task An_agent_beats_at_once_when_its_last_node_is_registered()
+    {
+        using var streams = new FakeStreams();
+        await using var agent = new TestAgent(
+            change: options => streams.Attach(options) with { Runtime = AgentRuntime.Simulated, SimulatedNodes = 2 });
+        var late = agent.Host.NodeNames.First();
+        agent.Api.Refuse = (_, key) => key.Name == late ? ApiErrors.Forbidden(key.Resource, key.Name, "not yet") : null;
+        await agent.Host.StartAsync(default);
+        using var stream = await streams.NextAsync();
+        Assert.NotNull((await FakeStreams.ReceiveAsync(stream)).Message!.Hello);
+        // So long that no beat comes by the clock.
+        await FakeStreams.SendAsync(stream, new() { Settings = new(NodeGraceSeconds: 100_000) });
+        Assert.NotNull((await FakeStreams.ReceiveAsync(stream)).Message!.Beat);
+
+        agent.Api.Refuse = (_, _) => null;
+
+        Assert.Contains(late, (await FakeStreams.ReceiveAsync(stream)).Message!.Beat!.Nodes);
+        Assert.True(agent.Host.WhenRegistered.IsCompletedSuccessfully);
     }
 
     [Fact]
