@@ -5,19 +5,23 @@ namespace ControlPlane.Conformance;
 /// <summary>Waits for a state with a deadline, and says what the state was when it did not come.</summary>
 internal static class Eventually
 {
+    private const int PauseMsMin = 150, PauseMsMax = 1000;
+
     public static async Task<T> BecomesAsync<T>(Func<Task<T>> ask, Func<T, bool> wanted, TimeSpan deadline)
     {
         var clock = Stopwatch.StartNew();
-
-        // Questions without a pause take a processor from the server that is to answer them.
-        using var pulse = new PeriodicTimer(TimeSpan.FromMilliseconds(200));
         while (true)
         {
+            var askedAt = clock.Elapsed;
             var state = await ask();
             if (wanted(state)) return state;
             Assert.True(
                 clock.Elapsed < deadline, $"not reached in {deadline.TotalSeconds} s; the last state was:\n{state}");
-            await pulse.WaitForNextTickAsync();
+
+            // Most questions start a process. Without a long pause they take a processor from all other tests.
+            var pauseMs = Math.Clamp(2 * (clock.Elapsed - askedAt).TotalMilliseconds, PauseMsMin, PauseMsMax);
+            using var pause = new PeriodicTimer(TimeSpan.FromMilliseconds(pauseMs));
+            await pause.WaitForNextTickAsync();
         }
     }
 }
