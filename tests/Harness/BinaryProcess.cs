@@ -14,8 +14,12 @@ public sealed partial class BinaryProcess : IAsyncDisposable
 
     private BinaryProcess(Process process) => _process = process;
 
-    /// <summary>The binary that was built together with this program.</summary>
-    public static string BinaryPath { get; } = Path.Combine(AppContext.BaseDirectory, "controlplane");
+    /// <summary>The binary that was built together with this program, unless <c>CONTROLPLANE_TEST_BINARY</c> names
+    /// another, such as the published file.</summary>
+    public static string BinaryPath { get; } =
+        Environment.GetEnvironmentVariable("CONTROLPLANE_TEST_BINARY") is { Length: > 0 } path
+            ? Path.GetFullPath(path)
+            : Path.Combine(AppContext.BaseDirectory, "controlplane");
 
     public int Id => _process.Id;
 
