@@ -86,6 +86,7 @@ internal static class ScaleScenario
         var started = new long[pods];
         var (serversBefore, agentBefore) = ProcessorTime(group);
         var ownBefore = Environment.CpuUsage.TotalTime;
+        var stolenBefore = StolenTime();
         var clock = Stopwatch.StartNew();
         var bound = CountBoundAsync(connection, revision, prefix, started, stop);
         var next = -1;
@@ -120,6 +121,16 @@ internal static class ScaleScenario
             + $"{(servers - serversBefore).TotalMilliseconds / pods:0.000} ms, agent "
             + $"{(agent - agentBefore).TotalMilliseconds / pods:0.000} ms, heartbeats included; generator "
             + $"{(Environment.CpuUsage.TotalTime - ownBefore).TotalMilliseconds / pods:0.000} ms");
+        var stolen = (StolenTime() - stolenBefore) / all / Environment.ProcessorCount;
+        Console.WriteLine($"kept by the virtual host   {100 * stolen:0} % of the processors' time");
+    }
+
+    /// <summary>The time in which the processors of a virtual machine had work and were not let run.</summary>
+    private static TimeSpan StolenTime()
+    {
+        const int StealColumn = 8, MillisecondsPerTick = 10;
+        var ticks = File.ReadLines("/proc/stat").First().Split(' ', StringSplitOptions.RemoveEmptyEntries)[StealColumn];
+        return TimeSpan.FromMilliseconds(long.Parse(ticks, CultureInfo.InvariantCulture) * MillisecondsPerTick);
     }
 
     private static (TimeSpan Servers, TimeSpan Agent) ProcessorTime(ServerGroup group) =>
