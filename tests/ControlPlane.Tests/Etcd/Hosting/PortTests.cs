@@ -111,10 +111,11 @@ public sealed class PortTests
         using var server = Certificate("127.0.0.1");
         using var welcome = Certificate("welcome");
         using var stranger = Certificate("stranger");
+        var mayConnect = true;
         var options = new EtcdHostOptions
         {
             Listen = new IPEndPoint(IPAddress.Loopback, 0),
-            Tls = new EtcdTls(new(server), welcome, _ => true),
+            Tls = new EtcdTls(new(server), welcome, _ => mayConnect),
         };
         await using var host = await EtcdHost.StartAsync(options, new LocalStore(), null, CancellationToken.None);
         Assert.Equal("https", host.Url.Scheme);
@@ -122,6 +123,8 @@ public sealed class PortTests
         Assert.Equal(1, await PutAsync(welcome));
         await Assert.ThrowsAsync<RpcException>(() => PutAsync(stranger));
         await Assert.ThrowsAsync<RpcException>(() => PutAsync(null));
+        mayConnect = false;
+        await Assert.ThrowsAsync<RpcException>(() => PutAsync(welcome));
 
         async Task<long> PutAsync(X509Certificate2? certificate)
         {
