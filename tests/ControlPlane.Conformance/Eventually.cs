@@ -20,7 +20,9 @@ internal static class Eventually
 
             // Most questions start a process. Without a long pause they take a processor from all other tests.
             var pauseMs = Math.Clamp(2 * (clock.Elapsed - askedAt).TotalMilliseconds, PauseMsMin, PauseMsMax);
-            using var pause = new PeriodicTimer(TimeSpan.FromMilliseconds(pauseMs));
+            // The last question comes at the deadline, so that a pause gives a late state no more time.
+            var leftMs = Math.Max(1, (deadline - clock.Elapsed).TotalMilliseconds);
+            using var pause = new PeriodicTimer(TimeSpan.FromMilliseconds(Math.Min(pauseMs, leftMs)));
             await pause.WaitForNextTickAsync();
         }
     }

@@ -215,7 +215,8 @@ internal sealed class NodeKeeper : IAsyncDisposable
                     {
                         _options.Logger.LogError(
                             "the servers do not accept the token or certificate of node {Node}: start the agent with "
-                            + "this cluster's join token (--token) or kubeconfig; still trying", kept.Identity.Name);
+                            + "this cluster's join token (--token-file) or kubeconfig; still trying",
+                            kept.Identity.Name);
                     }
                 }
                 else if (failures == 5)
