@@ -19,6 +19,7 @@ using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Client.Http;
 using ControlPlane.Client.Informers;
 using Microsoft.Extensions.Logging;
 
@@ -277,7 +278,11 @@ public sealed class AgentHost : IAsyncDisposable
         store.Tidy();
 
         // Without limit as a whole: a layer takes as long as it takes.
-        var http = new HttpMessageInvoker(new SocketsHttpHandler { ConnectTimeout = TimeSpan.FromSeconds(15) });
+        var http = new HttpMessageInvoker(new SocketsHttpHandler
+        {
+            ConnectTimeout = TimeSpan.FromSeconds(15),
+            SslOptions = ClientTls.TrustingMachineRoots(),
+        });
         var puller = new ImagePuller(store, new(http, options.Registries, options.Time));
         var use = options.Runtime switch
         {

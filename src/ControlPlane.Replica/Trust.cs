@@ -11,13 +11,13 @@ public static class Trust
     /// <summary>Trusts these authorities and no others, and asks no network.</summary>
     public static X509ChainPolicy Only(X509Certificate2Collection authorities)
     {
-        var policy = new X509ChainPolicy
-        {
-            TrustMode = X509ChainTrustMode.CustomRootTrust,
-            RevocationMode = X509RevocationMode.NoCheck,
-            DisableCertificateDownloads = true,
-        };
+        var policy = MachineRoots();
+        policy.TrustMode = X509ChainTrustMode.CustomRootTrust;
         policy.CustomTrustStore.AddRange(authorities);
         return policy;
     }
+
+    /// <summary>Trusts the authorities that this machine trusts, and asks no network.</summary>
+    public static X509ChainPolicy MachineRoots() =>
+        new() { RevocationMode = X509RevocationMode.NoCheck, DisableCertificateDownloads = true };
 }

@@ -7,6 +7,7 @@ using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Runtimes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Wire;
+using ControlPlane.Client.Http;
 
 namespace ControlPlane.Agent.Oci;
 
@@ -17,7 +18,8 @@ internal sealed class CriSession
     // The ids of the streams. Errors and Sizes exclude each other.
     private const int Status = 1, Output = 3, Errors = 5, Sizes = 5, Input = 7;
 
-    private static readonly HttpMessageInvoker Http = new(new SocketsHttpHandler { UseProxy = false });
+    private static readonly HttpMessageInvoker Http =
+        new(new SocketsHttpHandler { UseProxy = false, SslOptions = ClientTls.TrustingMachineRoots() });
 
     private readonly CancellationTokenSource _ending = new();
 

@@ -22,6 +22,9 @@ public static class ClientTls
         return tls;
     }
 
+    /// <summary>For servers outside the cluster, such as registries of images.</summary>
+    public static SslClientAuthenticationOptions TrustingMachineRoots() => Trusting([]);
+
     /// <summary>For a caller that need not know who answers, or finds it out in another way.</summary>
     public static SslClientAuthenticationOptions AcceptingAnyServer()
     {

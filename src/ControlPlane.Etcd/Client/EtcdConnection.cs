@@ -29,8 +29,8 @@ internal sealed class EtcdConnection : IDisposable
             KeepAlivePingTimeout = PingTimeout,
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
             EnableMultipleHttp2Connections = true,
+            SslOptions = SslOptionsOf(credentials ?? new([], null)),
         };
-        if (credentials is not null) handler.SslOptions = SslOptionsOf(credentials);
         _channel = GrpcChannel.ForAddress(endpoint, new GrpcChannelOptions
         {
             HttpHandler = handler,
@@ -63,11 +63,10 @@ internal sealed class EtcdConnection : IDisposable
 
     public void Dispose() => _channel.Dispose();
 
-    private static SslClientAuthenticationOptions SslOptionsOf(EtcdCredentials credentials)
+    private static SslClientAuthenticationOptions SslOptionsOf(EtcdCredentials credentials) => new()
     {
-        var options = new SslClientAuthenticationOptions();
-        if (credentials.Certificate is { } certificate) options.ClientCertificates = [certificate];
-        if (credentials.Authorities.Count > 0) options.CertificateChainPolicy = Trust.Only(credentials.Authorities);
-        return options;
-    }
+        ClientCertificates = credentials.Certificate is { } certificate ? [certificate] : null,
+        CertificateChainPolicy =
+            credentials.Authorities.Count > 0 ? Trust.Only(credentials.Authorities) : Trust.MachineRoots(),
+    };
 }

@@ -66,6 +66,18 @@ public sealed partial class TidyTests
         Assert.Empty(open.Select(line => $"use Saturating.Seconds or Saturating.Add: {line}"));
     }
 
+    // By default a handshake downloads from any address that the other side's certificate names.
+    [Fact]
+    public void Every_http_client_says_how_it_checks_certificates()
+    {
+        // It speaks without TLS, through a socket file.
+        const string Exempt = "Oci/CriClient.cs";
+        var careless = Repository.Files("src", ".cs").Where(path => !path.EndsWith(Exempt)
+            && Repository.Read(path) is var source
+            && source.Contains("SocketsHttpHandler") && !source.Contains("SslOptions ="));
+        Assert.Empty(careless.Select(path => $"set SslOptions with ClientTls or Trust: {path}"));
+    }
+
     [Fact]
     public void No_file_names_a_path_of_a_machine()
     {

@@ -7,6 +7,7 @@ using System.Security.Cryptography.X509Certificates;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
+using ControlPlane.Etcd.Client;
 using ControlPlane.Etcd.Hosting;
 using ControlPlane.Harness;
 using ControlPlane.Replica;
@@ -83,19 +84,42 @@ public sealed class StrangerTests : IDisposable
     [InlineData(false)]
     public async Task A_client_downloads_nothing_for_a_strange_server(bool skipsVerification)
     {
-        using var server = new TcpListener(AnyPort);
-        server.Start();
         var config = new ClientConfig { Servers = [], SkipsServerVerification = skipsVerification };
-        await using var secured = await ConnectAsync(((IPEndPoint)server.LocalEndpoint).Port);
-        await using var served = new SslStream(new NetworkStream(await server.AcceptSocketAsync(), ownsSocket: true));
-        var serving = Record.ExceptionAsync(() => served.AuthenticateAsServerAsync(
-            new SslServerAuthenticationOptions { ServerCertificateContext = _stranger.Context }));
 
-        var refusal = await Record.ExceptionAsync(() => secured.AuthenticateAsClientAsync(ClientTls.Of(config)));
+        var refusal = await CallStrangeServerAsync(async port =>
+        {
+            await using var secured = await ConnectAsync(port);
+            await secured.AuthenticateAsClientAsync(ClientTls.Of(config));
+        });
 
         Assert.Equal(skipsVerification ? null : typeof(AuthenticationException), refusal?.GetType());
+    }
+
+    [Fact]
+    public async Task A_client_of_etcd_without_authorities_refuses_a_strange_server_and_downloads_nothing()
+    {
+        var refusal = await CallStrangeServerAsync(async port =>
+        {
+            using var etcd = new EtcdConnection(new($"https://127.0.0.1:{port}"), credentials: null);
+            await etcd.Maintenance.StatusAsync(new());
+        });
+
+        Assert.IsType<AuthenticationException>(refusal?.GetBaseException());
+    }
+
+    /// <returns>The exception that the call ended with.</returns>
+    private async Task<Exception?> CallStrangeServerAsync(Func<int, Task> call)
+    {
+        using var server = new TcpListener(AnyPort);
+        server.Start();
+        var calling = Record.ExceptionAsync(() => call(((IPEndPoint)server.LocalEndpoint).Port));
+        await using var served = new SslStream(new NetworkStream(await server.AcceptSocketAsync(), ownsSocket: true));
+        await Record.ExceptionAsync(() => served.AuthenticateAsServerAsync(
+            new SslServerAuthenticationOptions { ServerCertificateContext = _stranger.Context }));
+
+        var ending = await calling;
         Assert.False(_issuerAddress.Pending());
-        await serving;
+        return ending;
     }
 
     private PkiFolder Identity() => PkiFolder.OpenOrCreate(_scratch["pki"], [], TimeProvider.System);
