@@ -30,6 +30,7 @@ internal sealed class AmountColumn
     /// <summary>The bits by which an amount is moved to the left to become a short one.</summary>
     public int Shift => _shift;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void Set(int row, long amount)
     {
         Exact[row] = amount;

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using ControlPlane.Scheduler.Kernels;
 
@@ -301,6 +302,7 @@ public sealed class NodeTable
         _factChanges.Clear();
     }
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private void Touch(int row)
     {
         _versions[row]++;

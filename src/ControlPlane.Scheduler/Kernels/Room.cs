@@ -13,7 +13,7 @@ internal static class Room
     /// <param name="from">The first of the rows, a multiple of <see cref="BestFit.RowBlock"/>.</param>
     /// <param name="rowCount">The number of all rows.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public static uint Of(Demand demand, ReadOnlySpan<byte> eligible, int from, int rowCount)
+    public static uint Of(in Demand demand, ReadOnlySpan<byte> eligible, int from, int rowCount)
     {
         var open = (uint)MemoryMarshal.Read<ushort>(eligible[(from >> 3)..]);
         if (from + BestFit.RowBlock > rowCount) open &= (1U << (rowCount - from)) - 1;
@@ -42,7 +42,7 @@ internal static class Room
         return rows.ContainsAnyExcept((byte)0);
     }
 
-    private static uint Exactly(Demand demand, uint open, int from)
+    private static uint Exactly(in Demand demand, uint open, int from)
     {
         for (var rest = open; rest != 0; rest &= rest - 1)
         {

@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace ControlPlane.Scheduler.Packing;
 
 /// <summary>For one size of node: the part of it that stays empty at the end, when the usual pods fill up what is free
@@ -82,9 +84,11 @@ internal sealed class FillTable(int cpuMilli, int memoryMib)
 
     /// <summary>The cell of a node that has this much free. When a pod takes some of it, the node's cell moves down by
     /// the cell of what the pod asks for.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public int CellOf(long cpu, long memoryMib) =>
         (IndexOf(cpu * _cpuScale) * Side) + IndexOf(memoryMib * _memoryScale);
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int IndexOf(float share) => Math.Clamp((int)(share + 0.5f), 0, Side - 1);
 
     /// <summary>Between cells the mean of those around.</summary>

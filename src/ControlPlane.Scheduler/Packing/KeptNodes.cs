@@ -1,4 +1,5 @@
 using System.Numerics;
+using System.Runtime.CompilerServices;
 
 namespace ControlPlane.Scheduler.Packing;
 
@@ -57,9 +58,13 @@ internal abstract class KeptNodes<TPod>
 
     /// <summary>Whether a node could take one of these big pods now, and no more once it has the pod.</summary>
     /// <param name="node">The index of the node.</param>
-    public bool IsKept(int node, TPod pod, ulong scarce)
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public bool IsKept(int node, TPod pod, ulong scarce) =>
+        scarce != 0 && LosesAny(node, pod, _hostOf[node] & scarce);
+
+    private bool LosesAny(int node, TPod pod, ulong hosted)
     {
-        for (var lost = _hostOf[node] & scarce; lost != 0; lost &= lost - 1)
+        for (var lost = hosted; lost != 0; lost &= lost - 1)
         {
             if (!HasRoomFor(node, _big[BitOperations.TrailingZeroCount(lost)], pod)) return true;
         }

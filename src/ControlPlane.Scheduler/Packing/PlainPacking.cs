@@ -105,7 +105,7 @@ internal sealed class PlainPacking
     }
 
     /// <summary>Chooses among some rows as <see cref="BestFit"/> does, by another score.</summary>
-    public int Choose(PodShape pod, PlainPackingState state, Demand demand,
+    public int Choose(PodShape pod, PlainPackingState state, in Demand demand,
         ReadOnlySpan<byte> eligible, int from, int rowCount, out long bestScore)
     {
         var best = BestFit.None;

@@ -215,11 +215,14 @@ public sealed class QueueTree
     {
         foreach (var (resource, amount) in requests)
         {
-            if (amount == 0 || SlotOf(resource, isNew: true) is not (var slot and >= 0)) continue;
+            var slot = SlotOf(resource);
+            if (amount == 0 || (slot < 0 && _table.IsHostPort(resource))) continue;
+            if (slot < 0) slot = AddSlot(resource);
+            var change = Math.BigMul(podCount, amount);
             for (var node = queue; node is not null; node = node.Parent)
             {
                 if (node.Used.Length <= slot) node.Used = Longer(node.Used, slot);
-                node.Used[slot] += Math.BigMul(podCount, amount);
+                node.Used[slot] += change;
             }
         }
 
@@ -233,10 +236,11 @@ public sealed class QueueTree
         return array;
     }
 
-    private int SlotOf(int resource, bool isNew = false)
+    // -1: no queue has used it yet.
+    private int SlotOf(int resource) => resource < _slotOf.Length ? _slotOf[resource] - 1 : -1;
+
+    private int AddSlot(int resource)
     {
-        if (resource < _slotOf.Length && _slotOf[resource] > 0) return _slotOf[resource] - 1;
-        if (!isNew || _table.IsHostPort(resource)) return -1;
         if (resource >= _slotOf.Length) _slotOf = Longer(_slotOf, resource);
         _isStale = true;
         _resources.Add(resource);

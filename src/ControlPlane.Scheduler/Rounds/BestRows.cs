@@ -17,6 +17,9 @@ internal sealed class BestRows
     private int[] _rows = [];
     private (int Facts, long Capacity, PlainPackingState State) _validFor = (-1, -1, default);
 
+    // The first of the chunks with the least score.
+    private int _bestChunk;
+
     // The changes of the table when the chunks were brought up to date, and when any look came last.
     private long _seenAt;
     private long _lookedAt;
@@ -42,13 +45,14 @@ internal sealed class BestRows
         if (isCurrent) FollowChanges(table, look, eligible);
         else LookAtAll(table, look, look.Sift(table, eligible));
         _seenAt = table.ChangeCount;
-        while (true)
+        while (_rows[_bestChunk] == Unknown)
         {
-            // Of equal scores the lowest row.
-            var chunk = _scores.AsSpan().IndexOf(_scores.Min());
-            if (_rows[chunk] != Unknown) return _rows[chunk];
-            LookAt(chunk, table, look, eligible);
+            var bound = _scores[_bestChunk];
+            LookAt(_bestChunk, table, look, eligible);
+            if (_scores[_bestChunk] != bound) FindBestChunk();
         }
+
+        return _rows[_bestChunk];
     }
 
     private void FollowChanges(NodeTable table, in PodLook look, ReadOnlySpan<byte> eligible)
@@ -59,6 +63,8 @@ internal sealed class BestRows
             var score = RowBits.Has(eligible, row) ? look.ScoreOf(row) : long.MaxValue;
             if (score < _scores[chunk] || (score == _scores[chunk] && row <= _rows[chunk]))
             {
+                var least = _scores[_bestChunk];
+                if (score < least || (score == least && chunk < _bestChunk)) _bestChunk = chunk;
                 (_scores[chunk], _rows[chunk]) = (score, row);
             }
             else if (row == _rows[chunk]) _rows[chunk] = Unknown;
@@ -69,7 +75,10 @@ internal sealed class BestRows
     private void LookAtAll(NodeTable table, in PodLook look, ReadOnlySpan<byte> sifted)
     {
         for (var chunk = 0; chunk < _rows.Length; chunk++) LookAt(chunk, table, look, sifted);
+        FindBestChunk();
     }
+
+    private void FindBestChunk() => _bestChunk = _scores.AsSpan().IndexOf(_scores.Min());
 
     private void LookAt(int chunk, NodeTable table, in PodLook look, ReadOnlySpan<byte> eligible) => _rows[chunk] =
         look.Choose(eligible, chunk * ChunkRows, Math.Min((chunk + 1) * ChunkRows, table.RowCount), out _scores[chunk]);

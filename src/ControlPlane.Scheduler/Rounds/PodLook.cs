@@ -14,7 +14,8 @@ internal readonly ref struct PodLook(PodClass pod, Demand demand, PlainPacking? 
     // Vectors read so many rows in the time that one row takes alone.
     private const int RowsPerCandidate = 4;
 
-    public Demand Demand { get; } = demand;
+    // A field, so that callers can refer to it without a copy.
+    public readonly Demand Demand = demand;
 
     /// <summary>Two looks in one state give a node the same score, as long as its free amounts are the same.</summary>
     public PlainPackingState State => state;

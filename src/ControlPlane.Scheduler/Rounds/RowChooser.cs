@@ -76,7 +76,7 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
             : row;
     }
 
-    private int Best(PodClass wanted, PodLook look, ReadOnlySpan<byte> rows, bool isPreferred)
+    private int Best(PodClass wanted, in PodLook look, ReadOnlySpan<byte> rows, bool isPreferred)
     {
         var neighbours = wanted.Neighbours;
         var gpuMilli = table.GpuMilliOf(wanted.Dimensions);
