@@ -7,8 +7,9 @@ using ControlPlane.Benchmarks.Schedulers;
 using ControlPlane.Benchmarks.Served;
 using ControlPlane.Benchmarks.Smoke;
 using ControlPlane.Benchmarks.Tables;
+using ControlPlane.Harness;
 
-return args switch
+return await Arguments.RunAsync(async () => args switch
 {
     ["member", .. var words] => await MemberMain.RunAsync(words),
     ["in-process", .. var words] => await MemberScenario.RunAsync(words),
@@ -29,7 +30,7 @@ return args switch
     ["dashboard", .. var words] => await DashboardScenario.RunAsync(words),
     ["live", .. var words] => await LiveScenario.RunAsync(words),
     _ => RunMeasured(args),
-};
+});
 
 // BenchmarkDotNet answers a filter that matches nothing with an empty summary and 0; count the reports instead.
 static int RunMeasured(string[] arguments) =>

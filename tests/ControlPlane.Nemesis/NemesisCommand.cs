@@ -24,16 +24,16 @@ internal static class NemesisCommand
                 ReaderCount = arguments.Number("readers", 16),
             },
         };
-        ITarget target = arguments.Word("against", "controlplane") switch
+        ITarget target = arguments.Choice("against", "controlplane", "replica", "etcd", "dotnext") switch
         {
-            "controlplane" => new ControlPlaneTarget(),
             "replica" => new ReplicaTarget(),
             "etcd" => new EtcdTarget(),
             "dotnext" => new DotNextTarget(),
-            var other =>
-                throw new ArgumentException($"--against {other}: it is one of controlplane, replica, etcd, dotnext"),
+            _ => new ControlPlaneTarget(),
         };
-        if (arguments.Word("case", "") is { Length: > 0 } name) return await PlayAsync(target, options, name);
+        var caseName = arguments.Word("case", "");
+        arguments.RefuseOthers();
+        if (caseName.Length > 0) return await PlayAsync(target, options, caseName);
         Console.WriteLine(
             $"nemesis against {target.Name}: {options.MemberCount} members, {options.Span.TotalSeconds:0} s, "
             + $"seed {options.Seed}, {options.Workload.WriterCount} writers, {options.Workload.ReaderCount} readers");
@@ -48,7 +48,7 @@ internal static class NemesisCommand
         var cases = name == "all" ? CaseTable.All : [.. CaseTable.All.Where(known => known.Name == name)];
         if (cases.Count == 0)
         {
-            throw new ArgumentException(
+            throw new WrongWordException(
                 $"--case {name}: it is all, or one of {string.Join(", ", CaseTable.All.Select(known => known.Name))}");
         }
 

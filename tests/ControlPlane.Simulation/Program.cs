@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using ControlPlane.Harness;
 using ControlPlane.Simulation.ControlPlanes;
 using ControlPlane.Simulation.Mutants;
 
@@ -9,32 +10,47 @@ namespace ControlPlane.Simulation;
 /// score.</summary>
 internal static class Program
 {
-    public static async Task<int> Main(string[] arguments) => arguments switch
+    public static async Task<int> Main(string[] words) => await Arguments.RunAsync(async () => words switch
     {
         ["seeds", .. var rest] => Seeds(rest),
-        ["controlplane", var count, .. var rest] when rest.Contains("--twice") =>
-            ControlRun.RunTwice(Option(rest, "--from") ?? 1, Number(count)),
-        ["controlplane", .. var rest] => ControlRun.Run(
-            Option(rest, "--from") ?? 1, rest.Length > 0 ? Number(rest[0]) : 200,
-            (int)(Option(rest, "--processes") ?? (ulong)Environment.ProcessorCount)),
+        ["controlplane", .. var rest] => WholeControlPlane(rest),
         ["scenario", var path] => ClusterStage.Play(path),
-        ["mutants", .. var names] => MutationScore.Run(
-            names.Except(["--threads", $"{Option(names, "--threads")}"]).ToList(),
-            (int)(Option(names, "--threads") ?? (ulong)Environment.ProcessorCount)),
+        ["mutants", .. var rest] => Mutants(rest),
         // As the runner's own entry point would be.
-        _ when arguments.Any(argument => argument is "--server" or "--internal-msbuild-node") =>
+        _ when words.Any(word => word is "--server" or "--internal-msbuild-node") =>
             await Xunit.MicrosoftTestingPlatform.TestPlatformTestFramework.RunAsync(
-                arguments, SelfRegisteredExtensions.AddSelfRegisteredExtensions),
-        _ => await Xunit.Runner.InProc.SystemConsole.ConsoleRunner.Run(arguments),
-    };
+                words, SelfRegisteredExtensions.AddSelfRegisteredExtensions),
+        _ => await Xunit.Runner.InProc.SystemConsole.ConsoleRunner.Run(words),
+    });
+
+    /// <summary><c>controlplane COUNT [--from FIRST] [--processes N] [--twice]</c></summary>
+    private static int WholeControlPlane(string[] words)
+    {
+        var arguments = new Arguments(words);
+        var (count, first) = (arguments.Count(200UL), arguments.Number("from", 1UL));
+        var (processes, isTwice) = (arguments.Number("processes", Environment.ProcessorCount), arguments.Has("twice"));
+        arguments.RefuseOthers();
+        return isTwice ? ControlRun.RunTwice(first, count) : ControlRun.Run(first, count, processes);
+    }
+
+    /// <summary><c>mutants [NAME…] [--threads N]</c></summary>
+    private static int Mutants(string[] words)
+    {
+        var names = words.TakeWhile(word => !word.StartsWith('-')).ToList();
+        var arguments = new Arguments(words[names.Count..]);
+        var threads = arguments.Number("threads", Environment.ProcessorCount);
+        arguments.RefuseOthers();
+        return MutationScore.Run(names, threads);
+    }
 
     /// <summary><c>seeds COUNT [--from FIRST] [--threads N]</c>: runs that many seeds and stops at the first that
     /// fails.</summary>
-    private static int Seeds(string[] arguments)
+    private static int Seeds(string[] words)
     {
-        var count = arguments.Length > 0 ? Number(arguments[0]) : 200;
-        var first = Option(arguments, "--from") ?? 1;
-        var threads = (int)(Option(arguments, "--threads") ?? (ulong)Environment.ProcessorCount);
+        var arguments = new Arguments(words);
+        var (count, first) = (arguments.Count(200UL), arguments.Number("from", 1UL));
+        var threads = arguments.Number("threads", Environment.ProcessorCount);
+        arguments.RefuseOthers();
         var clock = Stopwatch.StartNew();
         var simulatedMicroseconds = 0L;
         var done = 0;
@@ -58,15 +74,4 @@ internal static class Program
         Console.WriteLine(failed is null ? "all promises kept" : $"seed {failed.Seed} failed");
         return failed is null ? 0 : 1;
     }
-
-    private static ulong? Option(string[] arguments, string name)
-    {
-        var at = Array.IndexOf(arguments, name);
-        return at >= 0 && at + 1 < arguments.Length ? Number(arguments[at + 1]) : null;
-    }
-
-    private static ulong Number(string text) =>
-        ulong.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
-        ? number
-        : throw new ArgumentException($"'{text}' is no number; usage: seeds COUNT [--from FIRST] [--threads N]");
 }

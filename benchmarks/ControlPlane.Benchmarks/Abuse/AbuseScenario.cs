@@ -21,12 +21,9 @@ internal static class AbuseScenario
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
-        if (arguments.Word("ask", "") is { Length: > 0 } asked)
-        {
-            return await Bystander.AskAsync(asked, arguments.Word("pki", ""));
-        }
-
-        var only = arguments.Word("only", "");
+        var (only, asked, pki) = (arguments.Word("only", ""), arguments.Word("ask", ""), arguments.Word("pki", ""));
+        arguments.RefuseOthers();
+        if (asked.Length > 0) return await Bystander.AskAsync(asked, pki);
         using var scratch = new Scratch();
         var port = Scratch.FreePorts(1)[0];
         var url = $"https://127.0.0.1:{port}";
@@ -36,6 +33,11 @@ internal static class AbuseScenario
         using var connection =
             new ApiConnection(url, scratch["data/pki"], connectionCountMax: 1000, connectSecondsMax: 60);
         var abuses = new Abuses(connection, scratch["kubeconfig"], scratch);
+        var names = abuses.All.Select(abuse => abuse.Name).ToList();
+        if (only.Length > 0 && !names.Contains(only))
+        {
+            throw new WrongWordException($"--only \"{only}\": give one of {string.Join(", ", names)}");
+        }
 
         // Forty config maps of a megabyte, which lists and watches are about.
         for (var i = 0; i < 40; i++) await abuses.PutLargeAsync(i);

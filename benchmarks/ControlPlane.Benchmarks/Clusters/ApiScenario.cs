@@ -23,13 +23,14 @@ internal sealed class ApiScenario(BinaryProcess server, ApiConnection api, int c
     {
         var arguments = new Arguments(words);
         var (clients, span) = (arguments.Number("clients", 64), TimeSpan.FromSeconds(arguments.Number("seconds", 1)));
+        var (against, turns) = (arguments.Word("against", ""), arguments.Number("turns", 20));
+        arguments.RefuseOthers();
         using var scratch = new Scratch();
         await using var own = await StartAsync(BinaryProcess.BinaryPath, scratch["own"], clients);
-        await using var other = arguments.Word("against", "") is { Length: > 0 } path
-            ? await StartAsync(path, scratch["other"], clients) : null;
+        await using var other = against.Length > 0 ? await StartAsync(against, scratch["other"], clients) : null;
         ApiScenario[] programs = other is null ? [own] : [own, other];
         var loads = new List<(string Row, double PerSecond, double Cpu)>();
-        for (var turn = 0; turn < WarmingTurns + arguments.Number("turns", 20); turn++)
+        for (var turn = 0; turn < WarmingTurns + turns; turn++)
         {
             foreach (var (work, program) in Works.SelectMany(work => programs.Select(program => (work, program))))
             {

@@ -18,14 +18,16 @@ internal sealed class ContainerScenario(Scratch scratch, string image, int count
 
     public static async Task<int> RunAsync(string[] words)
     {
+        var arguments = new Arguments(words);
+        var pods = arguments.Number("pods", 100);
+        arguments.RefuseOthers();
         using var scratch = new Scratch();
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(10));
         using var registry = new FakeRegistry();
         registry.Add("nginx:1", TestImage.Nginx("hello"));
         var (server, address) = await registry.ServeAsync();
         await using var serving = server;
-        var scenario = new ContainerScenario(
-            scratch, $"{address}/nginx:1", new Arguments(words).Number("pods", 100), limit.Token);
+        var scenario = new ContainerScenario(scratch, $"{address}/nginx:1", pods, limit.Token);
         await scenario.MeasureContainerdAsync();
         await scenario.MeasureOursAsync();
         return 0;

@@ -22,6 +22,8 @@ internal static class DashboardScenario
         var arguments = new Arguments(words);
         var (nodes, pods) = (arguments.Number("nodes", 5_000), arguments.Number("pods", 50_000));
         var (viewers, span) = (arguments.Number("viewers", 30), TimeSpan.FromSeconds(arguments.Number("seconds", 20)));
+        var chromium = arguments.Word("chromium", "/usr/bin/chromium");
+        arguments.RefuseOthers();
         using var scratch = new Scratch();
         await using var group = await ServerGroup.StartAsync(scratch, 1, null, "--dashboard-listen", "127.0.0.1:0");
         using var api = new ApiConnection(group.Url(0), scratch["seed/pki"], connectSecondsMax: 30);
@@ -35,7 +37,7 @@ internal static class DashboardScenario
         await Task.Delay(2 * span, stop);
         Console.WriteLine($"before the first viewer    {await CoresAsync():0.00} cores");
 
-        await PaintAsync(scratch, await LinkAsync(), arguments.Word("chromium", "/usr/bin/chromium"));
+        await PaintAsync(scratch, await LinkAsync(), chromium);
         var link = await LinkAsync();
         using var http = new HttpClient { BaseAddress = link };
         using var login = await http.PostAsync("/login", new StringContent(link.Fragment[1..]), stop);

@@ -20,6 +20,7 @@ internal static class FailoverScenario
         var jobs = arguments.Number("jobs", 1000);
         var nodes = arguments.Number("nodes", 50);
         var writers = arguments.Number("connections", 16);
+        arguments.RefuseOthers();
         using var scratch = new Scratch();
         await using var group = await ServerGroup.StartAsync(scratch, 3);
         var leader = await group.LeaderAsync(TimeSpan.FromSeconds(30));

@@ -28,6 +28,7 @@ internal static class LiveScenario
         var arguments = new Arguments(words);
         var (seconds, burst) = (arguments.Number("seconds", 2), arguments.Number("burst", 100));
         int[] counts = arguments.Number("clients", 0) is > 0 and var one ? [one] : [1, 100, 1000];
+        arguments.RefuseOthers();
         using var scratch = new Scratch();
         var url = $"https://127.0.0.1:{Scratch.FreePorts(1)[0]}";
         await using var server = BinaryProcess.Start(BinaryProcess.BinaryPath, scratch.Folder, null,

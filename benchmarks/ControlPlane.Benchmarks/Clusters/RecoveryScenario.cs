@@ -22,6 +22,7 @@ internal static class RecoveryScenario
         var arguments = new Arguments(words);
         var pods = arguments.Number("pods", 200) / DeploymentCount * DeploymentCount;
         var runs = arguments.Number("runs", 3);
+        arguments.RefuseOthers();
         for (var run = 0; run < runs; run++) await RunOnceAsync(pods);
         return 0;
     }

@@ -26,6 +26,7 @@ internal static class RolloutScenario
         var arguments = new Arguments(words);
         var replicas = arguments.Number("replicas", 1000);
         var nodes = arguments.Number("nodes", 100);
+        arguments.RefuseOthers();
         using var scratch = new Scratch();
         await using var group = await ServerGroup.StartAsync(scratch, 1);
         using var connection = new ApiConnection(group.Url(0), scratch["seed/pki"], connectSecondsMax: 30);

@@ -29,7 +29,8 @@ internal static class ScaleScenario
         // Seconds without pods in which the cost of heartbeats is measured.
         var rest = arguments.Number("rest", 0);
         // Apart: no two pods of an application on one node, by required anti-affinity across all namespaces.
-        var isApart = arguments.Word("placement", "free") == "apart";
+        var isApart = arguments.Choice("placement", "free", "apart") == "apart";
+        arguments.RefuseOthers();
         using var scratch = new Scratch();
         await using var group = await ServerGroup.StartAsync(scratch, members, null, "--quota", "8Gi");
         using var connection = new ApiConnection(group.Url(0), scratch["seed/pki"], writers + 2, connectSecondsMax: 30);

@@ -15,6 +15,7 @@ internal static class StartScenario
         var arguments = new Arguments(words);
         var runs = arguments.Number("runs", 5);
         var idle = TimeSpan.FromSeconds(arguments.Number("idle-seconds", 20));
+        arguments.RefuseOthers();
         var fresh = new List<double>();
         var again = new List<double>();
         var memory = new List<double>();

@@ -10,17 +10,20 @@ internal static class MemberScenario
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
-        var kind = words.Length > 0 && !words[0].StartsWith('-') ? words[0] : "replica";
-        var work = words.Length > 1 && !words[1].StartsWith('-') ? words[1] : "put";
+        var kind = arguments.OneOf("replica", "dotnext", "dotnext-durable");
+        var work = arguments.OneOf("put", "get", "watch");
+        var (members, clients) = (arguments.Number("members", 3), arguments.Number("clients", 64));
+        var (warmUp, seconds) = (arguments.Number("warm-up", 3), arguments.Number("seconds", 10));
+        var runs = arguments.Number("runs", 3);
+        arguments.RefuseOthers();
         using var scratch = new Scratch();
-        await using var group = await MemberGroup.StartAsync(kind, arguments.Number("members", 3), scratch);
-        var clients = arguments.Number("clients", 64);
+        await using var group = await MemberGroup.StartAsync(kind, members, scratch);
         // The first seconds compile.
         if (work == "get") await group.LoadAsync("put", clients, 1);
-        await group.LoadAsync(work, clients, arguments.Number("warm-up", 3));
-        for (var run = 0; run < arguments.Number("runs", 3); run++)
+        await group.LoadAsync(work, clients, warmUp);
+        for (var run = 0; run < runs; run++)
         {
-            var (load, cpu, resident) = await group.LoadAsync(work, clients, arguments.Number("seconds", 10));
+            var (load, cpu, resident) = await group.LoadAsync(work, clients, seconds);
             Console.WriteLine($"{load.PerSecond,10:0} /s   p50 {load.P50Milliseconds:0.00} ms   "
                 + $"p99 {load.P99Milliseconds:0.00} ms   {cpu:0.0} us CPU   {load.AllocatedBytes / load.Count} "
                 + $"bytes allocated   {load.Collections / load.Seconds:0} collections/s   {resident:0} MiB");

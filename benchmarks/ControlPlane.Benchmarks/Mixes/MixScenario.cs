@@ -16,6 +16,7 @@ internal static class MixScenario
     {
         var arguments = new Arguments(words);
         var mixes = Enumerable.Range(arguments.Number("from", 1), arguments.Number("count", 60)).ToList();
+        arguments.RefuseOthers();
         Console.WriteLine($"{mixes.Count} random mixes of pods on 200 nodes, means in %");
         Console.WriteLine($"{"",-12}  {"allocated when 100 % and 130 %",30}  {"demand without room while pods",30}");
         Console.WriteLine($"{"",-12}  {"was asked for",30}  {"come and go, 90 % and 95 % load",30}");

@@ -14,6 +14,7 @@ internal static class EvictionScenario
     {
         var arguments = new Arguments(words);
         var (nodeCount, podCount) = (arguments.Number("nodes", 5000), arguments.Number("pods", 2000));
+        arguments.RefuseOthers();
         Console.WriteLine($"{nodeCount} full nodes with {PodsANode} pods each, {podCount} more important pods; "
             + "pods a second that got a place, without the end of those that are stopped");
         // The first time, the code is not compiled yet.

@@ -16,6 +16,7 @@ internal static class GangScenario
     {
         var arguments = new Arguments(words);
         var (nodeCount, podCount) = (arguments.Number("nodes", 50_000), arguments.Number("pods", 10_000));
+        arguments.RefuseOthers();
         for (var run = 0; run < 3; run++)
         {
             var state = SampleCluster.Of(nodeCount, isFull: false);

@@ -11,15 +11,17 @@ internal static class ServedScenario
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
-        var store = words.FirstOrDefault() == "etcd" ? ServedStore.Etcd
+        var store = arguments.OneOf("controlplane", "etcd") == "etcd" ? ServedStore.Etcd
             ?? throw new InvalidOperationException("etcd is not installed") : ServedStore.ControlPlane;
-        var work = words.Length > 1 && !words[1].StartsWith('-') ? words[1] : "put";
+        var work = arguments.OneOf("put", "get", "watch");
         var (clients, seconds) = (arguments.Number("clients", 64), arguments.Number("seconds", 5));
+        var (members, runs) = (arguments.Number("members", 3), arguments.Number("runs", 3));
+        arguments.RefuseOthers();
         using var scratch = new Scratch();
-        await using var group = await ServedGroup.StartAsync(store, arguments.Number("members", 3), scratch);
+        await using var group = await ServedGroup.StartAsync(store, members, scratch);
         var leader = await group.LeaderAsync();
         // The first run compiles and is not counted.
-        for (var run = 0; run <= arguments.Number("runs", 3); run++)
+        for (var run = 0; run <= runs; run++)
         {
             var entries = await EntriesAsync(group, leader);
             var own = Environment.CpuUsage.TotalTime;
@@ -27,8 +29,7 @@ internal static class ServedScenario
             {
                 "put" => ServedLoads.PutAsync(group, leader, clients, seconds),
                 "get" => ServedLoads.GetAsync(group, leader, clients, seconds),
-                "watch" => ServedLoads.WatchAsync(group, leader, clients, 20, seconds),
-                _ => throw new ArgumentException($"unknown work: {work}"),
+                _ => ServedLoads.WatchAsync(group, leader, clients, 20, seconds),
             });
             if (run == 0) continue;
             Console.WriteLine($"{load.PerSecond,10:0} /s   p50 {load.P50Milliseconds:0.00} "

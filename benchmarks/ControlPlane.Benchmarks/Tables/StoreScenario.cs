@@ -17,11 +17,12 @@ internal static class StoreScenario
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
-        var isQuick = words.Contains("--quick");
-        var only = Array.IndexOf(words, "--only") is >= 0 and var at ? words[at + 1] : "";
+        var isQuick = arguments.Has("quick");
+        var only = arguments.Choice("only", "both", "served", "in-process");
         var plan = isQuick ? new Plan(Seconds: 1.5, WarmUpSeconds: 3, KeyCount: 20_000, Failovers: 1)
             : new Plan(Seconds: 5, WarmUpSeconds: 15, KeyCount: 200_000, Failovers: 3);
         var runs = arguments.Number("runs", isQuick ? 1 : 3);
+        arguments.RefuseOthers();
         var table = new StoreTable();
         var clock = Stopwatch.StartNew();
         var header = await HeaderAsync(runs, plan);

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
+using ControlPlane.Harness;
 
 namespace ControlPlane.Simulation.Mutants;
 
@@ -20,10 +21,10 @@ internal static class MutationScore
     {
         var root = RepositoryRoot();
         var mutants = Mutant.All(root).Where(mutant => names.Count == 0 || names.Contains(mutant.Name)).ToList();
-        if (mutants.Count == 0)
+        if (names.Except(mutants.Select(mutant => mutant.Name)).FirstOrDefault() is { } unknown)
         {
-            throw new ArgumentException(
-                $"no mutant is called {string.Join(" or ", names)}; the names are those of the files in Mutants/");
+            throw new WrongWordException(
+                $"no mutant is called {unknown}; the names are those of the files in Mutants/");
         }
 
         var projects = mutants.Select(mutant => mutant.Project).Distinct()
@@ -104,6 +105,7 @@ internal static class MutationScore
                 : (false, run.ExitCode == 0 ? $"{mutant.Scenario} unfolds as written" : Shortened(run.Output));
         }
 
+        if (run.ExitCode == Arguments.Refused) return (false, $"the simulator did not run: {Shortened(first)}");
         if (run.ExitCode == 0) return (false, $"not seen in {mutant.SeedCountMax} seeds");
         // "seed 12 at commit …: what broke": the seed's number is how many it took.
         var colon = first.IndexOf(": ", StringComparison.Ordinal);
