@@ -50,6 +50,10 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
         {
             return "no answer in time";
         }
+        catch (HttpRequestException failed) when (failed.HttpRequestError == HttpRequestError.SecureConnectionError)
+        {
+            return $"the TLS handshake failed: {failed.GetBaseException().Message}";
+        }
         catch (Exception exception) when (exception is HttpRequestException or SocketException
             or SpawnException or IOException or FormatException or InvalidOperationException
             or UnauthorizedAccessException)

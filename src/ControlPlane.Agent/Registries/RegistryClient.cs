@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Http.Headers;
+using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Text.Json;
 using System.Text.Json.Nodes;
@@ -137,7 +138,7 @@ internal sealed partial class RegistryClient(HttpMessageInvoker http, RegistryAd
             HttpResponseMessage answer;
             try
             {
-                answer = await http.SendAsync(request, cancellationToken);
+                answer = await SendAsync(request, cancellationToken);
             }
             catch (HttpRequestException unreachable) when (from == 0)
             {
@@ -156,6 +157,21 @@ internal sealed partial class RegistryClient(HttpMessageInvoker http, RegistryAd
 
                 throw new RegistryException(await RefusalAsync(image, login, answer, cancellationToken));
             }
+        }
+    }
+
+    private async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await http.SendAsync(request, cancellationToken);
+        }
+        catch (HttpRequestException failed) when (failed.InnerException is AuthenticationException refusal)
+        {
+            throw new RegistryException(
+                $"{request.RequestUri!.GetLeftPart(UriPartial.Authority)}: {refusal.Message.TrimEnd('.')}. The node "
+                + "must trust the registry's authority, and the registry must send its whole chain of certificates; "
+                + "for one without TLS, start the agent with --registries", failed);
         }
     }
 
@@ -187,7 +203,7 @@ internal sealed partial class RegistryClient(HttpMessageInvoker http, RegistryAd
         var url = new UriBuilder(realm) { Query = realm.Query is { Length: > 1 } own ? $"{own[1..]}&{query}" : query };
         using var request = new HttpRequestMessage(HttpMethod.Get, url.Uri);
         request.Headers.Authorization = login?.Header;
-        using var given = await http.SendAsync(request, cancellationToken);
+        using var given = await SendAsync(request, cancellationToken);
         if (!given.IsSuccessStatusCode)
         {
             throw new RegistryException(await RefusalAsync(image, login, given, cancellationToken));

@@ -4,6 +4,8 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using ControlPlane.Agent.Images;
+using ControlPlane.Agent.Registries;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
@@ -105,6 +107,23 @@ public sealed class StrangerTests : IDisposable
         });
 
         Assert.IsType<AuthenticationException>(refusal?.GetBaseException());
+    }
+
+    [Fact]
+    public async Task A_pull_from_a_strange_registry_downloads_nothing_and_says_why_it_fails()
+    {
+        using var http = new HttpMessageInvoker(new SocketsHttpHandler
+        {
+            UseProxy = false,
+            SslOptions = ClientTls.TrustingMachineRoots(),
+        });
+
+        var refusal = await CallStrangeServerAsync(port =>
+            new RegistryClient(http, RegistryAddresses.Parse($"r.lan=https://127.0.0.1:{port}"), TimeProvider.System)
+                .ManifestAsync(ImageReference.Parse("r.lan/web:1"), "1", null, CancellationToken.None));
+
+        Assert.Contains("certificate is invalid", Assert.IsType<RegistryException>(refusal).Message);
+        Assert.Contains("must trust the registry's authority", refusal.Message);
     }
 
     /// <returns>The exception that the call ended with.</returns>
