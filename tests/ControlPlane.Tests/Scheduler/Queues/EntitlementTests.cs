@@ -70,7 +70,7 @@ public sealed class EntitlementTests
     [Fact]
     public void The_properties_of_dominant_resource_fairness_hold_on_random_instances()
     {
-        for (var seed = 0; seed < 3000; seed++)
+        for (var seed = 0; seed < 100_000; seed++)
         {
             var chance = new Random(seed);
             var count = chance.Next(2, 6);
