@@ -18,7 +18,8 @@ internal sealed record ImageConfig
     /// <summary>The digests of the layers when unpacked, from the lowest to the highest.</summary>
     /// <exception cref="InvalidDataException">One cannot be checked.</exception>
     [JsonIgnore]
-    public IEnumerable<ContentDigest> Layers => (Rootfs?.DiffIds ?? []).Select(ContentDigest.Parse);
+    public IEnumerable<ContentDigest> Layers =>
+        Rootfs is { DiffIds.IsDefault: false } ? Rootfs.DiffIds.Select(ContentDigest.Parse) : [];
 
     /// <exception cref="InvalidDataException">Not the configuration of an image.</exception>
     public static ImageConfig Parse(ReadOnlySpan<byte> json) =>
@@ -41,6 +42,12 @@ internal sealed record ImageProgram
 
     [JsonPropertyName("Cmd")]
     public ImmutableArray<string> Arguments { get; init => field = value.IsDefault ? [] : value; } = [];
+
+    /// <summary>Paths that get a writable directory even with a read-only root, sorted. As the image wrote them: they
+    /// may be relative or contain <c>..</c>.</summary>
+    [JsonPropertyName("Volumes")]
+    [JsonConverter(typeof(KeySetConverter))]
+    public ImmutableArray<string> Volumes { get; init => field = value.IsDefault ? [] : value; } = [];
 
     [JsonPropertyName("WorkingDir")]
     public string? WorkingDirectory { get; init; }

@@ -67,9 +67,14 @@ internal sealed record ImagePlatform(string? Os, string? Architecture, string? V
     public override string ToString() => $"{Os}/{Architecture}{(string.IsNullOrEmpty(Variant) ? "" : $"/{Variant}")}";
 }
 
-/// <summary>Reads the documents of images, which others wrote.</summary>
+/// <summary>Reads the documents of images, which others wrote. As in Go, names ignore case and every field may be
+/// null.</summary>
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
-    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull, PropertyNameCaseInsensitive = true,
+    Converters = [typeof(LenientListConverter<string>), typeof(LenientListConverter<ContentDescriptor>),
+        typeof(LenientListConverter<SavedImage>)])]
+[JsonSerializable(typeof(ContentDescriptor))]
+[JsonSerializable(typeof(SavedImage))]
 [JsonSerializable(typeof(ImageManifest))]
 [JsonSerializable(typeof(ImageConfig))]
 [JsonSerializable(typeof(StoredImage))]
