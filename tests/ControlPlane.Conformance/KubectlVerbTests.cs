@@ -35,7 +35,7 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
         var (kubectl, _) = await StartAsync(version, "discovery");
         Assert.Contains("jobs", await kubectl.OkAsync("api-resources", "--api-group=batch"));
         Assert.Contains("batch/v1", await kubectl.OkAsync("api-versions"));
-        Assert.Contains("Server Version: v1.32", await kubectl.OkAsync("version"));
+        Assert.Contains("Server Version: v1.34", await kubectl.OkAsync("version"));
         Assert.Contains("parallelism", await kubectl.OkAsync("explain", "job.spec"));
         Assert.Equal("yes\n", await kubectl.OkAsync("auth", "can-i", "create", "jobs"));
         Assert.Contains("kubernetes-admin", await kubectl.OkAsync("auth", "whoami"));

@@ -16,7 +16,7 @@ public static class OpenApiDocuments
     private const string Title = "ControlPlane";
 
     // The version of the API whose facts these are.
-    private const string Version = "v1.32.0";
+    private const string Version = "v1.34.0";
 
     private static readonly ImmutableArray<string> MediaTypes =
         ["application/json", "application/yaml", "application/vnd.kubernetes.protobuf"];

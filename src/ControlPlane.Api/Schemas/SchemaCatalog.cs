@@ -10,6 +10,7 @@ namespace ControlPlane.Api.Schemas;
 internal sealed class SchemaCatalog
 {
     private readonly FactTable _types;
+    private readonly FactTable _omittedWhenEmpty = new(EmbeddedFacts.Read("omitted-when-empty.json"));
     private readonly FrozenDictionary<string, Slot> _slots;
     private readonly Dictionary<GroupVersionKind, string> _names = [];
 
@@ -42,6 +43,14 @@ internal sealed class SchemaCatalog
 
     /// <summary>The type's JSON text as in the file.</summary>
     public ReadOnlyMemory<byte> TextOf(string name) => _types.TextOf(name);
+
+    /// <summary>The scalar fields of a type whose zero value Kubernetes does not store.</summary>
+    public HashSet<string> OmittedScalarsOf(string? name)
+    {
+        if (name is null || !_omittedWhenEmpty.Contains(name)) return [];
+        using var fields = JsonDocument.Parse(_omittedWhenEmpty.TextOf(name));
+        return [.. fields.RootElement.EnumerateArray().Select(field => field.GetString()!)];
+    }
 
     private void NoteKinds(string name)
     {

@@ -65,8 +65,10 @@ internal sealed class SchemaCompiler(SchemaCatalog catalog)
 
         var required = schema.TryGetProperty("required", out var names)
             ? names.EnumerateArray().Select(item => item.GetString()!).ToHashSet() : [];
-        var fields = properties.EnumerateObject().Select(property =>
-            Field(property.Name, property.Value, required.Contains(property.Name))).ToImmutableArray();
+        var omitted = catalog.OmittedScalarsOf(name);
+        var fields = properties.EnumerateObject().Select(property => Field(
+            property.Name, property.Value, required.Contains(property.Name), omitted.Contains(property.Name)))
+            .ToImmutableArray();
         return new()
         {
             Name = name,
@@ -77,13 +79,22 @@ internal sealed class SchemaCompiler(SchemaCatalog catalog)
         };
     }
 
-    private SchemaField Field(string name, JsonElement schema, bool isRequired)
+    private SchemaField Field(string name, JsonElement schema, bool isRequired, bool isOmittedScalar = false)
     {
         var reference = schema.TextOrNull("$ref");
         var strategies = schema.TextOrNull("x-kubernetes-patch-strategy")?.Split(',') ?? [];
-        return new(catalog, name, reference is null ? Node(schema, null) : null, reference)
+        var node = reference is null ? Node(schema, null) : null;
+        // Go cannot tell an empty slice or map from an absent one once it has passed through storage.
+        var isOmitted = isOmittedScalar || (!isRequired && node?.Type is SchemaType.Array or SchemaType.Map);
+        var hasDefault = schema.TryGetProperty("default", out var value)
+            && !(isOmitted && value.GetRawText() is "\"\"" or "0" or "false");
+        return new(catalog, name, node, reference)
         {
             IsRequired = isRequired,
+            IsOmittedWhenEmpty = isOmitted,
+            Default = hasDefault ? value.Clone() : null,
+            EnumValues = schema.TryGetProperty("enum", out var values)
+                ? [.. values.EnumerateArray().Select(one => one.GetString()!)] : [],
             ListType = schema.TextOrNull("x-kubernetes-list-type") ?? "",
             ListMapKeys = schema.TryGetProperty("x-kubernetes-list-map-keys", out var keys)
                 ? [.. keys.EnumerateArray().Select(key => key.GetString()!)] : [],

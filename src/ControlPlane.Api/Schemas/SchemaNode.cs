@@ -1,5 +1,7 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
+using System.Text.Json;
+using System.Text.Json.Nodes;
 
 namespace ControlPlane.Api.Schemas;
 
@@ -59,6 +61,9 @@ internal sealed class SchemaNode
     public SchemaField[] FieldsWithRequirements => field ??= [.. OrderedFields.Where(one => one.IsRequired
         || one.Node is { Type: SchemaType.Object } or { Element.Node.Type: SchemaType.Object })];
 
+    /// <summary>Those of <see cref="OrderedFields"/> that have a value even when a client leaves them out.</summary>
+    public SchemaField[] FieldsWithDefaults => field ??= [.. OrderedFields.Where(one => one.Default is not null)];
+
     /// <summary>For <see cref="SchemaType.Array"/> and <see cref="SchemaType.Map"/>: the element's place.</summary>
     public SchemaField? Element { get; init; }
 
@@ -88,6 +93,16 @@ internal sealed class SchemaField
 
     public bool IsRequired { get; init; }
 
+    /// <summary>Whether <c>false</c>, <c>0</c>, <c>""</c>, <c>[]</c> or an empty map means the same as absence.
+    /// </summary>
+    public bool IsOmittedWhenEmpty { get; init; }
+
+    /// <summary>The value of an absent field: a scalar, or an empty object. Null: the field stays absent.</summary>
+    public JsonElement? Default { get; init; }
+
+    /// <summary>The allowed values of a string. Empty: any.</summary>
+    public ImmutableArray<string> EnumValues { get; init; } = [];
+
     /// <summary><c>atomic</c>, <c>set</c>, <c>map</c>, or "".</summary>
     public string ListType { get; init; } = "";
 
@@ -105,4 +120,12 @@ internal sealed class SchemaField
     /// <summary>The type of the value.</summary>
     // Two threads may compile the same type at once; both results are equal and either may stay.
     public SchemaNode Node => _node ??= _catalog.Get(_reference!);
+
+    /// <summary>A new node that holds <see cref="Default"/>.</summary>
+    public JsonNode? NewDefault() => Default switch
+    {
+        null => null,
+        { ValueKind: JsonValueKind.Object } => new JsonObject(),
+        { } scalar => JsonValue.Create(scalar),
+    };
 }

@@ -11,7 +11,7 @@ namespace ControlPlane.ApiServer.Discovery;
 internal static class DiscoveryDocuments
 {
     // The version of Kubernetes whose API this is; clients derive from it what they may ask for.
-    private const string Minor = "32";
+    private const string Minor = "34";
 
     private static string SystemName =>
         OperatingSystem.IsWindows() ? "windows" : OperatingSystem.IsMacOS() ? "darwin" : "linux";
