@@ -42,7 +42,8 @@ public static class KindJson
     {
         var options = new JsonSerializerOptions(Shared)
         {
-            TypeInfoResolver = resolver.WithAddedModifier(LeaveOutWhatIsEmpty).WithAddedModifier(ShareMetadata),
+            TypeInfoResolver = resolver.WithAddedModifier(LeaveOutWhatIsEmpty).WithAddedModifier(ShareMetadata)
+                .WithAddedModifier(AllowMissingLists),
         };
         foreach (var converter in converters) options.Converters.Add(converter);
         options.MakeReadOnly();
@@ -89,6 +90,29 @@ public static class KindJson
             {
                 property.ShouldSerialize = (_, value) => value is not 0L;
             }
+        }
+    }
+
+    // An ImmutableArray is a value type: the serializer rejects null for it, and its default value throws when read.
+    private static void AllowMissingLists(JsonTypeInfo type)
+    {
+        foreach (var property in type.Properties)
+        {
+            var list = property.PropertyType;
+            if (!list.IsGenericType || list.GetGenericTypeDefinition() != typeof(ImmutableArray<>)) continue;
+            property.CustomConverter ??= (JsonConverter)Activator.CreateInstance(
+                typeof(NullAsEmptyConverter<>).MakeGenericType(list.GenericTypeArguments))!;
+            var unset = Activator.CreateInstance(list)!;
+            property.ShouldSerialize = (_, value) => !unset.Equals(value) && HasAny((IEnumerable)value!);
+
+            // Built-in views replace the default in their init accessors. The records of plug-ins need not.
+            if (type.Type.Assembly == typeof(KindJson).Assembly) continue;
+            if (property is not { Get: { } read, Set: { } write }) continue;
+            var empty = list.GetField(nameof(ImmutableArray<>.Empty))!.GetValue(null);
+            type.OnDeserialized += view =>
+            {
+                if (unset.Equals(read(view))) write(view, empty);
+            };
         }
     }
 

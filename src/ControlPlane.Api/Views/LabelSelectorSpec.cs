@@ -68,15 +68,16 @@ public sealed record LabelSelectorSpec
 public sealed record LabelSelectorRequirement(
     string Key = "", string Operator = "", ImmutableArray<string> Values = default)
 {
+    public ImmutableArray<string> Values { get => field.IsDefault ? [] : field; init; } = Values;
+
     public bool Matches(IReadOnlyDictionary<string, string>? labels)
     {
         string? value = null;
         var isPresent = labels is not null && labels.TryGetValue(Key, out value);
-        var values = Values.IsDefault ? [] : Values;
         return Operator switch
         {
-            "In" => isPresent && values.Contains(value!),
-            "NotIn" => !isPresent || !values.Contains(value!),
+            "In" => isPresent && Values.Contains(value!),
+            "NotIn" => !isPresent || !Values.Contains(value!),
             "Exists" => isPresent,
             "DoesNotExist" => !isPresent,
             _ => false,

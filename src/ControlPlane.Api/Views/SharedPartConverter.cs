@@ -15,6 +15,7 @@ public class SharedPartConverter<T> : JsonConverter<T>
 
     public override T? Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
     {
+        if (reader.TokenType == JsonTokenType.Null) return default;
         var ahead = reader;
         var bytes = SkipOver(ref ahead);
         if (!_parts.TryFind(bytes, out var part)) return _parts.Keep(bytes, Parse(ref reader, options));

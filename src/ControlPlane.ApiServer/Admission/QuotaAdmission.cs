@@ -31,15 +31,14 @@ internal static class QuotaAdmission
         JsonObject? before,
         JsonObject? after)
     {
-        if (@namespace is null
-            || (before is not null && after is not null && !QuotaUsage.MayDiffer(resource, before, after)))
-        {
-            return [];
-        }
+        if (@namespace is null || CountOf(view, ResourceQuota.Resource, @namespace) == 0) return [];
+        if (before is not null && after is not null && !QuotaUsage.MayDiffer(resource, before, after)) return [];
 
         List<Replacement>? replacements = null;
         foreach (var (record, quota) in values.All<ResourceQuota>(view, @namespace))
         {
+            // A quota counts itself in Count. A transaction cannot both delete it and update its usage.
+            if (resource == ResourceQuota.Resource && quota.Metadata.Name == before?.Metadata().Text("name")) continue;
             var (former, next) =
                 (QuotaUsage.Of(quota.Spec, resource, before), QuotaUsage.Of(quota.Spec, resource, after));
             var used = new SortedDictionary<string, Quantity>(StringComparer.Ordinal);
@@ -78,6 +77,12 @@ internal static class QuotaAdmission
                 ? null
                 : registry.All.FirstOrDefault(resource => resource.QualifiedName == kind && resource.IsNamespaced);
             used[name] = Quantity.FromValue(counted is null ? 0 : CountOf(view, counted, @namespace));
+        }
+
+        if (values.All<ResourceQuota>(view, @namespace).All(found => found.Object.Metadata.Name != quota.Metadata.Name))
+        {
+            // The quota is being created, and is not in the view yet.
+            Add(used, [QuotaUsage.Of(quota.Spec, ResourceQuota.Resource, document)]);
         }
 
         if (used.Keys.Any(QuotaUsage.IsOfPods))

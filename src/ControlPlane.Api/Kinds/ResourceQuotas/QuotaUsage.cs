@@ -69,12 +69,12 @@ public static class QuotaUsage
         return Matches(quota, pod) ? Of(pod) : [];
     }
 
-    /// <summary>Whether a changed object may take another amount than before: a pod that finishes, a service of another
-    /// type, a claim of another size.</summary>
+    /// <summary>Whether a changed object may take another amount than before: a pod that finishes or is resized, a
+    /// service of another type, a claim of another size.</summary>
     public static bool MayDiffer(ResourceDescriptor resource, JsonObject before, JsonObject after)
     {
-        if (resource == Pod.Resource) return IsFinished(before) != IsFinished(after);
-        return (resource == Service.Resource || resource == PersistentVolumeClaim.Resource)
+        if (resource == Pod.Resource && IsFinished(before) != IsFinished(after)) return true;
+        return (resource == Pod.Resource || resource == Service.Resource || resource == PersistentVolumeClaim.Resource)
             && !JsonNode.DeepEquals(before["spec"], after["spec"]);
     }
 
@@ -84,7 +84,7 @@ public static class QuotaUsage
     {
         if (resource != Pod.Resource || quota.Hard is null) yield break;
         var pod = document.Deserialize(Pod.TypeInfo)!;
-        if (!Matches(quota, pod)) yield break;
+        if (!Matches(quota, pod) || PodTotals.HasPodLevelResources(pod.Spec)) yield break;
         foreach (var name in quota.Hard.Keys.Order(StringComparer.Ordinal))
         {
             var containers = string.Join(",", Unspecified(name, pod));
@@ -178,12 +178,19 @@ public static class QuotaUsage
         "BestEffort" => pod.Status.QosClass == "BestEffort",
         "NotBestEffort" => pod.Status.QosClass != "BestEffort",
         "PriorityClass" => !string.IsNullOrEmpty(pod.Spec.PriorityClassName),
+        "CrossNamespacePodAffinity" =>
+            CrossesNamespaces(pod.Spec.Affinity?.PodAffinity) || CrossesNamespaces(pod.Spec.Affinity?.PodAntiAffinity),
         _ => false,
     };
 
+    private static bool CrossesNamespaces(PodAffinity? affinity) => affinity is not null
+        && affinity.RequiredDuringSchedulingIgnoredDuringExecution
+            .Concat(affinity.PreferredDuringSchedulingIgnoredDuringExecution.Select(term => term.PodAffinityTerm))
+            .Any(term => !term.Namespaces.IsEmpty || term.NamespaceSelector is not null);
+
     private static bool Matches(QuotaScopeRequirement requirement, Pod pod)
     {
-        var values = requirement.Values.IsDefault ? [] : requirement.Values;
+        var values = requirement.Values;
         return requirement.Operator switch
         {
             "In" => values.Contains(pod.Spec.PriorityClassName ?? ""),

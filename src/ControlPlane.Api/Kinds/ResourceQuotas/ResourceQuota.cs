@@ -41,7 +41,10 @@ public sealed record QuotaScopeSelector
 
 /// <param name="Operator"><c>In</c>, <c>NotIn</c>, <c>Exists</c> or <c>DoesNotExist</c>.</param>
 public sealed record QuotaScopeRequirement(
-    string ScopeName = "", string Operator = "", ImmutableArray<string> Values = default);
+    string ScopeName = "", string Operator = "", ImmutableArray<string> Values = default)
+{
+    public ImmutableArray<string> Values { get => field.IsDefault ? [] : field; init; } = Values;
+}
 
 public sealed record ResourceQuotaStatus
 {
