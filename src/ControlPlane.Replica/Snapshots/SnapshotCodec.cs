@@ -42,9 +42,11 @@ internal static class SnapshotCodec
         // of one size.
         using var buffer = new PoolingArrayBufferWriter<byte>();
         var head = image.View.Head;
-        WriteHead(buffer, image, head);
+        // Below this floor a member may be, or may be rolled back to, a binary that reads versions 1 and 2 only.
+        var isVersion2 = image.Mark.Configuration.VersionFloor < VersionLevel.SnapshotVersion3 && !head.CountsOverhead;
+        WriteHead(buffer, image, head, isVersion2);
         Flush(buffer, sink);
-        foreach (var leases in head.Leases.Chunk(LeasesPerPart))
+        foreach (var leases in isVersion2 ? [] : head.Leases.Chunk(LeasesPerPart))
         {
             Pack.Write(
                 buffer, leases,
@@ -161,27 +163,28 @@ internal static class SnapshotCodec
         buffer.Clear(reuseBuffer: true);
     }
 
-    private static void WriteHead(PoolingArrayBufferWriter<byte> buffer, ReplicaImage image, StoreHead head)
+    private static void WriteHead(
+        PoolingArrayBufferWriter<byte> buffer, ReplicaImage image, StoreHead head, bool isVersion2)
     {
         var writer = new MessagePackWriter(buffer);
-        writer.WriteArrayHeader(11);
-        writer.Write(Version);
+        writer.WriteArrayHeader(isVersion2 ? 10 : 11);
+        writer.Write(isVersion2 ? 2 : Version);
         writer.Write(head.Revision.Value);
         writer.Write(head.CompactionFloor.Value);
         writer.Write(head.LeaseRenewals);
-        writer.Write(head.Leases.Count);
+        if (isVersion2) Pack.WriteList(ref writer, [.. head.Leases], WriteLease);
+        else writer.Write(head.Leases.Count);
         writer.Write(head.QuotaBytes);
-        writer.Write(head.CountsOverhead);
+        if (!isVersion2) writer.Write(head.CountsOverhead);
         Pack.WriteList(ref writer, head.Alarms, CommandCodec.WriteAlarm);
-        Pack.WriteList(
-            ref writer, [.. image.Sessions.Sessions], static (ref MessagePackWriter w, SessionRecord session) =>
+        Pack.WriteList(ref writer, [.. image.Sessions.Sessions], (ref MessagePackWriter w, SessionRecord session) =>
         {
             w.WriteArrayHeader(4);
             w.Write(session.Origin.Value);
             w.Write(session.Incarnation);
             w.Write(session.OldestOpen);
-            Pack.WriteList(
-                ref w, RunsOf(session.Applied), static (ref MessagePackWriter ww, ulong number) => ww.Write(number));
+            List<ulong> applied = isVersion2 ? [.. session.Applied] : RunsOf(session.Applied);
+            Pack.WriteList(ref w, applied, static (ref MessagePackWriter ww, ulong number) => ww.Write(number));
         });
         writer.Write(image.View.KeyCount);
         writer.Write(image.View.StateHash);

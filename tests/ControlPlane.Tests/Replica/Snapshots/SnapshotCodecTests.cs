@@ -17,7 +17,8 @@ namespace ControlPlane.Tests.Replica.Snapshots;
 public sealed class SnapshotCodecTests
 {
     private static readonly SnapshotMark Mark = new(
-        new LogIndex(9), new Term(2), Configuration.Of([new Member(new ReplicaId(1), "s1", "a:1")]));
+        new LogIndex(9), new Term(2),
+        Configuration.Of([new Member(new ReplicaId(1), "s1", "a:1")]) with { VersionFloor = VersionLevel.Current });
 
     [Fact]
     public void The_empty_state_has_the_documented_bytes()
@@ -76,7 +77,7 @@ public sealed class SnapshotCodecTests
     }
 
     [Fact]
-    public void A_snapshot_of_version_2_is_read()
+    public void Version_2_is_read_and_is_written_while_the_floor_is_1()
     {
         // Revision 3, floor 1, 7 renewals, lease 5 of 30 s with 20 left from renewal 6, quota 100, an alarm, requests 4
         // and 6 of member 9's second life.
@@ -90,6 +91,11 @@ public sealed class SnapshotCodecTests
         Assert.Equal((100, false), (restored.View.QuotaBytes, restored.View.Head.CountsOverhead));
         var session = Assert.Single(restored.TakeImage(Mark).Sessions.Sessions);
         Assert.Equal([4UL, 6UL], session.Applied);
+
+        var written = new MemoryStream();
+        var atFloor1 = Mark with { Configuration = Mark.Configuration with { VersionFloor = 1 } };
+        SnapshotCodec.Write(restored.TakeImage(atFloor1), written.Write);
+        Assert.Equal([.. BitConverter.GetBytes(head.Length), .. head, 0, 0, 0, 0], written.ToArray());
     }
 
     [Fact]
