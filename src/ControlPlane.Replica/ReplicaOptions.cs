@@ -18,11 +18,14 @@ public sealed record ReplicaOptions
     /// Needed at the first start only; empty for a member that joins.</summary>
     public IReadOnlyList<PeerAddress> InitialCluster { get; init; } = [];
 
-    /// <summary>Whether this start may make the cluster of <see cref="InitialCluster"/> when the data directory is
+    /// <summary>Whether this start makes the cluster of <see cref="InitialCluster"/> at once when the data directory is
     /// empty. One of its members is enough: the others ask it who they are. False: a member without data waits until
-    /// another one tells it, so that members that lost their disks do not begin an empty cluster in the place of the
-    /// old one. A cluster of one has no other member to ask and is always made.</summary>
+    /// another one identifies it, or until all others are reachable and empty too. So members that lost their disks do
+    /// not start an empty cluster while the one with the data is down. A cluster of one is always made.</summary>
     public bool IsNewCluster { get; init; }
+
+    /// <summary>Whether a member without data keeps waiting even when all others are empty too.</summary>
+    public bool RequiresExistingCluster { get; init; }
 
     /// <summary>Members of the cluster that this one was added to. It asks them for its identity at its first start.
     /// Not used when there is data.</summary>

@@ -81,7 +81,7 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
         }
         else if (!caller.IsIn(Caller.Masters))
         {
-            await RequireNewAsync(scope, cancellationToken);
+            await RequireNewAsync(scope, body["podUids"] as JsonArray ?? [], cancellationToken);
         }
 
         try
@@ -95,11 +95,12 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
     }
 
     // Otherwise a join token would buy the identity of a node that is there, and with it the Secrets of its pods.
-    private async Task RequireNewAsync(NodeScope scope, CancellationToken cancellationToken)
+    private async Task RequireNewAsync(NodeScope scope, JsonArray podUids, CancellationToken cancellationToken)
     {
         var view = await pipeline.Context.Store.ReadAsync(cancellationToken);
         var taken = scope.IsNumbered ? FindReal(view, scope)
-            : view.Find(Node.Resource, null, scope.Pattern) is null ? null
+            : view.Find(Node.Resource, null, scope.Pattern) is not { } node ? null
+            : LegacyNodes.MayAdopt(view, node, podUids) ? null
             : scope.Pattern;
         if (taken is null) return;
         throw ApiErrors.NotNow($"node {taken} exists already. If another machine has this name, choose a different"

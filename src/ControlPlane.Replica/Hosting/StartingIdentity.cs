@@ -32,11 +32,7 @@ internal static class StartingIdentity
         {
             born = ClusterIdentity.Of(options.Name, options.InitialCluster);
         }
-        else if (others.Count > 0)
-        {
-            born = await AskAsync(
-                options, others, diskId, problem => NoticeWaiting(options, others, problem), cancellationToken);
-        }
+        else if (others.Count > 0) born = await WaitForClusterAsync(options, others, diskId, cancellationToken);
         else if (options.Join.Count > 0) born = await AskAsync(options, options.Join, diskId, null, cancellationToken);
         else
         {
@@ -96,14 +92,41 @@ internal static class StartingIdentity
     private static bool NamesAllOf(IReadOnlyList<PeerAddress> list, Configuration? initial) =>
         initial is not null && initial.Voters.All(voter => list.Any(member => member.Name == voter.Name));
 
+    /// <summary>Asks the other initial members, and meanwhile responds to them that this one is empty.</summary>
+    private static async Task<ClusterIdentity> WaitForClusterAsync(
+        ReplicaOptions options, IReadOnlyList<PeerAddress> others, ulong diskId, CancellationToken cancellationToken)
+    {
+        var connector = ConnectorOf(options, diskId);
+        var address = options.PeerListen ?? options.InitialCluster.First(member => member.Name == options.Name).Address;
+        await using var listener =
+            new PeerListener(connector, address, options.Logger, (_, _, _) => Task.CompletedTask);
+        return await AskAsync(
+            options, others, diskId, problem => NoticeWaiting(options, others, problem), cancellationToken);
+    }
+
+    private static PeerConnector ConnectorOf(ReplicaOptions options, ulong diskId) => new(
+        new MemberIdentity(Guid.Empty, 0, options.Name), new Introduction(options.Name, diskId, options.Level),
+        options.PeerAdvertise ?? options.PeerListen ?? "", options.Tls, guests: null)
+    {
+        Rejection = new Welcome(ConnectionRefusal.Empty, EmptyReason(options.Name, options)),
+    };
+
+    // Callers compare this string, so a server with another name or another initial cluster does not count as empty.
+    private static string EmptyReason(string name, ReplicaOptions options)
+    {
+        var names = options.InitialCluster.Select(member => member.Name).Order(StringComparer.Ordinal);
+        return $"{name} is empty too and waits for the cluster of {string.Join(", ", names)}";
+    }
+
     private static void NoticeWaiting(
         ReplicaOptions options, IReadOnlyList<PeerAddress> others, string problem) => options.Logger.LogWarning(
-        "waiting: {Directory} is empty, and no other server of the cluster says who {Name} is ({Problem}). If the " +
-        "cluster exists, start {Others}. " +
-        "If it is to be made now, start one of its servers, and only this once, with --initial-cluster-state new",
-        options.DataDirectory, options.Name, problem, string.Join(" or ", others.Select(member => member.Name)));
+        "waiting: {Directory} is empty, and no other server of the cluster says who {Name} is ({Problem}). Start " +
+        "{Others}. To make a new cluster without them, start one server, only this once, with " +
+        "--initial-cluster-state new",
+        options.DataDirectory, options.Name, problem, string.Join(" and ", others.Select(member => member.Name)));
 
-    /// <summary>Asks one member after the other until one knows this one.</summary>
+    /// <summary>Asks one member after the other until one knows this one, or all initial members are
+    /// empty.</summary>
     /// <param name="options">The settings of this member.</param>
     /// <param name="peers">The members to ask.</param>
     /// <param name="diskId">The id of the new data directory.</param>
@@ -114,15 +137,13 @@ internal static class StartingIdentity
         ReplicaOptions options, IReadOnlyList<PeerAddress> peers, ulong diskId, Action<string>? waiting,
         CancellationToken cancellationToken)
     {
-        var unknown = new MemberIdentity(Guid.Empty, 0, options.Name);
-        var connector = new PeerConnector(
-            unknown, new Introduction(options.Name, diskId, options.Level),
-            options.PeerAdvertise ?? options.PeerListen ?? "", options.Tls, guests: null);
+        var connector = ConnectorOf(options, diskId);
         var deadline = options.TimeProvider.GetUtcNow() + options.JoinTimeout;
         var lastProblem = "";
         while (true)
         {
             Exception? problem = null;
+            var emptyCount = 0;
             foreach (var peer in peers)
             {
                 try
@@ -134,6 +155,11 @@ internal static class StartingIdentity
                 catch (RefusedException refused) when (refused.IsFinal)
                 {
                     throw new UnusableDataDirectoryException(refused.Message, refused);
+                }
+                catch (RefusedException refused) when (refused.Refusal == ConnectionRefusal.Empty
+                    && refused.Message.EndsWith($": {EmptyReason(peer.Name, options)}", StringComparison.Ordinal))
+                {
+                    emptyCount++;
                 }
                 catch (Exception trouble) when (trouble is IOException or InvalidDataException
                     || (trouble is OperationCanceledException && !cancellationToken.IsCancellationRequested))
@@ -148,10 +174,17 @@ internal static class StartingIdentity
                 }
             }
 
-            if (waiting is not null && problem!.Message != lastProblem) waiting(lastProblem = problem.Message);
+            if (emptyCount == peers.Count && !options.RequiresExistingCluster)
+            {
+                options.Logger.LogInformation("all servers of the initial cluster are empty; making a new cluster");
+                return ClusterIdentity.Of(options.Name, options.InitialCluster);
+            }
+
+            problem ??= new IOException("all are empty, and --initial-cluster-state is existing");
+            if (waiting is not null && problem.Message != lastProblem) waiting(lastProblem = problem.Message);
             if (waiting is null && options.TimeProvider.GetUtcNow() >= deadline)
             {
-                throw new UnusableDataDirectoryException($"cannot join: {problem?.Message}", problem);
+                throw new UnusableDataDirectoryException($"cannot join: {problem.Message}", problem);
             }
 
             await Task.Delay(AskPause, options.TimeProvider, cancellationToken);

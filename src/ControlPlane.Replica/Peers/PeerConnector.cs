@@ -14,11 +14,14 @@ namespace ControlPlane.Replica.Peers;
 /// <param name="self">This member; its cluster and id are empty while it joins.</param>
 /// <param name="own">This member's name, disk and version.</param>
 /// <param name="address">The address on which it listens for peers; empty when its operator gave none.</param>
-/// <param name="guests">Decides which members may connect; null on a member that only calls.</param>
+/// <param name="guests">Decides which members may connect; null on a member that has no identity yet.</param>
 internal sealed class PeerConnector(
     MemberIdentity self, Introduction own, string address, PeerTls? tls, GuestList? guests)
 {
     private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
+
+    /// <summary>The response to every caller when there is no guest list.</summary>
+    public Welcome? Rejection { get; init; }
 
     /// <exception cref="RefusedException">The peer refuses this member; the message says why.</exception>
     /// <exception cref="IOException">Not reachable.</exception>
@@ -82,9 +85,9 @@ internal sealed class PeerConnector(
             }
 
             var hello = Hello.Decode(first);
-            var welcome = guests!.Judge(hello);
+            var welcome = guests?.Judge(hello) ?? Rejection!;
             await Frame.WriteAsync(stream, welcome.Encode(), cancellationToken);
-            if (welcome.Refusal == ConnectionRefusal.None && guests.AnswerTo(hello) is { } answer
+            if (welcome.Refusal == ConnectionRefusal.None && guests?.AnswerTo(hello) is { } answer
                 && hello.Kind == ConnectionKind.Join)
             {
                 await Frame.WriteAsync(stream, answer.Encode(), cancellationToken);

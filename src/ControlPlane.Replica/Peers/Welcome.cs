@@ -45,4 +45,7 @@ internal enum ConnectionRefusal
 
     /// <summary>No member of this name or address was added (yet).</summary>
     NotAdded = 5,
+
+    /// <summary>The receiver has no data either, and waits for its cluster.</summary>
+    Empty = 6,
 }

@@ -37,6 +37,12 @@ internal static class AgentCommand
         {
             var given = Settings.Read(result, AgentFlags.Table);
             var log = new ConsoleLog(Console.Error);
+            if (given.IsFlag(AgentFlags.Token))
+            {
+                log.LogWarning("--token is deprecated, because every local user can read a command line. Use "
+                    + "--token-file or CONTROLPLANE_TOKEN");
+            }
+
             var folder = Path.GetFullPath(given[AgentFlags.Data] ?? ".controlplane-agent");
             using var taken = AgentFolder.Take(folder);
             var (name, simulatedCount) = (given[AgentFlags.Name], given[AgentFlags.SimulatedNodes]);

@@ -20,7 +20,7 @@ internal sealed class AgentConnector : IDisposable
         _connection = new ApiConnection(config);
         Client = new HttpResourceClient(_connection);
         _sockets = new HttpMessageInvoker(
-            new SocketsHttpHandler { ConnectTimeout = TimeSpan.FromSeconds(5), SslOptions = ClientTls.Of(config) });
+            new SocketsHttpHandler { ConnectTimeout = TimeSpan.FromSeconds(15), SslOptions = ClientTls.Of(config) });
     }
 
     public HttpResourceClient Client { get; }

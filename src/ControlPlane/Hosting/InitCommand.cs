@@ -67,6 +67,8 @@ internal static class InitCommand
         var (token, expires) = identity.Nodes.IssueJoinToken(TokenLifetime);
         var tokenFile = Path.Combine(folder, "join-token");
         KubeConfigWriter.Write(tokenFile, token + "\n");
+        // Scripts written for version 0.1 read the token from this path.
+        File.CreateSymbolicLink(Path.Combine(folder, "pki", "join-token"), Path.Combine("..", "join-token"));
         output.WriteLine($"Join token: {Path.GetFullPath(tokenFile)} lets agents join until {expires:yyyy-MM-dd HH:mm} "
             + "UTC; later: controlplane token create");
         output.WriteLine("Start each server on a copy of the folder: controlplane server --help");

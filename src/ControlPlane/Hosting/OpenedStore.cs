@@ -58,6 +58,7 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
                 InitialCluster = settings.Members ?? (settings.Join is null
                     ? [new PeerAddress(settings.Name, settings.PeerListen ?? "127.0.0.1:0")] : []),
                 IsNewCluster = settings.IsNewCluster,
+                RequiresExistingCluster = settings.RequiresExistingCluster,
                 Join = settings.Join ?? [],
                 PeerListen = settings.PeerListen,
                 PeerAdvertise = settings.PeerAdvertise,

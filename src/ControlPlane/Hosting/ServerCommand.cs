@@ -20,7 +20,6 @@ internal static class ServerCommand
             controlplane server --name s1 --data s1                       # a cluster of one
             controlplane server --name s1 --data s1 --listen 10.0.0.1:6443 --peer-listen 10.0.0.1:7000 \
               --initial-cluster s1=10.0.0.1:7000,s2=10.0.0.2:7000,s3=10.0.0.3:7000
-              # and, on one of the three, the first time only: --initial-cluster-state new
             controlplane server --name s4 --data s4 --listen 10.0.0.4:6443 --peer-listen 10.0.0.4:7000 \
               --join s1=10.0.0.1:7000
             controlplane server --name s1 --data s1 --etcd-servers http://10.0.0.1:2379,http://10.0.0.2:2379
@@ -42,6 +41,7 @@ internal static class ServerCommand
             Members(given, ServerFlags.InitialCluster))
         {
             IsNewCluster = given[ServerFlags.InitialClusterState] is { } state && IsNew(state),
+            RequiresExistingCluster = given[ServerFlags.InitialClusterState] == "existing",
             Join = Members(given, ServerFlags.Join),
             DashboardListen = Listen(given, ServerFlags.DashboardListen),
             AllowedOrigins = given[ServerFlags.AllowedOrigins] is { } origins
@@ -67,7 +67,13 @@ internal static class ServerCommand
     {
         var log = new ConsoleLog(Console.Error);
         await using var server = await ServerHost.StartAsync(settings, log, stop);
+        // A server of a group starts on a copy of `init`'s directory, whose kubeconfig lists all servers.
+        var kubeconfig = settings is { Join: null, Members: null or [_] }
+            ? AdminKubeConfig.Refresh(Path.Combine(settings.DataFolder, "kubeconfig"),
+                settings.Advertise is { } advertised ? new($"https://{advertised}") : server.Url, server.Identity)
+            : null;
         Console.Out.WriteLine($"Ready: {server.Url} in {ServerHost.SinceProcessStart().TotalSeconds:0.0} s");
+        if (kubeconfig is not null) Console.Out.WriteLine($"export KUBECONFIG={kubeconfig}");
         if (server.NewDashboardLink("127.0.0.1") is { } login) Console.Out.WriteLine($"Dashboard: {login}");
         if (server.EtcdUrl is { } etcd) EtcdFace.Print(etcd, settings.DataFolder, Console.Out);
         await server.RunUntilAsync(stop);

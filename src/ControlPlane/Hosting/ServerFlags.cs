@@ -29,9 +29,8 @@ internal static class ServerFlags
 
     public static readonly Setting InitialClusterState = Table.Add(
         "initial-cluster-state", "new|existing",
-        "`new` makes the cluster of --initial-cluster: give it to one server, once. A server without data and "
-            + "without it "
-        + "asks the others which member it is (default existing).");
+        "Without this flag, servers without data form the cluster once all of them are reachable and empty. `new` "
+            + "makes it at once: give that to one server, once. `existing` never makes it.");
 
     public static readonly Setting Join = Table.Add(
         "join", "NAME=HOST:PORT,…",

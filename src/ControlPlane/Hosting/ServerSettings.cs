@@ -22,6 +22,9 @@ internal sealed record ServerSettings(
     /// <summary>As <see cref="ReplicaOptions.IsNewCluster"/>.</summary>
     public bool IsNewCluster { get; init; }
 
+    /// <summary>As <see cref="ReplicaOptions.RequiresExistingCluster"/>.</summary>
+    public bool RequiresExistingCluster { get; init; }
+
     /// <summary>Servers of a running cluster that this one was added to; null when it is a first one.</summary>
     public IReadOnlyList<PeerAddress>? Join { get; init; }
 

@@ -7,7 +7,7 @@ namespace ControlPlane.Hosting;
 /// <param name="Help">One or two sentences, with the default.</param>
 internal sealed record Setting(string Name, string Form, string Help)
 {
-    /// <summary>Not offered as a flag: every user of the machine can read a command line.</summary>
+    /// <summary>The flag is deprecated and hidden from the help: every local user can read a command line.</summary>
     public bool IsSecret { get; init; }
 
     public string Flag => $"--{Name}";

@@ -23,9 +23,10 @@ internal sealed class SettingTable
     /// <summary>Gives a command a flag for each row, and <c>--config</c>.</summary>
     public void AddFlagsTo(Command command)
     {
-        foreach (var row in _rows.Where(row => !row.IsSecret))
+        foreach (var row in _rows)
         {
-            command.Add(new Option<string?>(row.Flag) { Description = row.Help, HelpName = row.Form });
+            command.Add(
+                new Option<string?>(row.Flag) { Description = row.Help, HelpName = row.Form, Hidden = row.IsSecret });
         }
 
         command.Add(new Option<string?>(ConfigFlag)

@@ -52,7 +52,7 @@ internal sealed class Settings
     {
         get
         {
-            if (!setting.IsSecret && _flags.GetValue<string?>(setting.Flag) is { } flag) return flag;
+            if (_flags.GetValue<string?>(setting.Flag) is { } flag) return flag;
             if (setting.FromEnvironment is { } value) return value;
             return _values[setting.Name] switch
             {
@@ -63,6 +63,9 @@ internal sealed class Settings
             };
         }
     }
+
+    /// <summary>Whether the value came from the command line.</summary>
+    public bool IsFlag(Setting setting) => _flags.GetValue<string?>(setting.Flag) is not null;
 
     /// <exception cref="UsageException">Not given.</exception>
     public string Required(Setting setting) => this[setting] ?? throw new UsageException(

@@ -10,4 +10,32 @@ internal static class AdminKubeConfig
         KubeConfigWriter.Write(path, KubeConfigWriter.ToYaml(
             "controlplane", "kubernetes-admin",
                 servers, identity.AuthorityPem, identity.Admin.CertificatePem, identity.Admin.KeyPem));
+
+    /// <summary>Writes the file unless it already has the current certificate and the server's port. Server addresses
+    /// from <c>controlplane init</c> are kept.</summary>
+    /// <returns>The file's full path.</returns>
+    public static string Refresh(string path, Uri server, PkiFolder identity)
+    {
+        path = Path.GetFullPath(path);
+        var existing = TryLoad(path);
+        if (existing?.Servers.Any(known => known.Port == server.Port) != true) Write(path, [server], identity);
+        else if (existing.ClientCertificate?.Invoke().ExportCertificatePem() != identity.Admin.CertificatePem)
+        {
+            Write(path, existing.Servers, identity);
+        }
+
+        return path;
+    }
+
+    private static ClientConfig? TryLoad(string path)
+    {
+        try
+        {
+            return KubeConfig.Load(path).Resolve();
+        }
+        catch (KubeConfigException)
+        {
+            return null;
+        }
+    }
 }

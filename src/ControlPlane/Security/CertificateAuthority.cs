@@ -67,6 +67,14 @@ internal sealed class CertificateAuthority
         Issue(SubjectOf(user, group), now, request =>
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid("1.3.6.1.5.5.7.3.2")], false)));
 
+    /// <summary>As <see cref="IssueClient"/>, with an RSA key as kubeadm issues it: fabric8, the client of Spark, Flink
+    /// and Jenkins, cannot read an ECDSA key from a kubeconfig.</summary>
+    public IssuedCertificate IssueRsaClient(string user, string group, DateTimeOffset now)
+    {
+        using var key = RSA.Create(2048);
+        return new(SignClient(user, group, new PublicKey(key), now), key.ExportRSAPrivateKeyPem());
+    }
+
     /// <summary>As <see cref="IssueClient"/>, for a key that stays with who asks.</summary>
     /// <returns>The certificate, PEM.</returns>
     public string SignClient(string user, string group, PublicKey key, DateTimeOffset now)
@@ -104,7 +112,9 @@ internal sealed class CertificateAuthority
             X509AuthorityKeyIdentifierExtension.CreateFromCertificate(_certificate, true, false));
         var serial = RandomNumberGenerator.GetBytes(16);
         serial[0] &= 0x7f; // A serial number is a positive integer.
-        return request.Create(_certificate, now - Backdate, Earlier(now + LeafLifetime, _certificate.NotAfter), serial);
+        using var key = _certificate.GetECDsaPrivateKey()!;
+        return request.Create(_certificate.SubjectName, X509SignatureGenerator.CreateForECDsa(key),
+            now - Backdate, Earlier(now + LeafLifetime, _certificate.NotAfter), serial);
     }
 
     private static X500DistinguishedName SubjectOf(string user, string group)
@@ -119,7 +129,7 @@ internal sealed class CertificateAuthority
 }
 
 /// <param name="CertificatePem">The certificate.</param>
-/// <param name="KeyPem">Its private key, PKCS #8.</param>
+/// <param name="KeyPem">Its private key: PKCS #8 for ECDSA, PKCS #1 for RSA.</param>
 internal sealed record IssuedCertificate(string CertificatePem, string KeyPem)
 {
     /// <summary>Certificate and key in one object, ready for TLS. Owned by the caller.</summary>

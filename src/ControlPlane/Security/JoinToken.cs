@@ -14,6 +14,13 @@ internal sealed record JoinToken(string Fingerprint, string Secret)
     public static JoinToken Parse(string text)
     {
         var dot = text.IndexOf('.');
+        if (dot == 64 && text.Length == 97 && text[65..].All(char.IsAsciiHexDigitLower))
+        {
+            throw new CommandException("this join token has the old form that never expires, which servers no longer "
+                + "accept. Upgrade the servers, make a new token with `controlplane token create`, and start the agent "
+                + "with it on its old data directory: it keeps its node and pods");
+        }
+
         return dot == 64 && text.Length > 65 && text[..64].All(char.IsAsciiHexDigitLower)
             ? new(text[..64], text[65..])
             : throw new CommandException("this is not a join token; make one with `controlplane token create`");

@@ -14,6 +14,8 @@ namespace ControlPlane.Security;
 /// administrator's kubeconfig, found again at each start, and renewed while the agent runs.</summary>
 internal sealed class NodeCredentials
 {
+    // The server reads at most 64 KiB of a join request.
+    private const int PodUidsMax = 1000;
 
     // A failed renewal is repeated so often; two thirds into a year there are four months left.
     private static readonly TimeSpan RenewalRetryInterval = TimeSpan.FromHours(1);
@@ -120,6 +122,13 @@ internal sealed class NodeCredentials
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest("CN=agent", key, HashAlgorithmName.SHA256).CreateSigningRequestPem();
         var body = new JsonObject { ["node"] = scope.Pattern, ["certificateRequest"] = request };
+        // Lets an agent that has no certificate yet prove that an existing node is its own.
+        var pods = new DirectoryInfo(Path.Combine(Path.GetDirectoryName(path)!, "pods"));
+        if (pods.Exists && !File.Exists(path))
+        {
+            body["podUids"] = new JsonArray([.. pods.EnumerateDirectories().Take(PodUidsMax).Select(pod => pod.Name)]);
+        }
+
         JsonNode? answer;
         try
         {
@@ -137,7 +146,8 @@ internal sealed class NodeCredentials
         }
         catch (ApiException refusal)
         {
-            throw new CommandException($"cannot join as node {scope}: {refusal.Message}");
+            var hint = refusal.IsNotFound ? "; if the servers are older than this agent, upgrade them first" : "";
+            throw new CommandException($"cannot join as node {scope}: {refusal.Message}{hint}");
         }
 
         var certificate = answer?["certificate"]?.ToString() ?? throw new CommandException(

@@ -126,9 +126,9 @@ internal sealed class PkiFolder
         }
 
         var admin = OpenIssued(folder, "admin");
-        if (admin is null || IsDue(admin, now))
+        if (admin is null || IsDue(admin, now) || !IsRsa(admin))
         {
-            admin = authority.IssueClient("kubernetes-admin", "system:masters", now);
+            admin = authority.IssueRsaClient("kubernetes-admin", "system:masters", now);
             Write(folder, "admin", admin);
         }
 
@@ -152,6 +152,13 @@ internal sealed class PkiFolder
         var names = certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().FirstOrDefault();
         return names is null ? [] : names.EnumerateDnsNames()
             .Concat(names.EnumerateIPAddresses().Select(address => address.ToString())).ToList();
+    }
+
+    private static bool IsRsa(IssuedCertificate issued)
+    {
+        using var certificate = issued.ToCertificate();
+        using var key = certificate.GetRSAPublicKey();
+        return key is not null;
     }
 
     private static bool IsDue(IssuedCertificate issued, DateTimeOffset now)

@@ -47,11 +47,12 @@ public sealed class SettingsTests
     }
 
     [Fact]
-    public void A_secret_has_no_flag()
+    public void The_flag_of_a_secret_works_but_is_hidden()
     {
         var command = new Command("agent");
         AgentFlags.Table.AddFlagsTo(command);
-        Assert.DoesNotContain(command.Options, option => option.Name == AgentFlags.Token.Flag);
+        Assert.True(command.Options.Single(option => option.Name == AgentFlags.Token.Flag).Hidden);
+        Assert.Equal("secret", Read(AgentFlags.Table, "--token", "secret")[AgentFlags.Token]);
         Assert.Contains(command.Options, option => option.Name == AgentFlags.TokenFile.Flag);
     }
 

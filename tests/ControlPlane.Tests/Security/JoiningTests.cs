@@ -1,11 +1,16 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Patches;
+using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Security;
+using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using ControlPlane.Harness;
 using ControlPlane.Replica;
@@ -98,6 +103,54 @@ public sealed class JoiningTests : IAsyncLifetime
         Assert.Contains("node farm-00001 exists already",
             (await Assert.ThrowsAsync<CommandException>(() => JoinAsync("a", "farm-*", token))).Message,
             StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task An_agent_without_a_certificate_keeps_its_node_only_with_its_pods_and_only_once()
+    {
+        var client = _host.Client;
+        var node = await client.CreateAsync(Node.Resource, null,
+            """{"metadata":{"name":"old"}}"""u8.ToArray(), WriteQuery.Default, CancellationToken.None);
+        var pod = await client.CreateAsync(Pod.Resource, "default",
+            """{"metadata":{"name":"p"},"spec":{"nodeName":"old","containers":[{"name":"c","image":"i"}]}}"""u8
+                .ToArray(), WriteQuery.Default, CancellationToken.None);
+        await PatchAsync(node, "status", """{"status":{"nodeInfo":{"kubeletVersion":"v0.1.0"}}}""");
+        await PatchAsync(pod, "status", """{"status":{"phase":"Running"}}""");
+        var token = _identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token;
+        Directory.CreateDirectory(Path.Combine(_folder, "stranger", "pods", Guid.NewGuid().ToString()));
+        Directory.CreateDirectory(Path.Combine(_folder, "owner", "pods", pod.Uid));
+        Directory.CreateDirectory(Path.Combine(_folder, "late", "pods", pod.Uid));
+
+        await Assert.ThrowsAsync<CommandException>(() => JoinAsync("stranger", "old", token));
+        var joined = await JoinAsync("owner", "old", token);
+        Assert.Contains("CN=system:node:old", joined.Config.ClientCertificate!().Subject);
+        await PatchAsync(node, null, """{"metadata":{"annotations":{"controlplane.dev/agent-id":"a"}}}""");
+        await Assert.ThrowsAsync<CommandException>(() => JoinAsync("late", "old", token));
+
+        Task PatchAsync(ResourceObject item, string? subresource, string patch) => client.PatchAsync(item.Key,
+            subresource, PatchKind.Merge, Encoding.UTF8.GetBytes(patch), WriteQuery.Default, CancellationToken.None);
+    }
+
+    [Fact]
+    public void A_token_of_the_old_form_is_rejected_with_the_upgrade_steps() => Assert.Contains("old form",
+        Assert.Throws<CommandException>(() => JoinToken.Parse($"{new string('a', 64)}.{new string('b', 32)}")).Message);
+
+    [Fact]
+    public void The_kubeconfig_has_an_rsa_key_and_follows_the_port_and_the_certificate()
+    {
+        var path = Path.Combine(_folder, "kubeconfig");
+        var oldAdmin = _identity.IssueNode(new("any"));
+        File.WriteAllText(Path.Combine(_folder, "server/pki/admin.crt"), oldAdmin.CertificatePem);
+        File.WriteAllText(Path.Combine(_folder, "server/pki/admin.key"), oldAdmin.KeyPem);
+        AdminKubeConfig.Write(path, [new("https://public.example:6443")], _identity);
+        var reopened = PkiFolder.OpenOrCreate(Path.Combine(_folder, "server"), [], _time);
+
+        var config = KubeConfig.Load(AdminKubeConfig.Refresh(path, new("https://127.0.0.1:6443"), reopened)).Resolve();
+        Assert.Equal("public.example", config.Servers[0].Host);
+        Assert.Equal(reopened.Admin.CertificatePem, config.ClientCertificate!().ExportCertificatePem());
+        Assert.Equal(2048, config.ClientCertificate().GetRSAPrivateKey()?.KeySize);
+        config = KubeConfig.Load(AdminKubeConfig.Refresh(path, new("https://127.0.0.1:7443"), reopened)).Resolve();
+        Assert.Equal(7443, config.Servers[0].Port);
     }
 
     [Fact]

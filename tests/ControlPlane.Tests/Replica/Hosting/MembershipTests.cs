@@ -1,4 +1,5 @@
 using ControlPlane.Replica;
+using ControlPlane.Replica.Hosting;
 
 namespace ControlPlane.Tests.Replica.Hosting;
 
@@ -149,6 +150,34 @@ public sealed class MembershipTests
         await Task.WhenAll(waiting);
         await group.PutCommittedAsync(await group.LeaderAsync(), "a", "1");
         Assert.Equal(3, group[0].Members.Count);
+    }
+
+    [Fact]
+    public async Task Members_that_are_all_reachable_and_empty_form_the_cluster()
+    {
+        await using var group = await HostGroup.StartAsync(0, options => options with { IsNewCluster = false }, 3);
+        await Task.WhenAll(Enumerable.Range(0, 3).Select(group.StartAsync)).WaitAsync(TimeSpan.FromSeconds(30));
+        await group.PutCommittedAsync(await group.LeaderAsync(), "a", "1");
+        Assert.Equal(3, group[0].Members.Count);
+    }
+
+    [Theory]
+    [InlineData(true, "all are empty, and --initial-cluster-state is existing")]
+    [InlineData(false, "s1 is empty too and waits for the cluster of other, s0, s1")]
+    public async Task Empty_members_keep_waiting_when_told_to_or_when_their_lists_differ(bool isExisting, string reason)
+    {
+        await using var group = await HostGroup.StartAsync(0, options => options with
+        {
+            IsNewCluster = false,
+            RequiresExistingCluster = isExisting,
+            InitialCluster = isExisting || options.Name == "s0" ? options.InitialCluster
+                : [.. options.InitialCluster, new PeerAddress("other", options.InitialCluster[0].Address)],
+        }, 2);
+        using var stop = new CancellationTokenSource();
+        var starts = Enumerable.Range(0, 2).Select(i => ReplicaHost.OpenAsync(group.Options(i), stop.Token)).ToList();
+        await group.UntilAsync("the reason to be logged", () => group.Notices.Any(line => line.Contains(reason)));
+        await stop.CancelAsync();
+        foreach (var start in starts) await Assert.ThrowsAnyAsync<OperationCanceledException>(() => start);
     }
 
     [Fact]
