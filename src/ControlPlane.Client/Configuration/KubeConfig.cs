@@ -101,6 +101,13 @@ public sealed class KubeConfig
         var user = userName.Length == 0 ? ((string File, JsonObject Body)?)null : Find("users", userName, "user")
             ?? throw new KubeConfigException($"{found.File}: context \"{name}\" names user \"{userName}\", which does"
                 + " not exist; add it under users or correct the context");
+        if (cluster.Body.Text("proxy-url") is { Length: > 0 } proxy)
+        {
+            throw new KubeConfigException($"{cluster.File}: cluster \"{clusterName}\" has proxy-url {proxy}, which this"
+                + " program does not use; remove it and set HTTPS_PROXY instead");
+        }
+
+        if (user is not null) RejectUnsupported(user.Value.File, userName, user.Value.Body);
         var @namespace = found.Body.Text("namespace");
         return new()
         {
@@ -201,17 +208,29 @@ public sealed class KubeConfig
         return authorities;
     }
 
-    private static X509Certificate2? CertificateOf(string file, string name, JsonObject user)
+    // Ignoring these fields would send requests with other credentials or rights than the file asks for.
+    private static void RejectUnsupported(string file, string name, JsonObject user)
     {
-        foreach (var unsupported in (string[])["exec", "auth-provider"])
+        foreach (var (field, value) in user)
         {
-            if (user[unsupported] is not null)
+            var isEmpty = value is null or JsonArray { Count: 0 } || value.ToString().Length == 0;
+            if (isEmpty || (field == "as-user-extra" && value is JsonObject { Count: 0 })) continue;
+            if (field is "exec" or "auth-provider" or "username" or "password")
             {
-                throw new KubeConfigException($"{file}: user \"{name}\" signs in with {unsupported}, which this"
+                throw new KubeConfigException($"{file}: user \"{name}\" signs in with {field}, which this"
                     + " program does not run; use a client certificate or a token");
             }
-        }
 
+            if (field is "as" or "as-uid" or "as-groups" or "as-user-extra")
+            {
+                throw new KubeConfigException($"{file}: user \"{name}\" impersonates another user with \"{field}\","
+                    + " which this program does not support; remove the field, or use that user's own credentials");
+            }
+        }
+    }
+
+    private static X509Certificate2? CertificateOf(string file, string name, JsonObject user)
+    {
         var certificate = Material(file, user, "client-certificate", $"user \"{name}\"");
         var key = Material(file, user, "client-key", $"user \"{name}\"");
         if (certificate is null && key is null) return null;

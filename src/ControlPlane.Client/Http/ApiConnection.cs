@@ -20,8 +20,14 @@ public sealed class ApiConnection : IDisposable
 
     private static readonly TimeSpan RetryAfterMax = TimeSpan.FromSeconds(10);
 
+    // Covers TCP and TLS. The first is short, so that a dead server is left quickly. The second is for one more round
+    // after a timeout: on a loaded host, this process alone may need longer than the first to start TLS.
+    private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan SlowConnectTimeout = TimeSpan.FromSeconds(20);
+
     private readonly ClientConfig _config;
     private readonly HttpMessageInvoker _http;
+    private readonly HttpMessageInvoker _slowHttp;
     private readonly TimeProvider _time;
     private volatile Uri[] _servers;
     private int _current;
@@ -34,7 +40,8 @@ public sealed class ApiConnection : IDisposable
         _config = config;
         _servers = [.. config.Servers];
         _time = time ?? TimeProvider.System;
-        _http = new(handler ?? NewHandler(config));
+        _http = new(handler ?? NewHandler(config, ConnectTimeout));
+        _slowHttp = new(handler ?? NewHandler(config, SlowConnectTimeout), disposeHandler: handler is null);
     }
 
     /// <summary>Told when a request has to wait or move to another server; for progress lines.</summary>
@@ -79,6 +86,7 @@ public sealed class ApiConnection : IDisposable
     {
         var isRead = method == HttpMethod.Get;
         var unreachable = 0;
+        var (http, hasTimedOut) = (_http, false);
         for (var attempt = 1; ; attempt++)
         {
             var at = Volatile.Read(ref _current);
@@ -88,17 +96,22 @@ public sealed class ApiConnection : IDisposable
             HttpResponseMessage response;
             try
             {
-                response = await SendOnceAsync(request, cancellationToken);
+                response = await SendOnceAsync(http, request, cancellationToken);
             }
             catch (HttpRequestException broken)
             {
                 var wasSent = !IsConnectionFailure(broken);
-                // One turn round all servers; a caller that wants to wait for better times has its own back-off.
-                if ((wasSent && !isRead) || ++unreachable >= servers.Length || !MoveOn(at))
+                if (wasSent && !isRead) throw Unreachable(server, method, wasSent, broken);
+                hasTimedOut |= broken.InnerException is OperationCanceledException;
+                // One round of all servers, and a slower one after a timeout. A caller that waits longer has its own
+                // back-off.
+                if (++unreachable >= servers.Length)
                 {
-                    throw Unreachable(server, method, wasSent, broken);
+                    if (!hasTimedOut || http == _slowHttp) throw Unreachable(server, method, wasSent, broken);
+                    (http, unreachable) = (_slowHttp, 0);
                 }
 
+                MoveOn(at);
                 OnWaiting?.Invoke($"{server.Authority} does not answer, trying {CurrentServer.Authority}");
                 continue;
             }
@@ -171,7 +184,11 @@ public sealed class ApiConnection : IDisposable
         }
     }
 
-    public void Dispose() => _http.Dispose();
+    public void Dispose()
+    {
+        _slowHttp.Dispose();
+        _http.Dispose();
+    }
 
     private HttpRequestMessage NewRequest(
         HttpMethod method,
@@ -232,7 +249,10 @@ public sealed class ApiConnection : IDisposable
         }
 
         var servers = string.Join(", ", _servers.Select(one => one.GetLeftPart(UriPartial.Authority)));
-        return new($"cannot reach {servers}{origin}: {Innermost(broken)}; is the server running?", false, broken);
+        var cause = broken.InnerException is OperationCanceledException
+            ? "connecting timed out; is the server down, a firewall in the way, or this machine overloaded?"
+            : $"{Innermost(broken)}; is the server running?";
+        return new($"cannot reach {servers}{origin}: {cause}", false, broken);
     }
 
     private static string Innermost(Exception broken)
@@ -242,12 +262,12 @@ public sealed class ApiConnection : IDisposable
     }
 
     // The handler words a connection that took too long as a cancellation; it is a server that cannot be reached.
-    private async Task<HttpResponseMessage> SendOnceAsync(
-        HttpRequestMessage request, CancellationToken cancellationToken)
+    private static async Task<HttpResponseMessage> SendOnceAsync(
+        HttpMessageInvoker http, HttpRequestMessage request, CancellationToken cancellationToken)
     {
         try
         {
-            return await _http.SendAsync(request, cancellationToken);
+            return await http.SendAsync(request, cancellationToken);
         }
         catch (OperationCanceledException late) when (!cancellationToken.IsCancellationRequested)
         {
@@ -271,13 +291,13 @@ public sealed class ApiConnection : IDisposable
         (text is ['"', .., '"'] ? text[1..^1] : text).Replace("\\\"", "\"", StringComparison.Ordinal)
             .Replace(@"\\", @"\", StringComparison.Ordinal);
 
-    private static SocketsHttpHandler NewHandler(ClientConfig config) => new()
+    private static SocketsHttpHandler NewHandler(ClientConfig config, TimeSpan connectTimeout) => new()
     {
         // Watches are many and long: they share connections over HTTP/2, and over 1.1 each has its own.
         EnableMultipleHttp2Connections = true,
         // A busy server hears late that a watch was read. With the usual 64 KiB it would wait for that.
         InitialHttp2StreamWindowSize = 2 << 20,
-        ConnectTimeout = TimeSpan.FromSeconds(5),
+        ConnectTimeout = connectTimeout,
         // A peer that vanished without a word is noticed by unanswered pings, not by the next write.
         KeepAlivePingDelay = TimeSpan.FromSeconds(15),
         KeepAlivePingTimeout = TimeSpan.FromSeconds(10),

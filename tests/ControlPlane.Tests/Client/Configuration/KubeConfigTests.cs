@@ -26,6 +26,10 @@ public sealed class KubeConfigTests
 
     [Theory]
     [InlineData("clusters: []\n", "no current-context is set")]
+    [InlineData("current-context: x\ncontexts: [{name: x, context: {cluster: c}}]\nclusters: [{name: c, cluster:"
+        + " {server: a, proxy-url: 'http://p'}}]\n", "has proxy-url http://p, which this program does not use")]
+    [InlineData("current-context: x\ncontexts: [{name: x, context: {cluster: c, user: u}}]\nclusters: [{name: c,"
+        + " cluster: {server: a}}]\nusers: [{name: u, user: {as: joe}}]\n", "impersonates another user with \"as\"")]
     [InlineData("current-context: x\n", "context \"x\" does not exist; there are: none")]
     [InlineData(
         "current-context: x\ncontexts: [{name: x, context: {cluster: c}}]\n",

@@ -47,6 +47,17 @@ public sealed class ApiConnectionTests
     }
 
     [Fact]
+    public async Task A_connect_timeout_gets_one_more_round()
+    {
+        _servers.TimeOut("a").Answer("a", HttpStatusCode.OK, "1").TimeOut("a").TimeOut("a");
+        using var connection = Connect("https://a");
+        await Post(connection);
+        var error = await Assert.ThrowsAsync<ServerUnreachableException>(() => Post(connection));
+        Assert.Contains("connecting timed out", error.Message, StringComparison.Ordinal);
+        Assert.Equal(4, _servers.Asked.Count);
+    }
+
+    [Fact]
     public async Task A_write_that_was_cut_off_is_not_repeated_and_a_read_is()
     {
         _servers.Cut("a").Answer("b", HttpStatusCode.OK, "1");

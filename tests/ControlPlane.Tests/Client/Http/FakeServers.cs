@@ -37,6 +37,8 @@ internal sealed class FakeServers : HttpMessageHandler
     public FakeServers Refuse(string host) =>
         Enqueue(host, () => throw new HttpRequestException(HttpRequestError.ConnectionError, "connection refused"));
 
+    public FakeServers TimeOut(string host) => Enqueue(host, () => throw new OperationCanceledException());
+
     public FakeServers Cut(string host) =>
         Enqueue(host, () => throw new HttpRequestException(HttpRequestError.ResponseEnded, "response ended"));
 
