@@ -45,6 +45,6 @@ internal static class TimeFunctions
             return isBehind ? -shift : shift;
         }
 
-        return TimeZoneInfo.TryFindSystemTimeZoneById(zone, out var found) ? found.GetUtcOffset(time) : null;
+        return Schedules.TimeZones.TryFind(zone, out var found) ? found.GetUtcOffset(time) : null;
     }
 }

@@ -22,6 +22,8 @@ public static class TimeZones
             return false;
         }
 
-        return TimeZoneInfo.TryFindSystemTimeZoneById(name, out zone);
+        // .NET's cache ignores case, so a misspelt name would be found once the right one has been looked up.
+        if (TimeZoneInfo.TryFindSystemTimeZoneById(name, out var found) && found.Id == name) zone = found;
+        return zone is not null;
     }
 }

@@ -77,7 +77,7 @@ internal static class Negotiation
             }
 
             if (isWatch && media == MediaKind.Yaml) continue;
-            var rowObject = request.Query["includeObject"].ToString() switch
+            var rowObject = request.Text("includeObject") switch
             {
                 "None" => RowObject.None,
                 "Object" => RowObject.Object,
@@ -96,7 +96,7 @@ internal static class Negotiation
             + " application/vnd.kubernetes.protobuf"
         + (isList ? ", application/json;stream=watch, application/vnd.kubernetes.protobuf;stream=watch" : "");
 
-    public static bool IsPretty(HttpRequest request) => request.Query["pretty"].ToString() is "true" or "1";
+    public static bool IsPretty(HttpRequest request) => request.Text("pretty") is "true" or "1";
 
     private static MediaKind? MediaOf(string type) => type switch
     {

@@ -16,12 +16,14 @@ internal static class RequestQuery
 {
     private const string OptionsGroup = "meta.k8s.io";
 
-    /// <summary>Kubernetes' idea of a flag: present and not "false" or "0".</summary>
+    /// <summary>Kubernetes' idea of a flag: present and not "false" (in any case) or "0".</summary>
     public static bool Flag(this HttpRequest request, string name) =>
-        request.Query.TryGetValue(name, out var values) && values.ToString() is not ("false" or "0" or "False");
+        request.Query.TryGetValue(name, out var values) && values[0] != "0"
+            && !string.Equals(values[0], "false", StringComparison.OrdinalIgnoreCase);
 
+    /// <summary>A parameter's first value, as in Kubernetes; "" when it is absent.</summary>
     public static string Text(this HttpRequest request, string name) =>
-        request.Query.TryGetValue(name, out var values) ? values.ToString() : "";
+        request.Query.TryGetValue(name, out var values) ? values[0] ?? "" : "";
 
     /// <exception cref="ApiException">400 for what is no number.</exception>
     public static long? Number(this HttpRequest request, string name)
@@ -144,7 +146,7 @@ internal static class RequestQuery
             return false;
         }
 
-        if (values.Count == 1 && values[0] == "All") return true;
+        if (values.All(value => value == "All")) return true;
         var errors = new FieldErrors();
         errors.NotSupported("dryRun", string.Join(",", values.AsEnumerable()), "All");
         throw ApiErrors.Invalid(new GroupVersionKind(OptionsGroup, "v1", optionsKind), "", errors);

@@ -6,6 +6,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
+using ControlPlane.ApiServer.Http;
 using ControlPlane.ApiServer.Logs;
 using ControlPlane.ApiServer.Pipeline;
 using ControlPlane.ApiServer.Security;
@@ -62,8 +63,8 @@ internal sealed class AgentSessions(
     /// <summary>Takes the socket that an agent opened, and keeps it until its session ends.</summary>
     public async Task ServeAsync(HttpContext http)
     {
-        if (!http.WebSockets.IsWebSocketRequest || !_expected.TryRemove(http.Request.Query[PodSession.Key].ToString(),
-            out var expected))
+        if (!http.WebSockets.IsWebSocketRequest
+            || !_expected.TryRemove(http.Request.Text(PodSession.Key), out var expected))
         {
             throw ApiErrors.BadRequest($"{PodSession.Path} is a WebSocket for an agent that was asked to open one");
         }

@@ -24,7 +24,7 @@ internal sealed class ActionEndpoint(ActionRunner runner)
 
         try
         {
-            if (ObjectAddresses.Find(context.Request.Query["at"].ToString(), kinds) is not { } about)
+            if (ObjectAddresses.Find(context.Request.Query["at"].FirstOrDefault() ?? "", kinds) is not { } about)
             {
                 throw ApiErrors.BadRequest("\"at\" must be the address of an object, such as /o/core/nodes/worker-1");
             }

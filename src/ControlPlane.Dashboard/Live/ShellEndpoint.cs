@@ -48,14 +48,15 @@ internal sealed class ShellEndpoint(
     {
         try
         {
-            if (ObjectAddresses.Find($"{query["at"]}", sources.Kinds()) is not { } pod || pod.Resource != Pod.Resource)
+            var (at, container) = (query["at"].FirstOrDefault() ?? "", query["container"].FirstOrDefault() ?? "");
+            if (ObjectAddresses.Find(at, sources.Kinds()) is not { } pod || pod.Resource != Pod.Resource)
             {
                 throw ApiErrors.BadRequest("\"at\" must be the address of a pod, such as /o/core/pods/shop/web-0");
             }
 
             // The page shows lines, and moves no cursor.
             await sources.Server.RunTerminalAsync(
-                pod, $"{query["container"]}", ["sh", "-c", "TERM=dumb exec sh"], browser, cancellationToken);
+                pod, container, ["sh", "-c", "TERM=dumb exec sh"], browser, cancellationToken);
         }
         catch (ApiException refusal)
         {
