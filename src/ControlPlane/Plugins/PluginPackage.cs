@@ -3,7 +3,6 @@ using System.Reflection;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Resources;
 using ControlPlane.Commands;
 
 namespace ControlPlane.Plugins;
@@ -16,8 +15,8 @@ internal static class PluginPackage
 
     private const string Prefix = "plugin/";
 
-    private static readonly ImmutableArray<string> FrameworkUsings =
-        ["System.ComponentModel", "System.ComponentModel.DataAnnotations", "System.Text.Json.Nodes"];
+    // A plug-in's source names the version that it was written for. The API only grows, so this one serves them all.
+    private static readonly ImmutableArray<string> EarlierVersions = ["0.1.0"];
 
     /// <summary>As in <c>#:package</c>.</summary>
     public static string Version => VersionCommand.Version;
@@ -31,10 +30,15 @@ internal static class PluginPackage
     /// <param name="packages">NuGet's folder of packages.</param>
     internal static void Unpack(string packages)
     {
-        var id = Id.ToLowerInvariant();
-        var folder = Path.Combine(packages, id, Version);
         var hash = Hash();
-        var mark = Path.Combine(folder, $"{id}.{Version}.nupkg.sha512");
+        foreach (var version in EarlierVersions.Append(Version)) Unpack(packages, version, hash);
+    }
+
+    private static void Unpack(string packages, string version, string hash)
+    {
+        var id = Id.ToLowerInvariant();
+        var folder = Path.Combine(packages, id, version);
+        var mark = Path.Combine(folder, $"{id}.{version}.nupkg.sha512");
         if (File.Exists(mark) && File.ReadAllText(mark) == hash) return;
 
         // Built beside it and moved, so that no other program finds half of it.
@@ -49,8 +53,8 @@ internal static class PluginPackage
         }
 
         File.WriteAllText(Path.Combine(made, "build", $"{Id}.props"), Props());
-        File.WriteAllText(Path.Combine(made, $"{id}.nuspec"), Specification());
-        File.WriteAllText(Path.Combine(made, $"{id}.{Version}.nupkg.sha512"), hash);
+        File.WriteAllText(Path.Combine(made, $"{id}.nuspec"), Specification(version));
+        File.WriteAllText(Path.Combine(made, $"{id}.{version}.nupkg.sha512"), hash);
         var metadata = new JsonObject { ["version"] = 2, ["contentHash"] = hash, ["source"] = null };
         File.WriteAllText(Path.Combine(made, ".nupkg.metadata"), metadata.ToJsonString());
         if (Directory.Exists(folder)) Directory.Delete(folder, recursive: true);
@@ -75,7 +79,7 @@ internal static class PluginPackage
     private static string Hash()
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA512);
-        hash.AppendData(Encoding.UTF8.GetBytes(Props() + Specification()));
+        hash.AppendData(Encoding.UTF8.GetBytes(Props() + Specification(Version)));
         foreach (var part in Parts())
         {
             using var stream = Open(part);
@@ -85,32 +89,14 @@ internal static class PluginPackage
         return Convert.ToBase64String(hash.GetHashAndReset());
     }
 
-    // The file of an author begins with its code: everything that a plug-in needs is in sight.
-    private static string Props()
-    {
-        var kinds = typeof(IResource).Assembly.GetExportedTypes()
-            .Where(type => type.GetInterfaces().Contains(typeof(IResource)))
-            .Select(type => type.Namespace!);
-        string[] contract =
-            ["ControlPlane.Api.Control", "ControlPlane.Api.Records", "ControlPlane.Api.Resources", Id];
-        var usings = kinds.Concat(contract).Concat(FrameworkUsings).Distinct().Order(StringComparer.Ordinal)
-            .Select(name => $"    <Using Include=\"{name}\" />\n");
-        return $"<Project>\n  <ItemGroup>\n{string.Concat(usings)}  </ItemGroup>\n</Project>\n";
-    }
+    private static string Props() => Read("plugin.props");
 
-    private static string Specification() => $"""
-        <?xml version="1.0" encoding="utf-8"?>
-        <package xmlns="http://schemas.microsoft.com/packaging/2013/05/nuspec.xsd">
-          <metadata>
-            <id>{Id}</id>
-            <version>{Version}</version>
-            <authors>The ControlPlane authors</authors>
-            <description>Controllers for ControlPlane and Kubernetes in one file.</description>
-            <dependencies><group targetFramework="net10.0" /></dependencies>
-            <frameworkReferences>
-              <group targetFramework="net10.0"><frameworkReference name="Microsoft.AspNetCore.App" /></group>
-            </frameworkReferences>
-          </metadata>
-        </package>
-        """;
+    private static string Specification(string version) =>
+        Read("plugin.nuspec").Replace("$version$", version, StringComparison.Ordinal);
+
+    private static string Read(string resource)
+    {
+        using var reader = new StreamReader(Open(resource));
+        return reader.ReadToEnd();
+    }
 }

@@ -32,8 +32,9 @@ internal sealed partial record PluginTemplate(string Name, string Kind, string P
     {
         using var stream = typeof(PluginTemplate).Assembly.GetManifestResourceStream("website.cs")!;
         using var reader = new StreamReader(stream);
-        return reader.ReadToEnd()
-            .Replace("@0.1.0", $"@{PluginPackage.Version}", StringComparison.Ordinal)
+        // The sample's first line is its own #:package directive.
+        reader.ReadLine();
+        return $"#:package {PluginPackage.Id}@{PluginPackage.Version}\n" + reader.ReadToEnd()
             .Replace("websites", Plural, StringComparison.Ordinal)
             .Replace("Websites", PluralOf(Kind), StringComparison.Ordinal)
             .Replace("website", Name, StringComparison.Ordinal)

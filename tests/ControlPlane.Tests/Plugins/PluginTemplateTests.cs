@@ -1,3 +1,4 @@
+using ControlPlane.Api.Resources;
 using ControlPlane.Harness;
 using ControlPlane.Plugins;
 using ControlPlane.Terminals;
@@ -54,6 +55,21 @@ public sealed class PluginTemplateTests
         File.WriteAllText(Directory.GetFiles(folder, "*.sha512").Single(), "of another build");
         PluginPackage.Unpack(scratch.Folder);
         Assert.Contains("<id>ControlPlane.Plugin</id>", File.ReadAllText(specification));
-        Assert.Equal([folder], Directory.GetDirectories(Path.GetDirectoryName(folder)!));
+        Assert.Equal(
+            ["0.1.0", PluginPackage.Version],
+            Directory.GetDirectories(Path.GetDirectoryName(folder)!).Select(Path.GetFileName).Order());
+    }
+
+    [Fact]
+    public void A_plug_in_sees_every_typed_kind_without_a_using()
+    {
+        using var scratch = new Scratch();
+        PluginPackage.Unpack(scratch.Folder);
+        var props = File.ReadAllText(
+            scratch[$"controlplane.plugin/{PluginPackage.Version}/build/ControlPlane.Plugin.props"]);
+        var kinds = typeof(IResource).Assembly.GetExportedTypes()
+            .Where(type => type.GetInterfaces().Contains(typeof(IResource))).ToList();
+        Assert.NotEmpty(kinds);
+        Assert.All(kinds, kind => Assert.Contains($"<Using Include=\"{kind.Namespace}\" />", props));
     }
 }

@@ -1,0 +1,19 @@
+using System.CommandLine;
+using ControlPlane.Commands;
+using ControlPlane.Plugins;
+using ControlPlane.Terminals;
+
+namespace ControlPlane.Hosting;
+
+/// <summary>The executable's whole command line.</summary>
+internal static class AllCommands
+{
+    /// <summary>The commands that host a server or an agent come first in the help.</summary>
+    public static RootCommand Create(Terminal terminal)
+    {
+        var (server, agent) = (ServerCommand.Create(), AgentCommand.Create());
+        return CommandTree.Create(terminal,
+            DevCommand.Create(terminal), InitCommand.Create(), server, agent, ImageCommand.Create(terminal),
+            InstallCommand.Create(terminal, server, agent), PluginCommand.Create(terminal));
+    }
+}

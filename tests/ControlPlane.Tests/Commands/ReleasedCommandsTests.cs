@@ -1,0 +1,28 @@
+using System.CommandLine;
+using ControlPlane.Hosting;
+using ControlPlane.Terminals;
+using ControlPlane.Tests.Architecture;
+
+namespace ControlPlane.Tests.Commands;
+
+/// <summary>Commands and flags may be added or deprecated, but a released one is never removed.</summary>
+public sealed class ReleasedCommandsTests
+{
+    [Fact]
+    public void Every_released_command_and_flag_is_still_there()
+    {
+        var root = AllCommands.Create(new Terminal(TextWriter.Null, TextWriter.Null, TextReader.Null));
+        var released = Repository.Read("tests/ControlPlane.Tests/Commands/released-commands.txt")
+            .Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        Assert.Contains("controlplane agent --token", released);
+        Assert.Empty(released.Except(Paths(root, "controlplane")));
+    }
+
+    private static IEnumerable<string> Paths(Command command, string path) =>
+    [
+        path,
+        .. command.Options.SelectMany(option => option.Aliases.Prepend(option.Name)).Select(flag => $"{path} {flag}"),
+        .. command.Subcommands.SelectMany(
+            child => child.Aliases.Prepend(child.Name).SelectMany(name => Paths(child, $"{path} {name}"))),
+    ];
+}
