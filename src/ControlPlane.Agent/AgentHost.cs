@@ -49,6 +49,8 @@ public sealed class AgentHost : IAsyncDisposable
     private readonly VolumeKeeper _volumes;
     private readonly ImageCollector? _collector;
     private readonly ShortageWatch? _shortages;
+    private readonly StorageLimitMonitor? _storageLimits;
+    private readonly VolumeRefresher? _refresher;
     private readonly NetworkWatch? _networkWatch;
     private readonly PodTrimmer _trimmer = new();
     private readonly CancellationTokenSource _stopping = new();
@@ -74,7 +76,8 @@ public sealed class AgentHost : IAsyncDisposable
         var network = isSimulated ? null
             : new MachineNetwork(options.DataDirectory, IPAddress.Parse(address), _nodes[0].Name, _journal,
                 options.Time);
-        _machine = network is null ? null : RuntimeOf(options, network);
+        var sources = new ApiSourceReader(options.Client);
+        _machine = network is null ? null : RuntimeOf(options, network, sources);
         _runtime = (IContainerRuntime?)_machine
             ?? new SimulatedRuntime(_deadlines, options.Time, options.SimulatedRunTime);
         _collector = isSimulated ? null : CollectorOf(options);
@@ -108,6 +111,10 @@ public sealed class AgentHost : IAsyncDisposable
             : new SimulatedMeter(_runner, _nodeNames);
         _shortages = isSimulated ? null
             : new(_runner, _meter, options.DataDirectory, options.FreeMinBytes, options.Time, options.Logger);
+        var data = Path.GetFullPath(options.DataDirectory);
+        _storageLimits = _machine is null ? null : new(_runner, _machine, data, options.Time, options.Logger);
+        _refresher = isSimulated ? null
+            : new(() => _runner.Actors, data, sources, () => Facts(_nodes[0]), _journal, options.Time);
         _streams = new(StreamsOf(options), [.. _nodes.Select(node => node.Name)], new(_runner, _runtime, options.Time),
             new(_runner, _machine?.Entry, options.Time), _meter, _keeper.SetGracePeriod);
     }
@@ -136,7 +143,9 @@ public sealed class AgentHost : IAsyncDisposable
         _pods.OnChange(Apply);
         _keeper.Start();
         _watching = Task.WhenAll(ServeAsync(), _collector?.RunAsync(_stopping.Token) ?? Task.CompletedTask,
-            _shortages?.RunAsync(_stopping.Token) ?? Task.CompletedTask);
+            _shortages?.RunAsync(_stopping.Token) ?? Task.CompletedTask,
+            _storageLimits?.RunAsync(_stopping.Token) ?? Task.CompletedTask,
+            _refresher?.RunAsync(_stopping.Token) ?? Task.CompletedTask);
         return Task.CompletedTask;
     }
 
@@ -238,9 +247,8 @@ public sealed class AgentHost : IAsyncDisposable
             ? _trimmer.Trim(pod, actor.Pod) : pod);
     }
 
-    private IMachineRuntime RuntimeOf(AgentOptions options, MachineNetwork network)
+    private IMachineRuntime RuntimeOf(AgentOptions options, MachineNetwork network, ISourceReader sources)
     {
-        var sources = new ApiSourceReader(options.Client);
         return options.Runtime == AgentRuntime.Oci
             ? new OciRuntime(options.ContainerdSocket, options.DataDirectory, () => Facts(_nodes[0]), sources, _journal,
                 network, options.Time, options.LogSizeMaxBytes)

@@ -35,7 +35,7 @@ internal static class ContainerCalls
     private const int NewControlGroups = 0x2000000;
 
     private const long ReadOnly = 1, NoSetUser = 2, NoDevices = 4, NoExecute = 8, Remount = 32, Bind = 4096;
-    private const long Recursive = 16384, Slave = 1 << 19;
+    private const long Recursive = 16384, Private = 1 << 18, Slave = 1 << 19;
 
     private const int PathOnly = FileCalls.PathOnly | Native.OpenCloseOnExec;
 
@@ -185,7 +185,8 @@ internal static class ContainerCalls
     {
         var root = $"{start.Writable}/root";
 
-        // Mounts of the container stay in it; those that the machine makes below a volume later appear in both.
+        // Only a copy made before the next step stays in the peer group of the host's mount.
+        KeepVolumes(calls, start.Mounts, isBidirectional: true);
         Mount(calls, "", "/", null, Recursive | Slave);
         ChangeFolder(calls, start.LayerRoot);
         if (start.WritesInMemory)
@@ -206,12 +207,7 @@ internal static class ContainerCalls
         var writable = start.Writable.Replace("\\", "\\\\").Replace(",", "\\,");
         Mount(calls, "overlay", root, "overlay", NoDevices,
             $"lowerdir={string.Join(':', start.Layers.Reverse())},upperdir={writable}/upper,workdir={writable}/work");
-        for (var i = 0; i < start.Mounts.Count; i++)
-        {
-            OpenVolume(calls, start.Mounts[i]);
-            KeepMounts(calls, FirstVolume + i);
-        }
-
+        KeepVolumes(calls, start.Mounts, isBidirectional: false);
         KeepProc(calls);
         var oldRoot = Open(calls, "/", PathOnly);
         ChangeFolder(calls, root);
@@ -241,6 +237,16 @@ internal static class ContainerCalls
         MakeRealFolder(calls, "/proc");
         Attach(calls, OwnProc, "/proc");
         if (!isPrivileged) HideMachine(calls);
+    }
+
+    private static void KeepVolumes(CallList calls, IReadOnlyList<BindMount> mounts, bool isBidirectional)
+    {
+        foreach (var (index, mount) in mounts.Index())
+        {
+            if (mount.Propagation == MountPropagation.Bidirectional != isBidirectional) continue;
+            OpenVolume(calls, mount);
+            KeepMounts(calls, FirstVolume + index);
+        }
     }
 
     /// <summary>Keeps a copy of the mounts at and below the path that the last step has opened.</summary>
@@ -351,17 +357,17 @@ internal static class ContainerCalls
         }
 
         Attach(calls, descriptor, volume.Target);
-        if (!volume.IsReadOnly) return;
         if (!isFolder)
         {
             // No link leads through a file, so the path still means the same place.
-            Mount(calls, "", volume.Target, null, Bind | Remount | ReadOnly);
+            if (volume.IsReadOnly) Mount(calls, "", volume.Target, null, Bind | Remount | ReadOnly);
             return;
         }
 
         // Not by its path: with links in it, that may lead elsewhere now.
         calls.Do($"go to {volume.Target}", SystemCall.ChangeToOpenFolder, descriptor);
-        Mount(calls, "", ".", null, Bind | Remount | ReadOnly);
+        if (volume.Propagation == MountPropagation.None) Mount(calls, "", ".", null, Recursive | Private);
+        if (volume.IsReadOnly) Mount(calls, "", ".", null, Bind | Remount | ReadOnly);
         ChangeFolder(calls, "/");
     }
 

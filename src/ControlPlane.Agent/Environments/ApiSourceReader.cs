@@ -44,6 +44,15 @@ internal sealed class ApiSourceReader(IResourceClient client) : ISourceReader
     {
         var found = await FindAsync("persistentvolumeclaim", claim, () => client.GetForPodAsync(
             new(PersistentVolumeClaim.Resource, pod.Metadata.Namespace, claim), pod.Metadata.Name, cancellationToken));
+
+        // An ephemeral volume never takes the claim of another owner.
+        if (found?.As<PersistentVolumeClaim>().Metadata is { } metadata
+            && pod.Spec.Volumes.Any(one => one.Ephemeral is not null && one.ClaimNameIn(pod.Metadata.Name) == claim)
+            && EphemeralVolumeSource.OwnershipError(pod.Metadata, metadata) is not null)
+        {
+            return null;
+        }
+
         if (found?.As<PersistentVolumeClaim>() is not { Status.Phase: "Bound", Spec.VolumeName: { } name }) return null;
         return (await FindAsync("persistentvolume", name, () => client.GetAsync(
             new(PersistentVolume.Resource, null, name), cancellationToken)))?.As<PersistentVolume>();

@@ -65,6 +65,27 @@ internal static unsafe partial class FileCalls
         return (*(uint*)(status + 20), *(uint*)(status + 24), *(ushort*)(status + 28));
     }
 
+    /// <summary>The status of a directory entry, without following a symlink. Null: it does not exist.</summary>
+    public static FileStatus? StatusOf(int folder, string name)
+    {
+        const int typeModeLinksAndBlocks = 0x407, sizeBytes = 256, blockBytes = 512, mountRoot = 0x2000;
+        var status = stackalloc byte[sizeBytes];
+        if (Statx(folder, Name(name), AtNoFollow, typeModeLinksAndBlocks, status) != 0) return null;
+        return new(*(ushort*)(status + 28) & 0xf000, *(long*)(status + 48) * blockBytes, *(uint*)(status + 16),
+            (*(long*)(status + 8) & mountRoot) != 0);
+    }
+
+    /// <summary>The same for an absolute path of this machine.</summary>
+    public static FileStatus? StatusOf(string path) => StatusOf(-1, NameOf(path));
+
+    /// <summary>An extended attribute of at most 64 bytes, without following a symlink. Null: it is not set.</summary>
+    public static string? GetAttribute(string path, string attribute)
+    {
+        var value = new byte[64];
+        var length = GetAttribute(Name(NameOf(path)), Name(attribute), value, (nuint)value.Length);
+        return length < 0 ? null : Encoding.Latin1.GetString(value, 0, (int)length);
+    }
+
     public static int OpenAt(int folder, string name, int flags, int mode = 0) =>
         Result(OpenAt(folder, Name(name), flags | Native.OpenCloseOnExec, mode));
 
@@ -184,6 +205,9 @@ internal static unsafe partial class FileCalls
 
     [LibraryImport("libc", EntryPoint = "utimensat", SetLastError = true)]
     private static partial int ChangeTimeAt(int folder, byte[] name, long* times, int flags);
+
+    [LibraryImport("libc", EntryPoint = "lgetxattr", SetLastError = true)]
+    private static partial nint GetAttribute(byte[] path, byte[] name, [Out] byte[] value, nuint size);
 
     [LibraryImport("libc", EntryPoint = "lsetxattr", SetLastError = true)]
     private static partial int SetAttribute(byte[] path, byte[] name, byte[] value, nuint size, int flags);

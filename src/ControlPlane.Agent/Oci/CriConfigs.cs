@@ -59,8 +59,13 @@ internal sealed class CriConfigs(string data)
         };
     }
 
-    private static RunMount MountOf(BindMount mount) =>
-        new() { Source = mount.Source, Target = mount.Target, ReadOnly = mount.IsReadOnly };
+    private static RunMount MountOf(BindMount mount) => new()
+    {
+        Source = mount.Source,
+        Target = mount.Target,
+        ReadOnly = mount.IsReadOnly,
+        Propagation = (int)mount.Propagation,
+    };
 
     private static CriNamespaces NamespacesOf(Pod pod, string? target) => new()
     {

@@ -129,6 +129,14 @@ internal sealed class OciRuntime : IMachineRuntime
 
     public int? SessionOf(Pod pod, int container, int attempt) => _runs.PidOf(StemOf(pod, container, attempt));
 
+    public async Task<long> WrittenBytesAsync(Pod pod, int container, int attempt, CancellationToken cancellationToken)
+    {
+        var logs = DirectoryOf(pod).WrittenBytes(pod.Spec.ContainerAt(container).Name);
+        if (_runs.IdOf(StemOf(pod, container, attempt)) is not { } id) return logs;
+        var stats = await _cri.AskAsync(_cri.Runtime.ContainerStatsAsync, new CriName { Text = id }, cancellationToken);
+        return logs + (stats.Stats?.WritableLayer?.UsedBytes?.Value ?? 0);
+    }
+
     public LogSource? OpenLog(Pod pod, string container, int attempt) =>
         FileLogSource.Open(DirectoryOf(pod).Stem(container, attempt));
 
@@ -136,7 +144,7 @@ internal sealed class OciRuntime : IMachineRuntime
     {
         // Without this folder the next sweep removes the sandbox.
         _network.Leave(pod, DirectoryOf(pod).Network);
-        DirectoryOf(pod).DropMemory(pod);
+        DirectoryOf(pod).UnmountVolumes(pod);
     }
 
     public void ReleaseAll()

@@ -19,21 +19,33 @@ internal sealed class ContainerSupplies(string data, ISourceReader reader)
         Pod pod, Container container, HostFacts node, StoredImage? image, CancellationToken cancellationToken)
     {
         var sources = new Dictionary<SourceName, SourceData?>();
-        foreach (var source in ContainerEnvironment.SourcesOf(container).Union(PodVolumes.SourcesOf(pod, container)))
+        var volumes = new PodVolumes(pod, new(data, pod.Metadata.Uid), hasImage: image is not null);
+        var mounted = volumes.VolumesOf(container).ToList();
+        foreach (var source in
+            ContainerEnvironment.SourcesOf(container).Union(mounted.SelectMany(ProjectedFiles.SourcesOf)))
         {
             sources[source] = await reader.ReadAsync(pod, source, cancellationToken);
         }
 
         var services = await reader.ServicesAsync(pod, cancellationToken);
         var environment = ContainerEnvironment.Make(pod, container, node, sources, services, image?.Program.Variables);
-        var claims = new Dictionary<string, string>();
-        foreach (var claim in PodVolumes.ClaimsOf(pod, container))
+        var paths = new Dictionary<string, string>();
+        foreach (var volume in mounted)
         {
-            claims[claim] = await ClaimFolderAsync(pod, claim, node.Name, cancellationToken);
+            paths[volume.Name] = volume switch
+            {
+                { HostPath: { } host } => HostPaths.Prepare(volume.Name, host),
+                { EmptyDir: not null } => volumes.CreateEmptyDir(volume),
+                _ when ProjectedFiles.Covers(volume) => volumes.Project(volume, node, sources),
+                _ when volume.ClaimNameIn(pod.Metadata.Name) is { } claim =>
+                    await ClaimFolderAsync(pod, claim, node.Name, cancellationToken),
+                _ => throw new CannotRunException($"volume {volume.Name} is of a kind this agent cannot mount; it "
+                    + "mounts emptyDir, hostPath, configMap, secret, downwardAPI, projected, persistentVolumeClaim "
+                    + "and ephemeral"),
+            };
         }
 
-        var root = new PodDirectory(data, pod.Metadata.Uid).Volumes;
-        return (environment, PodVolumes.Prepare(pod, container, node, sources, claims, root, image is not null));
+        return (environment, volumes.Bind(container, paths, environment));
     }
 
     private async Task<string> ClaimFolderAsync(
@@ -44,8 +56,8 @@ internal sealed class ContainerSupplies(string data, ISourceReader reader)
             throw new VolumePendingException($"persistentvolumeclaim \"{claim}\" has no volume yet");
         }
 
-        if (volume.Spec.HostPath is { } host) return PodVolumes.HostFolder(claim, host);
-        if (volume.Spec.Local is { } local) return PodVolumes.HostFolder(claim, new HostPathSource(local.Path));
+        if (volume.Spec.HostPath is { } host) return HostPaths.Prepare(claim, host);
+        if (volume.Spec.Local is { } local) return HostPaths.Prepare(claim, new(local.Path, "Directory"));
         if (volume.FolderNode == node)
         {
             var folder = _volumes.Make(volume);

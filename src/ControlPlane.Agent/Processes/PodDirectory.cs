@@ -11,6 +11,7 @@ namespace ControlPlane.Agent.Processes;
 /// &lt;data&gt;/pods/&lt;uid&gt;/pod.json           the pod as last seen
 /// &lt;data&gt;/pods/&lt;uid&gt;/state.json         what the agent knows of it (PodState)
 /// &lt;data&gt;/pods/&lt;uid&gt;/volumes/&lt;name&gt;/    emptyDir, configMap, secret, downwardAPI, projected
+/// &lt;data&gt;/pods/&lt;uid&gt;/subpaths/          see SubPath
 /// &lt;data&gt;/pods/&lt;uid&gt;/work/              the working directory
 /// &lt;data&gt;/pods/&lt;uid&gt;/tmp/&lt;container&gt;/   its /tmp, when the agent is root
 /// &lt;data&gt;/pods/&lt;uid&gt;/layers             the layers of the images it has used, one a line
@@ -23,6 +24,9 @@ internal sealed class PodDirectory
 {
     private const string LayerNoteName = "layers";
 
+    // Striped by uid: instances of this class are created per call.
+    private static readonly Lock[] VolumeLocks = [.. Enumerable.Range(0, 64).Select(_ => new Lock())];
+
     private readonly string _path;
 
     public PodDirectory(string data, string uid)
@@ -33,6 +37,16 @@ internal sealed class PodDirectory
     }
 
     public string Volumes => Path.Combine(_path, "volumes");
+
+    /// <summary>Held while projected volumes are written or deleted.</summary>
+    public Lock VolumeLock =>
+        VolumeLocks[(uint)StringComparer.Ordinal.GetHashCode(Path.GetFileName(_path)) % VolumeLocks.Length];
+
+    public string Volume(string name) => Path.Combine(Volumes, name);
+
+    /// <summary>The copy of a <c>subPath</c> of a projected volume.</summary>
+    public string SubPath(string container, int mountIndex) =>
+        Path.Combine(_path, "subpaths", container, mountIndex.ToString(CultureInfo.InvariantCulture));
 
     /// <summary>The working directory of containers that ask for none.</summary>
     public string Work => Path.Combine(_path, "work");
@@ -134,12 +148,18 @@ internal sealed class PodDirectory
         SaveState(state);
     }
 
-    /// <summary>Gives back the memory of volumes that lie there.</summary>
-    public void DropMemory(Pod pod)
+    /// <summary>Unmounts memory-backed volumes, and whatever a container has mounted into a volume.</summary>
+    public void UnmountVolumes(Pod pod)
     {
+        if (pod.Spec.InitContainers.Concat(pod.Spec.Containers).SelectMany(container => container.VolumeMounts)
+            .Any(mount => mount.MountPropagation is not (null or "None")))
+        {
+            MountTable.UnmountBelow(Volumes);
+        }
+
         foreach (var volume in pod.Spec.Volumes.Where(volume => volume.EmptyDir?.Medium == "Memory"))
         {
-            MemoryFolders.Drop(Path.Combine(Volumes, volume.Name));
+            MemoryFolders.Drop(Volume(volume.Name));
         }
     }
 
@@ -170,28 +190,24 @@ internal sealed class PodDirectory
         }
     }
 
-    public void Delete() => FolderRemoval.Delete(_path);
-
-    /// <summary>The size of the files that the pod's programs wrote, without logs and claims.</summary>
-    public long WrittenBytes()
+    public void Delete()
     {
-        var withoutLinks = new EnumerationOptions
-        {
-            RecurseSubdirectories = true,
-            MaxRecursionDepth = 100,
-            AttributesToSkip = FileAttributes.ReparsePoint,
-        };
-        var logs = Path.Combine(_path, "logs");
-        return !Directory.Exists(_path) ? 0 : long.CreateSaturating(
-            new DirectoryInfo(_path).EnumerateFiles("*", withoutLinks)
-                .Where(file => file.Exists && Path.GetDirectoryName(file.DirectoryName) != logs)
-                .Sum(file => (double)file.Length));
+        lock (VolumeLock) FolderRemoval.Delete(_path);
     }
 
-    /// <summary>Removes those files. Nothing of the pod runs any more.</summary>
+    /// <summary>The disk usage of the pod: logs, writable layers and volumes other than claims.</summary>
+    public long WrittenBytes() => DiskUsage.Of(_path);
+
+    /// <summary>The disk usage of one container: its logs, and what it wrote outside volumes. containerd's writable
+    /// layer is not included.</summary>
+    public long WrittenBytes(string container) =>
+        DiskUsage.Of(Path.Combine(_path, "logs", container)) + DiskUsage.Of(Path.Combine(_path, "tmp", container));
+
+    /// <summary>Removes the files that the pod wrote, except logs. Nothing of the pod runs any more.</summary>
     public void DropWritten()
     {
-        foreach (var folder in (string[])[Volumes, Work, Path.Combine(_path, "tmp")]) FolderRemoval.Delete(folder);
+        lock (VolumeLock) FolderRemoval.Delete(Volumes);
+        foreach (var folder in (string[])[Work, Path.Combine(_path, "tmp")]) FolderRemoval.Delete(folder);
     }
 
     private void Replace(string name, ReadOnlySpan<byte> bytes)

@@ -1,236 +1,191 @@
 using ControlPlane.Agent.Environments;
 using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Agent.Processes;
 
-/// <summary>Fills a pod's volumes as folders, and says what a container must see where.</summary>
-internal static class PodVolumes
+/// <summary>Sets up the volumes of one pod as directories, and computes the bind mounts of its containers.</summary>
+/// <param name="hasImage">The container has its own root filesystem, so the agent can mount into it.</param>
+internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
 {
-    private const string TokenFolder = "/var/run/secrets/kubernetes.io/serviceaccount";
+    private long? Group => pod.Spec.SecurityContext?.FsGroup;
 
-    /// <summary>Every ConfigMap and Secret a container's mounts want.</summary>
-    public static IEnumerable<SourceName> SourcesOf(Pod pod, Container container) =>
-        Mounted(pod, container).SelectMany(pair => FilesOf(pair.Volume))
-            .OfType<KeyedFiles>().Select(files => files.Source);
+    /// <summary>The volumes that a container mounts.</summary>
+    public IEnumerable<Volume> VolumesOf(Container container) =>
+        MountsOf(container).Select(pair => pair.Volume).DistinctBy(volume => volume.Name);
 
-    /// <summary>The names of the claims that a container mounts.</summary>
-    public static IEnumerable<string> ClaimsOf(Pod pod, Container container) => Mounted(pod, container)
-        .Select(pair => pair.Volume.PersistentVolumeClaim?.ClaimName).OfType<string>().Distinct();
-
-    /// <summary>Makes the folders and answers the mounts of a container.</summary>
-    /// <param name="claims">The folders of the claims, by name.</param>
-    /// <param name="root">The pod's folder of volumes.</param>
-    /// <param name="hasImage">The container has files of its own, into which any agent that starts it can
-    /// mount.</param>
-    /// <exception cref="ConfigurationMissingException">A ConfigMap, Secret or key is not there (yet).</exception>
-    /// <exception cref="CannotRunException">A volume of this kind cannot be given here.</exception>
-    public static List<BindMount> Prepare(
-        Pod pod, Container container, HostFacts node, IReadOnlyDictionary<SourceName, SourceData?> sources,
-        IReadOnlyDictionary<string, string> claims, string root, bool hasImage = false)
+    /// <summary>Writes a volume whose files come from API objects.</summary>
+    /// <returns>Its directory.</returns>
+    /// <exception cref="ConfigurationMissingException">A source is missing, and the volume has no content yet.
+    /// </exception>
+    public string Project(Volume volume, HostFacts node, IReadOnlyDictionary<SourceName, SourceData?> sources)
     {
-        var mounts = new List<BindMount>();
-        foreach (var (mount, volume) in Mounted(pod, container))
+        var path = directory.Volume(volume.Name);
+        lock (directory.VolumeLock)
         {
-            if (mount.SubPathExpr is not null)
+            try
             {
-                throw new CannotRunException($"volume mount {mount.MountPath}: subPathExpr is not supported "
-                    + "by the process runtime; use subPath");
+                AtomicWriter.Write(path, ProjectedFiles.Of(pod, volume, node, sources), Group);
+            }
+            catch (ConfigurationMissingException) when (AtomicWriter.VersionOf(path) is not null)
+            {
+                // A mounted volume keeps its content when its source is deleted.
+                return path;
+            }
+        }
+
+        return path;
+    }
+
+    /// <summary>Creates an <c>emptyDir</c> volume, unless it exists.</summary>
+    /// <returns>Its directory.</returns>
+    public string CreateEmptyDir(Volume volume)
+    {
+        var path = Directory.CreateDirectory(directory.Volume(volume.Name)).FullName;
+        if (volume.EmptyDir?.Medium == "Memory")
+        {
+            var isLimited = Quantity.TryParse(volume.EmptyDir.SizeLimit ?? "", out var size) && size.Value > 0;
+            MemoryFolders.Make(path, isLimited ? size.Value : null);
+        }
+
+        // As in Kubernetes: containers of one pod may run as different users.
+        File.SetUnixFileMode(path, File.GetUnixFileMode(path) | (UnixFileMode)0x1ff);
+        if (Group is { } group) FolderGroup.GiveOnce(path, group);
+        if (pod.Spec.InitContainers.Concat(pod.Spec.Containers).SelectMany(container => container.VolumeMounts)
+            .Any(mount => mount.Name == volume.Name && PropagationOf(mount) == MountPropagation.Bidirectional))
+        {
+            MountTable.MakeShared(path);
+        }
+
+        return path;
+    }
+
+    /// <summary>The bind mounts of a container, outer paths first.</summary>
+    /// <param name="paths">The host path of each of <see cref="VolumesOf"/>, by volume name.</param>
+    /// <param name="variables">For <c>subPathExpr</c>.</param>
+    /// <exception cref="ConfigurationMissingException">A <c>subPathExpr</c> does not expand to a valid path.
+    /// </exception>
+    /// <exception cref="CannotRunException">A mount is impossible here.</exception>
+    public List<BindMount> Bind(
+        Container container, IReadOnlyDictionary<string, string> paths, IReadOnlyDictionary<string, string> variables)
+    {
+        var mounts = new List<(BindMount Mount, bool IsProjected)>();
+        foreach (var (index, (mount, volume)) in MountsOf(container).Index())
+        {
+            var isProjected = ProjectedFiles.Covers(volume);
+            var isReadOnly = isProjected || mount.ReadOnly == true || volume.PersistentVolumeClaim?.ReadOnly == true;
+            var target = Path.TrimEndingDirectorySeparator(Path.GetFullPath(mount.MountPath, "/"));
+            var bind = new BindMount(paths[volume.Name], target, isReadOnly) { Propagation = PropagationOf(mount) };
+            if (SubPathOf(mount, variables) is { Length: > 0 } subPath)
+            {
+                bind = !isProjected ? Below(bind, subPath)
+                    : bind with { Source = Snapshot(bind.Source, subPath, directory.SubPath(container.Name, index)) };
             }
 
-            var source = volume.PersistentVolumeClaim is { } claim
-                ? claims[claim.ClaimName]
-                : Folder(pod, container, volume, node, sources, Path.Combine(root, volume.Name));
-            string? whole = null;
-            if (mount.SubPath is { Length: > 0 } subPath)
+            if (bind.Propagation == MountPropagation.Bidirectional && !MountTable.IsShared(bind.Source))
             {
-                whole = Path.TrimEndingDirectorySeparator(Path.GetFullPath(source));
-                source = Path.TrimEndingDirectorySeparator(Inside(whole, subPath));
-                for (var part = source; part != whole; part = Path.GetDirectoryName(part)!)
-                {
-                    if (new FileInfo(part).LinkTarget is null) continue;
-                    throw new CannotRunException($"volume mount {mount.MountPath}: subPath {subPath} leads through a "
-                        + "symbolic link, which could lead out of the volume; name the place that the link points to");
-                }
-
-                // An emptyDir or a claim is writable: what is not there yet becomes a folder, as in Kubernetes.
-                if (!Path.Exists(source)) MakeBelow(whole, Path.GetRelativePath(whole, source));
+                throw new VolumeMountException(volume.Name, $"mountPropagation Bidirectional needs {bind.Source} to "
+                    + "be on a shared mount; run \"mount --make-rshared /\" on the node");
             }
 
-            var isReadOnly = mount.ReadOnly == true || volume.PersistentVolumeClaim?.ReadOnly == true
-                || volume is { EmptyDir: null, HostPath: null, PersistentVolumeClaim: null };
-            mounts.Add(new(source, mount.MountPath, isReadOnly, whole));
+            mounts.Add((bind, isProjected));
         }
 
         if (mounts.Count > 0 && !hasImage && !Sandbox.IsPossible)
         {
             throw new CannotRunException(
-                $"container {container.Name} mounts {string.Join(", ", mounts.Select(mount => mount.Target))}: "
+                $"container {container.Name} mounts {string.Join(", ", mounts.Select(one => one.Mount.Target))}: "
                     + "the process runtime can mount only as root and with util-linux's unshare; run the agent "
                     + "as root, or do without volumes");
         }
 
-        // Outer paths first, so that an inner mount is not covered.
-        return [.. mounts.OrderBy(mount => mount.Target.Length)];
+        mounts = [.. mounts.OrderBy(one => one.Mount.Target.Length)];
+        foreach (var (index, (inner, _)) in mounts.Index())
+        {
+            var (outer, isProjected) = mounts[..index].FindLast(
+                one => MountTable.Contains(one.Mount.Target, inner.Target));
+            if (!isProjected) continue;
+            lock (directory.VolumeLock)
+            {
+                AtomicWriter.CreateMountPoint(
+                    outer.Source, Path.GetRelativePath(outer.Target, inner.Target), Directory.Exists(inner.Source));
+            }
+        }
+
+        return mounts.ConvertAll(one => one.Mount);
     }
 
-    private static IEnumerable<(VolumeMount Mount, Volume Volume)> Mounted(Pod pod, Container container)
+    private IEnumerable<(VolumeMount Mount, Volume Volume)> MountsOf(Container container)
     {
         foreach (var mount in container.VolumeMounts)
         {
-            // Every pod gets this one unasked; a program that wants the API's credentials is told in the documentation
-            // that there are none here.
-            if (mount.MountPath == TokenFolder) continue;
-            var volume = pod.Spec.Volumes.FirstOrDefault(volume => volume.Name == mount.Name);
-            if (volume is not null) yield return (mount, volume);
+            if (pod.Spec.Volumes.FirstOrDefault(volume => volume.Name == mount.Name) is not { } volume) continue;
+
+            // Pods exported from Kubernetes carry a token volume that their author never asked for.
+            var isToken = volume.Projected?.Sources.Any(source => source.ServiceAccountToken is not null) == true;
+            if (!isToken || hasImage || Sandbox.IsPossible) yield return (mount, volume);
         }
     }
 
-    private static string Folder(Pod pod, Container container,
-        Volume volume, HostFacts node, IReadOnlyDictionary<SourceName, SourceData?> sources, string folder)
+    private static MountPropagation PropagationOf(VolumeMount mount) =>
+        Enum.TryParse<MountPropagation>(mount.MountPropagation, out var propagation) ? propagation : default;
+
+    /// <returns>Normalized and relative. Empty: the whole volume.</returns>
+    private static string SubPathOf(VolumeMount mount, IReadOnlyDictionary<string, string> variables)
     {
-        if (volume.HostPath is { } host) return HostFolder(volume.Name, host);
-        Directory.CreateDirectory(folder);
-        var group = pod.Spec.SecurityContext?.FsGroup;
-        if (volume.EmptyDir is not null)
+        var path = mount.SubPath ?? "";
+        if (mount.SubPathExpr is { Length: > 0 } expression)
         {
-            if (volume.EmptyDir.Medium == "Memory")
+            foreach (var part in expression.Replace("$$", "").Split("$(").Skip(1).Where(part => part.Contains(')')))
             {
-                var isLimited = Quantity.TryParse(volume.EmptyDir.SizeLimit ?? "", out var size) && size.Value > 0;
-                MemoryFolders.Make(folder, isLimited ? size.Value : null);
+                var name = part[..part.IndexOf(')')];
+                if (VariableExpansion.Expand($"$({name})", variables) is { Length: > 0 } value
+                    && value != $"$({name})") continue;
+                throw new ConfigurationMissingException($"volume mount {mount.MountPath}: missing value for {name} "
+                    + $"in subPathExpr \"{expression}\"; set it in env");
             }
 
-            // As in Kubernetes: containers of one pod may run as different users.
-            File.SetUnixFileMode(folder, File.GetUnixFileMode(folder) | (UnixFileMode)0x1ff);
-            if (group is not null) FolderGroup.GiveOnce(folder, group.Value);
-            return folder;
+            path = VariableExpansion.Expand(expression, variables);
         }
 
-        var files = FilesOf(volume).ToList();
-        if (files.Count == 0)
-        {
-            throw new CannotRunException($"volume {volume.Name} is of a kind this agent cannot mount; "
-                + "it mounts emptyDir, hostPath, configMap, secret, downwardAPI, projected and persistentVolumeClaim");
-        }
-
-        var mode = volume.ConfigMap?.DefaultMode ?? volume.Secret?.DefaultMode ?? volume.DownwardAPI?.DefaultMode
-            ?? volume.Projected?.DefaultMode;
-        foreach (var part in files) Fill(pod, container, part, mode, node, sources, folder);
-        if (group is not null) FolderGroup.GiveToRead(folder, group.Value);
-        return folder;
+        return !path.StartsWith('/') && !path.Contains('\0') && !path.Split('/').Contains("..")
+            ? Path.GetFullPath("/" + path).Trim('/')
+            : throw new ConfigurationMissingException(
+                $"volume mount {mount.MountPath}: subPath \"{path}\" must be relative and must not contain '..'");
     }
 
-    private static void Fill(Pod pod, Container container, object part, int? defaultMode,
-        HostFacts node, IReadOnlyDictionary<SourceName, SourceData?> sources, string folder)
+    /// <summary>Copies a part of a projected volume: a <c>subPath</c> keeps the content of the container's start.
+    /// </summary>
+    private string Snapshot(string volume, string subPath, string copy)
     {
-        switch (part)
+        lock (directory.VolumeLock)
         {
-            case KeyedFiles keyed:
-                sources.TryGetValue(keyed.Source, out var data);
-                if (data is null && !keyed.IsOptional)
-                {
-                    throw new ConfigurationMissingException($"{keyed.Source.Word} \"{keyed.Source.Name}\" not found");
-                }
+            FolderRemoval.Delete(copy);
+            AtomicWriter.WriteFiles(
+                copy, AtomicWriter.Read(volume).Where(file => MountTable.Contains(subPath, file.Key)), Group);
 
-                if (data is null) return;
-                if (keyed.Items.IsDefaultOrEmpty)
-                {
-                    foreach (var (key, bytes) in data.Entries) Write(folder, key, bytes, defaultMode);
-                    return;
-                }
-
-                foreach (var item in keyed.Items)
-                {
-                    if (data.Entries.TryGetValue(item.Key, out var bytes))
-                    {
-                        Write(folder, item.Path, bytes, item.Mode ?? defaultMode);
-                    }
-                    else if (!keyed.IsOptional)
-                    {
-                        throw new ConfigurationMissingException($"couldn't find key {item.Key} in {keyed.Source.Word} "
-                            + $"{pod.Metadata.Namespace}/{keyed.Source.Name}");
-                    }
-                }
-
-                return;
-            case DownwardApiSource downward:
-                foreach (var item in downward.Items)
-                {
-                    var value = item switch
-                    {
-                        { FieldRef: { } field } => DownwardField.Of(pod, field.FieldPath, node),
-                        { ResourceFieldRef: { } resource } =>
-                            DownwardField.OfResource(pod.Spec.Containers.FirstOrDefault(
-                                other => other.Name == resource.ContainerName) ?? container, resource, node),
-                        _ => null,
-                    };
-                    if (value is null)
-                    {
-                        throw new CannotRunException($"downwardAPI file {item.Path}: the field is not offered; "
-                            + $"offered are {DownwardField.Offered}");
-                    }
-
-                    Write(folder, item.Path, System.Text.Encoding.UTF8.GetBytes(value), item.Mode ?? defaultMode);
-                }
-
-                return;
+            // As in Kubernetes, a subPath that the volume does not have is an empty directory.
+            AtomicWriter.CreateMountPoint(copy, subPath, isDirectory: true);
+            return Path.Combine(copy, subPath);
         }
     }
 
-    private static IEnumerable<object> FilesOf(Volume volume)
+    /// <summary>Narrows a mount to a path in a writable volume. A missing path is created as a directory.</summary>
+    private static BindMount Below(BindMount mount, string subPath)
     {
-        if (volume.ConfigMap is { } map)
+        var volume = Path.TrimEndingDirectorySeparator(Path.GetFullPath(mount.Source));
+        var source = Path.Combine(volume, subPath);
+        for (var part = source; part != volume; part = Path.GetDirectoryName(part)!)
         {
-            yield return new KeyedFiles(new(SourceKind.ConfigMap, map.Name ?? ""), map.Items, map.Optional == true);
+            if (new FileInfo(part).LinkTarget is null) continue;
+            throw new CannotRunException($"volume mount {mount.Target}: subPath {subPath} leads through a "
+                + "symbolic link, which could lead out of the volume; name the place that the link points to");
         }
 
-        if (volume.Secret is { } secret)
-        {
-            yield return new KeyedFiles(
-                new(SourceKind.Secret, secret.SecretName ?? ""), secret.Items, secret.Optional == true);
-        }
-
-        if (volume.DownwardAPI is { } downward) yield return downward;
-        foreach (var projection in volume.Projected?.Sources ?? [])
-        {
-            if (projection.ConfigMap is { } projectedMap)
-            {
-                yield return new KeyedFiles(new(SourceKind.ConfigMap, projectedMap.Name ?? ""),
-                    projectedMap.Items, projectedMap.Optional == true);
-            }
-
-            if (projection.Secret is { } projectedSecret)
-            {
-                yield return new KeyedFiles(new(SourceKind.Secret, projectedSecret.Name ?? ""),
-                    projectedSecret.Items, projectedSecret.Optional == true);
-            }
-
-            if (projection.DownwardAPI is { } projectedDownward) yield return projectedDownward;
-            if (projection.ServiceAccountToken is not null)
-            {
-                throw new CannotRunException($"volume {volume.Name} projects a service account token, which "
-                    + "the process runtime does not issue; remove that source");
-            }
-        }
-    }
-
-    /// <summary>The path of a <c>hostPath</c>, made if its type says so.</summary>
-    public static string HostFolder(string volume, HostPathSource host)
-    {
-        var exists = Path.Exists(host.Path);
-        switch (host.Type ?? "")
-        {
-            case "DirectoryOrCreate" when !exists:
-                Directory.CreateDirectory(host.Path);
-                return host.Path;
-            case "FileOrCreate" when !exists:
-                File.WriteAllBytes(host.Path, []);
-                return host.Path;
-            default:
-                return exists ? host.Path
-                    : throw new CannotRunException($"volume {volume}: hostPath {host.Path} does not exist on the node");
-        }
+        if (!Path.Exists(source)) MakeBelow(volume, subPath);
+        return mount with { Source = source, Volume = volume };
     }
 
     /// <summary>Makes a folder with the rights of its volume. A running container may be putting links there.</summary>
@@ -250,23 +205,4 @@ internal static class PodVolumes
 
         _ = Native.Close(folder);
     }
-
-    private static void Write(string folder, string path, ReadOnlySpan<byte> bytes, int? mode)
-    {
-        var target = Inside(folder, path);
-        Directory.CreateDirectory(Path.GetDirectoryName(target)!);
-        File.WriteAllBytes(target, bytes);
-        if (mode is { } bits) File.SetUnixFileMode(target, (UnixFileMode)(bits & 0x1ff));
-    }
-
-    /// <summary>A path below a folder; one that leads out of it is refused.</summary>
-    private static string Inside(string folder, string path)
-    {
-        var full = Path.GetFullPath(path.TrimStart('/'), folder);
-        return full == folder || full.StartsWith(folder + "/", StringComparison.Ordinal)
-            ? full : throw new CannotRunException($"path {path} leads out of its volume");
-    }
-
-    private sealed record KeyedFiles(
-        SourceName Source, System.Collections.Immutable.ImmutableArray<KeyToPath> Items, bool IsOptional);
 }

@@ -77,6 +77,5 @@ internal sealed record Sandbox(IReadOnlyList<BindMount> Mounts, IReadOnlyList<Bi
         return trial?.ExitCode == 0;
     }
 
-    private static bool IsBelow(string path, string folder) =>
-        path == folder || path.StartsWith(folder.TrimEnd('/') + "/", StringComparison.Ordinal);
+    private static bool IsBelow(string path, string folder) => MountTable.Contains(folder, path);
 }

@@ -87,7 +87,8 @@ internal static class Shim
             // is descriptor 3.
             arguments[start.Count] = Script.Replace("(exec \"$@\" 2>&3 3>&-)", "\"$@\"", StringComparison.Ordinal);
             var unshare = UnsharePath ?? throw new InvalidOperationException("mounts without unshare");
-            arguments.AddRange([unshare, "--mount", .. start, MountScript, "mounts"]);
+            var propagation = mounts.Any(mount => mount.Propagation != MountPropagation.None) ? "slave" : "private";
+            arguments.AddRange([unshare, "--mount", $"--propagation={propagation}", .. start, MountScript, "mounts"]);
             foreach (var mount in mounts)
             {
                 arguments.AddRange([mount.Source, mount.Target, mount.IsReadOnly ? "ro" : "rw"]);

@@ -3,6 +3,7 @@ using ControlPlane.Agent.Environments;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pulling;
+using ControlPlane.Agent.Volumes;
 
 namespace ControlPlane.Agent.Processes;
 
@@ -23,6 +24,7 @@ internal static class StartFailures
             ContainerStartException { IsProgramMissing: true } => Final("StartError"),
             CannotRunException refused => Final(refused.Reason),
             ConfigurationMissingException => Later("CreateContainerConfigError", RetryInterval),
+            VolumeMountException => Later("ContainerCreating", RetryInterval) with { EventReason = "FailedMount" },
             VolumePendingException => Later("ContainerCreating", VolumeRetryInterval),
             ContainerStartException or IOException or UnauthorizedAccessException or SpawnException
                 or SourceUnavailableException => Later("CreateContainerError", RetryInterval),

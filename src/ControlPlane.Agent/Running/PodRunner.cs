@@ -77,7 +77,9 @@ internal sealed class PodRunner : IAsyncDisposable
     }
 
     /// <summary>Ends a pod at once and for good, because the machine needs what it holds.</summary>
-    public void Evict(PodActor actor, StopCause cause) => Report(actor, new PodInput.Stop(cause, TimeSpan.Zero));
+    /// <param name="message">Null: the default for the cause.</param>
+    public void Evict(PodActor actor, StopCause cause, string? message = null) =>
+        Report(actor, new PodInput.Stop(cause, TimeSpan.Zero) { EvictionMessage = message });
 
     /// <summary>Ends every container with its pod's own grace, for the next agent to start again. Completes when all
     /// have ended and the API was told, or the token is cancelled.</summary>

@@ -13,6 +13,10 @@ internal interface IMachineRuntime : IContainerRuntime, IAsyncDisposable
     /// <summary>The pid that leads the session of a live run's processes, or null.</summary>
     int? SessionOf(Pod pod, int container, int attempt);
 
+    /// <summary>The disk usage of a running container's writable layer and logs.</summary>
+    /// <exception cref="IOException">It could not be measured.</exception>
+    Task<long> WrittenBytesAsync(Pod pod, int container, int attempt, CancellationToken cancellationToken);
+
     /// <summary>Takes the networks of all pods away, whose containers have ended. The next agent makes them
     /// anew.</summary>
     void ReleaseAll();

@@ -21,7 +21,7 @@ internal static class ClaimPlacement
         List<Replacement>? taken = null;
         foreach (var volume in pod.Items("spec", "volumes"))
         {
-            if (!volume.TryGetText(out var name, "persistentVolumeClaim", "claimName")) continue;
+            if (StoredPods.ClaimOf(pod, volume) is not { Length: > 0 } name) continue;
             var record = view.Find(PersistentVolumeClaim.Resource, pod.Metadata().Text("namespace"), name)
                 ?? throw Refusal(pod, node, $"persistentvolumeclaim \"{name}\" not found");
             if (taken?.Any(other => other.Existing == record) == true) continue;

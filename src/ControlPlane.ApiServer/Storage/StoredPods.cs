@@ -10,6 +10,11 @@ internal static class StoredPods
     public static string NodeName(ReadOnlySpan<byte> json) => json.IndexOf("nodeName"u8) < 0
         ? "" : JsonSearch.TextOf(JsonSearch.Find(json, "spec"u8, "nodeName"u8));
 
+    /// <summary>The name of the claim behind one of a pod's volumes, or null if it has none.</summary>
+    public static string? ClaimOf(JsonNode? pod, JsonObject volume) => volume.Has("ephemeral")
+        ? $"{pod.Text("metadata", "name")}-{volume.Text("name")}"
+        : volume.TextOrNull("persistentVolumeClaim", "claimName");
+
     /// <summary>Whether the pod takes files, variables or registry credentials from a Secret or ConfigMap, or mounts a
     /// claim.</summary>
     /// <param name="plural"><c>secrets</c>, <c>configmaps</c> or <c>persistentvolumeclaims</c>.</param>
@@ -21,7 +26,8 @@ internal static class StoredPods
             "configmaps" => ["configMap", "configMapRef", "configMapKeyRef"],
             _ => ["persistentVolumeClaim"],
         };
-        return Mentions(pod?["spec"]);
+        return Mentions(pod?["spec"]) || (plural == "persistentvolumeclaims"
+            && pod.Items("spec", "volumes").Any(volume => ClaimOf(pod, volume) == name));
 
         // A pod's spec names its sources in a dozen places (volumes, projections, variables of three kinds of
         // containers), always by these members.

@@ -33,8 +33,8 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
     }
 
     private static IEnumerable<ObjectName> ClaimsOf(Pod pod) => pod.Spec.Volumes
-        .Where(volume => volume.PersistentVolumeClaim is not null)
-        .Select(volume => new ObjectName(pod.Metadata.Namespace, volume.PersistentVolumeClaim!.ClaimName));
+        .Select(volume => volume.ClaimNameIn(pod.Metadata.Name)).OfType<string>()
+        .Select(claim => new ObjectName(pod.Metadata.Namespace, claim));
 
     // A free volume concerns every claim that waits for one of its class.
     private static IEnumerable<ObjectName> Claimants(PersistentVolume volume, World world)
@@ -213,7 +213,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
 
     private static IEnumerable<Pod> PodsOf(PersistentVolumeClaim claim, World world) =>
         world.All<Pod>(claim.Metadata.Namespace).Where(pod => pod.Spec.Volumes.Any(
-            volume => volume.PersistentVolumeClaim?.ClaimName == claim.Metadata.Name));
+            volume => volume.ClaimNameIn(pod.Metadata.Name) == claim.Metadata.Name));
 
     private static void SetPhase(Plan plan, PersistentVolumeClaim claim, string phase) =>
         plan.SetStatus(claim, claim with { Status = claim.Status with { Phase = phase } });

@@ -17,16 +17,21 @@ internal sealed class ClaimPlaces(Func<ResourceDescriptor, string?, string, Reso
         [PersistentVolumeClaim.Resource, PersistentVolume.Resource, StorageClass.Resource];
 
     public static bool HasClaims(Pod pod) =>
-        pod.Spec.Volumes.Any(volume => volume.PersistentVolumeClaim is not null);
+        pod.Spec.Volumes.Any(volume => volume is not { PersistentVolumeClaim: null, Ephemeral: null });
 
     /// <summary>Adds to the constraints of a pod what its claims ask.</summary>
     public PlacementConstraints AddTo(PlacementConstraints constraints, Pod pod)
     {
         foreach (var volume in pod.Spec.Volumes)
         {
-            if (volume.PersistentVolumeClaim is not { ClaimName: var name }) continue;
+            if (volume.ClaimNameIn(pod.Metadata.Name) is not { } name) continue;
             var claim = find(PersistentVolumeClaim.Resource, pod.Metadata.Namespace, name)?.As<PersistentVolumeClaim>();
-            if (ObstacleOf(claim, name) is { } obstacle) return constraints with { Obstacle = obstacle };
+            var obstacle = volume.Ephemeral is null ? null
+                : claim is null
+                    ? $"waiting for ephemeral volume controller to create the persistentvolumeclaim \"{name}\""
+                : EphemeralVolumeSource.OwnershipError(pod.Metadata, claim.Metadata);
+            obstacle ??= ObstacleOf(claim, name);
+            if (obstacle is not null) return constraints with { Obstacle = obstacle };
             if (PlaceOf(claim!) is { } place) constraints = constraints with { Data = constraints.Data.Add(place) };
         }
 

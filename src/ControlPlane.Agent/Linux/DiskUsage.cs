@@ -1,0 +1,38 @@
+namespace ControlPlane.Agent.Linux;
+
+/// <summary>Measures directories that containers are writing to, as <c>du -x</c> does.</summary>
+internal static class DiskUsage
+{
+    // One descriptor is open for each level. Deeper files are not counted.
+    private const int DepthMax = 256;
+
+    /// <summary>The allocated bytes below a directory; 0 if it does not exist. Symlinks are not followed, and mounts
+    /// below it are skipped.</summary>
+    public static long Of(string directory) => Sum(FileCalls.Open(directory, FileCalls.IsFolder), depth: 0);
+
+    /// <param name="directory">Closed by this call. Negative: it was removed meanwhile.</param>
+    private static long Sum(int directory, int depth)
+    {
+        if (directory < 0) return 0;
+        try
+        {
+            long bytes = 0;
+            foreach (var name in FolderRemoval.NamesIn(directory))
+            {
+                if (FileCalls.StatusOf(directory, name) is not { IsMountPoint: false } status) continue;
+                var isDirectory = status.Type == FileStatus.DirectoryType;
+
+                // Each hard link counts its share of the file.
+                bytes += status.AllocatedBytes / (isDirectory ? 1 : Math.Max(1, status.LinkCount));
+                if (!isDirectory || depth == DepthMax) continue;
+                bytes += Sum(FileCalls.OpenAt(directory, name, FileCalls.IsFolder | FileCalls.NoFollow), depth + 1);
+            }
+
+            return bytes;
+        }
+        finally
+        {
+            _ = Native.Close(directory);
+        }
+    }
+}

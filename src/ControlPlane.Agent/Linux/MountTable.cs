@@ -1,0 +1,60 @@
+using System.Runtime.InteropServices;
+
+namespace ControlPlane.Agent.Linux;
+
+/// <summary>Reads and changes the mounts of the agent's mount namespace.</summary>
+internal static class MountTable
+{
+    private const long Bind = 4096, Shared = 1 << 20;
+
+    public static bool IsMountPoint(string path) => FileCalls.StatusOf(path) is { IsMountPoint: true };
+
+    /// <summary>Whether mounts made below an existing path propagate between mount namespaces.</summary>
+    public static bool IsShared(string path)
+    {
+        var real = RealPath(path);
+        return Read().Where(mount => Contains(mount.Path, real)).OrderBy(mount => mount.Path.Length).Last().IsShared;
+    }
+
+    /// <summary>Makes a directory a shared mount, unless it is on one already.</summary>
+    /// <exception cref="IOException">The agent may not mount.</exception>
+    public static void MakeShared(string directory)
+    {
+        if (IsShared(directory)) return;
+        if ((IsMountPoint(directory) || Native.Mount(directory, directory, null, Bind, null) == 0)
+            && Native.Mount("", directory, null, Shared, null) == 0) return;
+        throw new IOException($"make {directory} a shared mount: {Marshal.GetLastPInvokeErrorMessage()}");
+    }
+
+    /// <summary>Detaches every mount at or below a directory, so that deleting it cannot reach their files.</summary>
+    public static void UnmountBelow(string directory)
+    {
+        const int noFollow = 8;
+        if (!Directory.Exists(directory)) return;
+        var real = RealPath(directory);
+        foreach (var (path, _) in Read().Where(mount => Contains(real, mount.Path)).Reverse())
+        {
+            _ = Native.Unmount(path, Native.UnmountDetach | noFollow);
+        }
+    }
+
+    /// <summary>Whether a path is a directory or lies below it. Both are absolute and normalized.</summary>
+    public static bool Contains(string directory, string path) =>
+        path == directory || path.StartsWith(directory.TrimEnd('/') + "/", StringComparison.Ordinal);
+
+    private static string RealPath(string path)
+    {
+        var file = FileCalls.Open(path, FileCalls.PathOnly);
+        if (file < 0) throw new IOException($"open {path}: {FileCalls.ErrorText(file)}");
+        var real = new FileInfo($"/proc/self/fd/{file}").LinkTarget;
+        _ = Native.Close(file);
+        return real ?? path;
+    }
+
+    // proc_pid_mountinfo(5): the mount point is the fifth field, with four characters escaped in octal.
+    private static IEnumerable<(string Path, bool IsShared)> Read() => File.ReadAllLines("/proc/self/mountinfo")
+        .Select(line => (
+            line.Split(' ')[4].Replace(@"\040", " ").Replace(@"\011", "\t").Replace(@"\012", "\n")
+                .Replace(@"\134", @"\"),
+            line.Contains(" shared:", StringComparison.Ordinal)));
+}

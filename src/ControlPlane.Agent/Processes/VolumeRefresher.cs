@@ -1,0 +1,89 @@
+using ControlPlane.Agent.Environments;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Volumes;
+using ControlPlane.Api.Kinds.Pods;
+
+namespace ControlPlane.Agent.Processes;
+
+/// <summary>Keeps the ConfigMap, Secret, downward API and projected volumes of running pods up to date. It polls,
+/// because an agent may get the objects that its pods use but may not list or watch them.</summary>
+/// <param name="data">The agent's directory, absolute.</param>
+internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string data, ISourceReader reader,
+    Func<HostFacts> node, IPodJournal journal, TimeProvider time)
+{
+    private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(2);
+
+    // Limits a node to five requests a second on average, however many objects its pods mount.
+    private static readonly TimeSpan IntervalPerRead = TimeSpan.FromMilliseconds(200);
+
+    // The errors of the previous round. Each is recorded as an event once.
+    private HashSet<(string Pod, string Message)> _reported = [];
+
+    /// <summary>Runs until the token is cancelled.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            for (var reads = 0; ; reads = await RefreshAsync(cancellationToken))
+            {
+                var pause = IntervalPerRead * reads;
+                await Task.Delay(pause > IntervalMin ? pause : IntervalMin, time, cancellationToken);
+            }
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            // Shutting down. The volumes keep their content.
+        }
+    }
+
+    /// <returns>The number of requests made. Pods of one namespace share them.</returns>
+    private async Task<int> RefreshAsync(CancellationToken cancellationToken)
+    {
+        // Versions are noted before the first request: a container start in between writes newer content.
+        var mounted = (
+            from actor in pods()
+            where actor.State is { IsOver: false }
+            let pod = actor.Pod
+            from volume in pod.Spec.Volumes.Where(ProjectedFiles.Covers)
+            let path = new PodDirectory(data, actor.Uid).Volume(volume.Name)
+            where Directory.Exists(path)
+            select (pod, volume, path, AtomicWriter.VersionOf(path))).ToList();
+        var fetched = new Dictionary<string, Dictionary<SourceName, SourceData?>>();
+        var errors = new HashSet<(string, string)>();
+        foreach (var (pod, volume, path, version) in mounted)
+        {
+            var home = pod.Metadata.Namespace!;
+            if (!fetched.TryGetValue(home, out var sources)) fetched[home] = sources = [];
+            try
+            {
+                foreach (var name in ProjectedFiles.SourcesOf(volume).Where(name => !sources.ContainsKey(name)))
+                {
+                    sources[name] = await reader.ReadAsync(pod, name, cancellationToken);
+                }
+
+                var files = ProjectedFiles.Of(pod, volume, node(), sources);
+                lock (new PodDirectory(data, pod.Metadata.Uid).VolumeLock)
+                {
+                    if (!Directory.Exists(path) || AtomicWriter.VersionOf(path) != version) continue;
+                    AtomicWriter.Write(path, files, pod.Spec.SecurityContext?.FsGroup);
+                }
+            }
+            catch (SourceUnavailableException)
+            {
+                // The API is unreachable. The next round tries again.
+                continue;
+            }
+            catch (Exception failure) when (!cancellationToken.IsCancellationRequested)
+            {
+                var error = (pod.Metadata.Uid, new VolumeMountException(volume.Name, failure.Message).Message);
+                if (errors.Add(error) && !_reported.Contains(error)) Report(pod, error.Message);
+            }
+        }
+
+        _reported = errors;
+        return fetched.Values.Sum(sources => sources.Count);
+    }
+
+    private void Report(Pod pod, string message) => journal.Tell(
+        pod, pod.Spec.InitContainers.Length, "Warning", "FailedMount", $"{message}; the volume keeps its files");
+}

@@ -1,0 +1,104 @@
+using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Processes;
+using ControlPlane.Agent.Running;
+using ControlPlane.Agent.Runtimes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Quantities;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.Agent.Usage;
+
+/// <summary>Evicts pods that exceed an <c>emptyDir.sizeLimit</c> or an <c>ephemeral-storage</c> limit, with the
+/// kubelet's messages. Pods without such limits are not measured.</summary>
+/// <param name="data">The agent's directory, absolute.</param>
+internal sealed class StorageLimitMonitor(
+    PodRunner runner, IMachineRuntime runtime, string data, TimeProvider time, ILogger logger)
+{
+    private const string Resource = "ephemeral-storage";
+
+    // The pause after a round is at least this many times its duration: walking large directories is expensive.
+    private const int PauseFactor = 20;
+
+    private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(2);
+
+    /// <summary>Runs until the token is cancelled.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            for (var pause = TimeSpan.Zero; ;)
+            {
+                await Task.Delay(pause > IntervalMin ? pause : IntervalMin, time, cancellationToken);
+                var started = time.GetTimestamp();
+                foreach (var actor in runner.Actors.Where(actor => actor.State is { IsOver: false, Stop: null }))
+                {
+                    await CheckAsync(actor, cancellationToken);
+                }
+
+                pause = time.GetElapsedTime(started) * PauseFactor;
+            }
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            // Shutting down.
+        }
+    }
+
+    private async Task CheckAsync(PodActor actor, CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (await FindExcessAsync(actor, cancellationToken) is { } message)
+            {
+                runner.Evict(actor, StopCause.DiskShort, message);
+            }
+        }
+        catch (IOException failure)
+        {
+            logger.LogWarning("cannot measure the disk usage of pod {Namespace}/{Name}: {Reason}",
+                actor.Pod.Metadata.Namespace, actor.Pod.Metadata.Name, failure.Message);
+        }
+    }
+
+    /// <returns>The eviction message, or null if the pod is within its limits.</returns>
+    private async Task<string?> FindExcessAsync(PodActor actor, CancellationToken cancellationToken)
+    {
+        var (pod, directory) = (actor.Pod, new PodDirectory(data, actor.Uid));
+        var hasTotal = PodTotals.Limits(pod.Spec).TryGetValue(Resource, out var total) && !total.IsZero;
+        long usedBytes = 0;
+
+        // A memory-backed volume is limited by the size of its tmpfs.
+        foreach (var volume in pod.Spec.Volumes.Where(volume => volume.EmptyDir is { Medium: not "Memory" }))
+        {
+            var limit = LimitOf(volume.EmptyDir!.SizeLimit);
+            if (limit is null && !hasTotal) continue;
+            var bytes = DiskUsage.Of(directory.Volume(volume.Name));
+            if (bytes > limit?.Value)
+            {
+                return $"Usage of EmptyDir volume \"{volume.Name}\" exceeds the limit \"{limit}\". ";
+            }
+
+            usedBytes += bytes;
+        }
+
+        if (!hasTotal) return null;
+        foreach (var (index, attempt) in actor.Running())
+        {
+            var container = pod.Spec.ContainerAt(index);
+            var bytes = await runtime.WrittenBytesAsync(pod, index, attempt, cancellationToken);
+            if (LimitOf(container.Resources?.Limits?.GetValueOrDefault(Resource)) is { } limit && bytes > limit.Value)
+            {
+                return $"Container {container.Name} exceeded its local ephemeral storage limit \"{limit}\". ";
+            }
+
+            usedBytes += bytes;
+        }
+
+        return usedBytes <= total.Value ? null
+            : $"Pod ephemeral local storage usage exceeds the total limit of containers {total}. ";
+    }
+
+    private static Quantity? LimitOf(string? text) =>
+        Quantity.TryParse(text ?? "", out var limit) && limit.Value > 0 ? limit : null;
+}

@@ -1,0 +1,121 @@
+using ControlPlane.Agent.Linux;
+
+namespace ControlPlane.Agent.Volumes;
+
+/// <summary>One file of a ConfigMap, Secret, downward API or projected volume.</summary>
+internal sealed record VolumeFile(byte[] Content, UnixFileMode Mode);
+
+/// <summary>Replaces all files of a volume at once, in the kubelet's layout. Reloaders watch for the rename of
+/// <c>..data</c>. Callers serialize the calls for one volume.
+/// <code>
+/// ..ID/KEY   the files
+/// ..data     a symlink to ..ID
+/// KEY        a symlink to ..data/KEY
+/// </code></summary>
+internal static class AtomicWriter
+{
+    private const string Data = "..data";
+    private const string Temporary = "..data_tmp";
+    private const UnixFileMode DirectoryMode = (UnixFileMode)0x1ed;
+
+    /// <summary>Changes with every write. Null: nothing has been written.</summary>
+    public static string? VersionOf(string volume) => new FileInfo(Path.Combine(volume, Data)).LinkTarget;
+
+    /// <summary>The current files by relative path.</summary>
+    public static Dictionary<string, VolumeFile> Read(string volume)
+    {
+        if (VersionOf(volume) is not { } version) return [];
+        var root = Path.Combine(volume, version);
+        return PathsIn(root).ToDictionary(path => path, path => new VolumeFile(
+            File.ReadAllBytes(Path.Combine(root, path)), File.GetUnixFileMode(Path.Combine(root, path))));
+    }
+
+    /// <summary>Makes the volume hold exactly these files. Touches nothing if it does already.</summary>
+    /// <param name="files">By normalized relative path.</param>
+    /// <param name="group">The pod's <c>fsGroup</c>, or null.</param>
+    public static void Write(string volume, IReadOnlyDictionary<string, VolumeFile> files, long? group)
+    {
+        var previous = VersionOf(volume);
+        var version = previous;
+        if (version is null || !files.All(file => Holds(Path.Combine(volume, version, file.Key), file.Value))
+            || PathsIn(Path.Combine(volume, version)).Any(
+                path => !files.ContainsKey(path) && !IsMountPoint(volume, version, path)))
+        {
+            version = $"..{Guid.NewGuid():n}";
+            CreateDirectory(volume);
+            WriteFiles(Path.Combine(volume, version), files, group);
+            Link(volume, Data, version);
+        }
+
+        // Also after no change: a crash may have interrupted the previous write here.
+        var visible = files.Keys.Select(path => path.Split('/')[0]).ToHashSet();
+        foreach (var entry in new DirectoryInfo(volume).GetFileSystemInfos())
+        {
+            if (entry.Name == Data || entry.Name == version) continue;
+            var isLink = entry.LinkTarget is not null;
+
+            // Plain entries are mount points of nested volumes, or the files of an agent that did not use this layout.
+            var isStale = entry.Name.StartsWith("..", StringComparison.Ordinal)
+                || (isLink ? !visible.Remove(entry.Name) : previous is null);
+            if (isStale) FolderRemoval.Delete(entry.FullName);
+            else visible.Remove(entry.Name);
+        }
+
+        foreach (var name in visible) Link(volume, name, $"{Data}/{name}");
+    }
+
+    /// <summary>Writes files into a new directory. Their modes do not depend on the agent's umask.</summary>
+    public static void WriteFiles(string directory, IEnumerable<KeyValuePair<string, VolumeFile>> files, long? group)
+    {
+        CreateDirectory(directory);
+        foreach (var (path, file) in files)
+        {
+            var target = Path.Combine(directory, path);
+            CreateDirectory(Path.GetDirectoryName(target)!);
+            File.WriteAllBytes(target, file.Content);
+            File.SetUnixFileMode(target, file.Mode);
+        }
+
+        if (group is not null) FolderGroup.GiveToRead(directory, group.Value);
+    }
+
+    /// <summary>Creates the mount point of another volume inside this one, which containers see read-only.</summary>
+    public static void CreateMountPoint(string volume, string path, bool isDirectory)
+    {
+        var target = Path.Combine(volume, path);
+        if (Path.Exists(target)) return;
+        CreateDirectory(isDirectory ? target : Path.GetDirectoryName(target)!);
+        if (isDirectory) return;
+        File.WriteAllBytes(target, []);
+        File.SetUnixFileMode(target, UnixFileMode.StickyBit);
+    }
+
+    private static IEnumerable<string> PathsIn(string root) => Directory
+        .EnumerateFiles(root, "*", SearchOption.AllDirectories).Select(path => Path.GetRelativePath(root, path));
+
+    // The mount point of a file, in a directory that the volume's items define. A rewrite would detach the mount.
+    private static bool IsMountPoint(string volume, string version, string path) =>
+        File.GetUnixFileMode(Path.Combine(volume, version, path)).HasFlag(UnixFileMode.StickyBit);
+
+    // Modes are not compared: they come from the pod's spec, which cannot change.
+    private static bool Holds(string path, VolumeFile file) =>
+        File.Exists(path) && File.ReadAllBytes(path).AsSpan().SequenceEqual(file.Content);
+
+    private static void Link(string volume, string name, string target)
+    {
+        var directory = FileCalls.Open(volume, FileCalls.PathOnly);
+        _ = FileCalls.Remove(directory, Temporary);
+        var result = FileCalls.MakeLink(FileCalls.NameOf(target), directory, Temporary);
+        if (result == 0) result = FileCalls.Rename(directory, Temporary, directory, FileCalls.NameOf(name));
+        _ = Native.Close(directory);
+        if (result < 0) throw new IOException($"link {name} in {volume}: {FileCalls.ErrorText(result)}");
+    }
+
+    private static void CreateDirectory(string path)
+    {
+        if (Directory.Exists(path)) return;
+        CreateDirectory(Path.GetDirectoryName(path)!);
+        Directory.CreateDirectory(path);
+        File.SetUnixFileMode(path, DirectoryMode);
+    }
+}

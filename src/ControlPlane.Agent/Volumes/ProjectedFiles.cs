@@ -1,0 +1,108 @@
+using System.Collections.Immutable;
+using System.Text;
+using ControlPlane.Agent.Environments;
+using ControlPlane.Api.Kinds.Pods;
+
+namespace ControlPlane.Agent.Volumes;
+
+/// <summary>Computes the files of ConfigMap, Secret, downward API and projected volumes. Pure.</summary>
+internal static class ProjectedFiles
+{
+    private const int DefaultMode = 0x1a4;
+
+    /// <summary>Whether the volume's files come from API objects.</summary>
+    public static bool Covers(Volume volume) =>
+        volume is not { ConfigMap: null, Secret: null, DownwardAPI: null, Projected: null };
+
+    public static IEnumerable<SourceName> SourcesOf(Volume volume) =>
+        ProjectionsOf(volume).Select(KeysOf).OfType<Keys>().Select(keys => keys.Source);
+
+    /// <summary>The files by relative path. Of two sources with the same path, the later wins.</summary>
+    /// <param name="sources">Those of <see cref="SourcesOf"/>; null for one that does not exist.</param>
+    /// <exception cref="ConfigurationMissingException">A required object, key or field is missing.</exception>
+    public static Dictionary<string, VolumeFile> Of(
+        Pod pod, Volume volume, HostFacts node, IReadOnlyDictionary<SourceName, SourceData?> sources)
+    {
+        var files = new Dictionary<string, VolumeFile>(StringComparer.Ordinal);
+        var defaultMode = volume.ConfigMap?.DefaultMode ?? volume.Secret?.DefaultMode
+            ?? volume.DownwardAPI?.DefaultMode ?? volume.Projected?.DefaultMode ?? DefaultMode;
+        foreach (var projection in ProjectionsOf(volume))
+        {
+            if (KeysOf(projection) is { } keys) AddKeys(keys);
+            foreach (var item in projection.DownwardAPI?.Items ?? [])
+            {
+                Add(item.Path, Encoding.UTF8.GetBytes(ValueOf(item, pod, node)), item.Mode);
+            }
+        }
+
+        return files;
+
+        void AddKeys(Keys keys)
+        {
+            var (kind, name) = (keys.Source.Word, keys.Source.Name);
+            if (sources.GetValueOrDefault(keys.Source) is not { } data)
+            {
+                if (keys.IsOptional) return;
+                throw new ConfigurationMissingException($"{kind} \"{name}\" not found");
+            }
+
+            foreach (var item in keys.Items.IsEmpty ? data.Entries.Keys.Select(key => new KeyToPath(key, key))
+                : keys.Items)
+            {
+                if (data.Entries.TryGetValue(item.Key, out var content)) Add(item.Path, content, item.Mode);
+                else if (!keys.IsOptional)
+                {
+                    throw new ConfigurationMissingException(
+                        $"couldn't find key {item.Key} in {kind} {pod.Metadata.Namespace}/{name}");
+                }
+            }
+        }
+
+        void Add(string path, byte[] content, int? mode)
+        {
+            var normal = Path.GetFullPath(path, "/").Trim('/');
+            if (normal.Length == 0 || normal.StartsWith("..", StringComparison.Ordinal))
+            {
+                throw new ConfigurationMissingException(
+                    $"volume {volume.Name}: path \"{path}\" must name a file and must not start with '..'");
+            }
+
+            files[normal] = new(content, (UnixFileMode)((mode ?? defaultMode) & 0x1ff));
+        }
+    }
+
+    private static string ValueOf(DownwardApiFile item, Pod pod, HostFacts node)
+    {
+        var container = pod.Spec.Containers.Concat(pod.Spec.InitContainers)
+            .FirstOrDefault(other => other.Name == item.ResourceFieldRef?.ContainerName);
+        var value = item switch
+        {
+            { FieldRef: { } field } => DownwardField.Of(pod, field.FieldPath, node),
+            { ResourceFieldRef: { } resource } when container is not null =>
+                DownwardField.OfResource(container, resource, node),
+            _ => null,
+        };
+        return value ?? throw new ConfigurationMissingException($"downwardAPI file {item.Path}: name a resource of "
+            + $"one of the pod's containers, or one of the fields {DownwardField.Offered}");
+    }
+
+    private static ImmutableArray<VolumeProjection> ProjectionsOf(Volume volume) => volume.Projected?.Sources ??
+    [
+        new()
+        {
+            ConfigMap = volume.ConfigMap,
+            DownwardAPI = volume.DownwardAPI,
+            Secret = volume.Secret is not { } secret ? null
+                : new() { Name = secret.SecretName, Items = secret.Items, Optional = secret.Optional },
+        },
+    ];
+
+    private static Keys? KeysOf(VolumeProjection projection) => projection switch
+    {
+        { ConfigMap: { } map } => new(new(SourceKind.ConfigMap, map.Name ?? ""), map.Items, map.Optional == true),
+        { Secret: { } secret } => new(new(SourceKind.Secret, secret.Name ?? ""), secret.Items, secret.Optional == true),
+        _ => null,
+    };
+
+    private sealed record Keys(SourceName Source, ImmutableArray<KeyToPath> Items, bool IsOptional);
+}

@@ -1,0 +1,62 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.PersistentVolumeClaims;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Views;
+
+namespace ControlPlane.Controllers.EphemeralVolumes;
+
+/// <summary>Creates the claim <c>POD-VOLUME</c> for each generic ephemeral volume. The pod owns the claim, so garbage
+/// collection deletes it with the pod.</summary>
+public sealed class EphemeralVolumeReconciler : IReconciler<Pod>
+{
+    // A claim of another owner, such as the pod's deleted predecessor, does not wake this pod when it goes.
+    private static readonly TimeSpan ConflictRetryInterval = TimeSpan.FromSeconds(2);
+
+    public static string Name => "ephemeral-volume-controller";
+
+    public static Interest Interest => Interest
+        .In<Pod>(pod => pod.Spec.Volumes.Any(volume => volume.Ephemeral is not null))
+        .AndOwned<PersistentVolumeClaim>();
+
+    public Plan Reconcile(Pod resource, World world)
+    {
+        var plan = new Plan();
+        if (!resource.IsAlive) return plan;
+        foreach (var volume in resource.Spec.Volumes)
+        {
+            if (volume.Ephemeral?.VolumeClaimTemplate is not { ValueKind: JsonValueKind.Object } template) continue;
+            var name = volume.ClaimNameIn(resource.Metadata.Name)!;
+            if (world.Get<PersistentVolumeClaim>(resource.Metadata.Namespace, name) is not { } claim)
+            {
+                plan.Create(PersistentVolumeClaim.Resource, ClaimOf(resource, name, JsonObject.Create(template)!));
+            }
+            else if (EphemeralVolumeSource.OwnershipError(resource.Metadata, claim.Metadata) is { } error)
+            {
+                plan.Event(resource, "Warning", "FailedBinding", $"ephemeral volume {volume.Name}: {error}");
+                plan.ReconcileAgain(ConflictRetryInterval);
+            }
+        }
+
+        return plan;
+    }
+
+    private static JsonObject ClaimOf(Pod pod, string name, JsonObject template) => new()
+    {
+        ["apiVersion"] = "v1",
+        ["kind"] = "PersistentVolumeClaim",
+        ["metadata"] = new JsonObject
+        {
+            ["name"] = name,
+            ["namespace"] = pod.Metadata.Namespace,
+            ["labels"] = template.Object("metadata", "labels")?.DeepClone(),
+            ["annotations"] = template.Object("metadata", "annotations")?.DeepClone(),
+            ["ownerReferences"] = new JsonArray(
+                JsonSerializer.SerializeToNode(OwnerReference.To(pod), KindJson.OwnerReference)),
+        },
+        ["spec"] = template.Object("spec")?.DeepClone(),
+    };
+}
