@@ -24,7 +24,7 @@ internal static unsafe class ContainerRun
     /// <exception cref="IOException">Nothing was started.</exception>
     public static int Start(ContainerStart start, string stem)
     {
-        foreach (var folder in ContainerCalls.WritableFolders)
+        foreach (var folder in ContainerStart.WritableFolders)
         {
             Directory.CreateDirectory(Path.Combine(start.Writable, folder));
         }

@@ -6,6 +6,9 @@ namespace ControlPlane.Agent.Containers;
 /// <summary>All that the start of one container needs to know.</summary>
 internal sealed record ContainerStart
 {
+    /// <summary>The folders that must be in <see cref="Writable"/>.</summary>
+    public static IReadOnlyList<string> WritableFolders { get; } = ["upper", "work", "root"];
+
     /// <summary>The folder in which the layers lie.</summary>
     public required string LayerRoot { get; init; }
 
@@ -33,6 +36,17 @@ internal sealed record ContainerStart
 
     /// <summary>The pid of a program whose fellow processes the container sees. Null: it sees only its own.</summary>
     public int? Target { get; init; }
+
+    /// <summary>The container is in the host's PID namespace, unless it has a <see cref="Target"/>.</summary>
+    public bool HasHostPid { get; init; }
+
+    /// <summary>The file of the IPC namespace to join. Null: the host's.</summary>
+    public string? Ipc { get; init; }
+
+    public int OomScore { get; init; }
+
+    /// <summary>Directories of the image that stay writable when <see cref="IsRootReadOnly"/>.</summary>
+    public IReadOnlyList<string> ImageVolumes { get; init; } = [];
 
     /// <summary>Input and output are a terminal.</summary>
     public bool HasTerminal { get; init; }

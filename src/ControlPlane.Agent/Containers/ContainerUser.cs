@@ -4,7 +4,7 @@ using System.Globalization;
 namespace ControlPlane.Agent.Containers;
 
 /// <summary>The user of a container's program.</summary>
-/// <param name="Groups">Those besides <paramref name="Group"/>.</param>
+/// <param name="Groups">The supplementary groups.</param>
 /// <param name="Home">Its folder, for the variable HOME.</param>
 internal sealed record ContainerUser(uint User, uint Group, ImmutableArray<uint> Groups, string Home)
 {

@@ -40,6 +40,8 @@ internal sealed class SystemCall(string name, uint onX64, uint onArm64)
     public static readonly SystemCall Wait = new("wait4", 61, 260);
     public static readonly SystemCall ExitAll = new("exit_group", 231, 94);
     public static readonly SystemCall NewSession = new("setsid", 112, 157);
+    public static readonly SystemCall SetProcessGroup = new("setpgid", 109, 154);
+    public static readonly SystemCall SetSignalAction = new("rt_sigaction", 13, 134);
     public static readonly SystemCall SetSignalMask = new("rt_sigprocmask", 14, 135);
     public static readonly SystemCall SetGroups = new("setgroups", 116, 159);
     public static readonly SystemCall SetUser = new("setresuid", 117, 147);

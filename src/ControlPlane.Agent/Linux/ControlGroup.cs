@@ -1,152 +1,198 @@
 using System.Globalization;
-using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Agent.Linux;
 
-/// <summary>Limits what the processes of one container use. Both versions of the kernel's control groups are known; a
-/// machine has one of them for memory and processors.</summary>
+/// <summary>The cgroup of one container run, on cgroup v1 or v2. It limits the processes, and finds them when the
+/// container ends.</summary>
 internal sealed class ControlGroup
 {
-    /// <summary>The folder in which kernels offer control groups.</summary>
+    /// <summary>The mount point of the cgroup hierarchies.</summary>
     public const string Machine = "/sys/fs/cgroup";
 
-    private const string Family = "controlplane";
+    private const string Parent = "controlplane";
 
-    // Kubernetes' own: a container that reaches its limit of processor time pauses for the rest of this time.
-    public const long PeriodMicroseconds = 100_000;
+    // A process in uninterruptible sleep may take longer. Its cgroup then stays behind, empty.
+    private const int KillRoundsMax = 400, KillPauseMilliseconds = 5;
 
-    // The kernel takes no less.
-    private const long QuotaMinMicroseconds = 1_000;
+    private static readonly string[] Controllers = ["pids", "cpu", "memory"];
+
+    // A quarter of the machine's processes and threads, so that a fork loop leaves capacity for the others.
+    private static readonly Lazy<long> PidsMax = new(() => ((string[])["pid_max", "threads-max"])
+        .Min(name => long.Parse(File.ReadAllText($"/proc/sys/kernel/{name}"), CultureInfo.InvariantCulture)) / 4);
 
     private readonly string _root;
     private readonly string _name;
-    private readonly bool _isUnified;
+    private readonly bool _isV2;
 
-    /// <param name="name">Of this run, unique on the machine.</param>
-    /// <param name="root"><see cref="Machine"/>, or another folder in a test.</param>
+    /// <param name="name">Unique on the machine.</param>
+    /// <param name="root"><see cref="Machine"/>, or another directory in a test.</param>
     public ControlGroup(string name, string root = Machine)
     {
         (_root, _name) = (root, name);
-        _isUnified = File.Exists(Path.Combine(root, "cgroup.controllers"));
+        _isV2 = File.Exists(Path.Combine(root, "cgroup.controllers"));
     }
 
-    /// <summary>The processor time that a limit of CPU allows in each period.</summary>
-    public static long QuotaMicroseconds(Quantity processors)
+    /// <summary>The cgroup v1 hierarchies in which programs look for their limits, by their mount options, such as
+    /// <c>cpu,cpuacct</c>. Empty on cgroup v2.</summary>
+    public static IReadOnlyList<string> V1Hierarchies { get; } = !File.Exists("/proc/self/cgroup") ? [] :
+    [
+        .. File.ReadLines("/proc/self/cgroup").Select(line => line.Split(':')[1]).Where(
+            names => names.Split(',').Any(name => name is "memory" or "cpu" or "cpuacct" or "cpuset" or "pids")),
+    ];
+
+    public bool Exists => Directories.Any();
+
+    private IEnumerable<string> Directories => Controllers.Select(DirectoryOf).Distinct().Where(Directory.Exists);
+
+    /// <summary>Creates the cgroup. Controllers that the machine lacks are skipped, unless a limit needs them.
+    /// </summary>
+    /// <returns>The files by which a single-threaded process joins: it writes 0 to each.</returns>
+    /// <exception cref="IOException">The kernel lacks a controller, or rejects a value.</exception>
+    /// <exception cref="UnauthorizedAccessException">This process may not create cgroups.</exception>
+    public IReadOnlyList<string> Create(CgroupLimits limits)
     {
-        // More than the machine has is no limit, and the kernel refuses very large numbers.
-        var wanted = Math.Min(processors.MilliValue, Environment.ProcessorCount * 1000L);
-        return Math.Max(QuotaMinMicroseconds, wanted * PeriodMicroseconds / 1000);
+        var available = _isV2 ? [.. Controllers.Intersect(Words(Path.Combine(_root, "cgroup.controllers")))]
+            : Array.FindAll(Controllers, name => File.Exists(Path.Combine(_root, name, "cgroup.procs")));
+        var directories = available.Select(DirectoryOf).Distinct().ToList();
+        foreach (var directory in directories) Directory.CreateDirectory(directory);
+        if (_isV2 && available.Length > 0)
+        {
+            Enable(_root, available);
+            Enable(Path.Combine(_root, Parent), available);
+
+            // As with a kubelet, the OOM killer takes the whole container and not one of its workers.
+            WriteIfPresent("memory", "memory.oom.group", "1");
+        }
+
+        if (available.Contains("pids")) Write("pids", "pids.max", Text(PidsMax.Value));
+        if (available.Contains("cpu") || limits.CpuQuotaMicroseconds > 0) SetCpu(limits);
+        if (limits.MemoryBytes > 0) SetMemory(limits.MemoryBytes);
+        return [.. directories.Select(directory => Path.Combine(directory, JoinFile(_isV2)))];
     }
 
-    /// <summary>Makes the group.</summary>
-    /// <param name="limits">By resource name; <c>cpu</c>, <c>memory</c> or <c>pids</c>.</param>
-    /// <returns>The files by which a process joins: it writes 0 to each.</returns>
-    /// <exception cref="IOException">The kernel does not offer it, or refuses.</exception>
-    /// <exception cref="UnauthorizedAccessException">This process may not.</exception>
-    public IReadOnlyList<string> Make(IReadOnlyDictionary<string, Quantity> limits)
+    /// <summary>Changes the limits of a running container.</summary>
+    /// <exception cref="IOException">It uses more memory than the new limit, or the kernel rejects a value.</exception>
+    public void Update(CgroupLimits limits)
     {
-        var folders = FoldersOf(limits.Keys).ToList();
-        foreach (var folder in folders) Directory.CreateDirectory(folder);
-        if (_isUnified)
+        if (limits.MemoryBytes > 0)
         {
-            // Each group hands the control on to those in it.
-            var handedOn = string.Join(' ', limits.Keys.Select(name => $"+{name}"));
-            File.WriteAllText(Path.Combine(_root, "cgroup.subtree_control"), handedOn);
-            File.WriteAllText(Path.Combine(_root, Family, "cgroup.subtree_control"), handedOn);
-        }
-
-        if (limits.TryGetValue("memory", out var memory))
-        {
-            var bytes = memory.Value.ToString(CultureInfo.InvariantCulture);
-            Write("memory", _isUnified ? "memory.max" : "memory.limit_in_bytes", bytes);
-
-            // Kernels without swap do not have these. In the first version the limit is that of both together.
-            if (_isUnified) TryWrite("memory", "memory.swap.max", "0");
-            else TryWrite("memory", "memory.memsw.limit_in_bytes", bytes);
-        }
-
-        if (limits.TryGetValue("cpu", out var processors))
-        {
-            var quota = QuotaMicroseconds(processors);
-            if (_isUnified)
+            // cgroup v2 would accept the limit, and kill the container.
+            var usage = Words(Path.Combine(DirectoryOf("memory"), "memory.current")).FirstOrDefault();
+            if (long.TryParse(usage, CultureInfo.InvariantCulture, out var bytes) && bytes > limits.MemoryBytes)
             {
-                Write("cpu", "cpu.max", string.Create(CultureInfo.InvariantCulture, $"{quota} {PeriodMicroseconds}"));
+                throw new IOException($"the container uses {bytes} bytes of memory, more than its new limit");
             }
-            else
-            {
-                Write("cpu", "cpu.cfs_period_us", PeriodMicroseconds.ToString(CultureInfo.InvariantCulture));
-                Write("cpu", "cpu.cfs_quota_us", quota.ToString(CultureInfo.InvariantCulture));
-            }
+
+            SetMemory(limits.MemoryBytes);
         }
 
-        if (limits.TryGetValue("pids", out var count)) Write("pids", "pids.max", $"{count.Value}");
-        return [.. folders.Select(folder => Path.Combine(folder, "cgroup.procs"))];
+        SetCpu(limits);
     }
 
-    /// <summary>Keeps the group to a quarter of the processes and threads that the machine can have, so that a program
-    /// that forks without end leaves room for the others.</summary>
-    /// <returns>As <see cref="Make"/>. Empty where the machine does not allow it: no pod has asked for it.</returns>
-    public IReadOnlyList<string> LimitProcesses()
+    /// <summary>The files by which a process joins the cgroup of another, see <see cref="Create"/>.</summary>
+    /// <param name="groups">The lines of the other's <c>/proc/PID/cgroup</c>, such as
+    /// <c>4:memory:/controlplane/x</c>.</param>
+    public static IReadOnlyList<string> JoinFilesOf(IEnumerable<string> groups) =>
+        [.. groups.Select(line => line.Split(':', 3))
+            .Where(parts => parts.Length == 3 && parts[2].StartsWith($"/{Parent}/", StringComparison.Ordinal))
+            .Select(parts => Path.Combine(
+                Machine, parts[1].Split(',')[0], parts[2][1..], JoinFile(isV2: parts[1].Length == 0)))
+            .Where(File.Exists)];
+
+    /// <summary>Whether the kernel killed a process because the cgroup had reached its memory limit.</summary>
+    public bool RanOutOfMemory()
     {
-        if (!_isUnified && !File.Exists(Path.Combine(_root, "pids", "cgroup.procs"))) return [];
+        var file = Path.Combine(DirectoryOf("memory"), _isV2 ? "memory.events" : "memory.oom_control");
+        return File.Exists(file) && File.ReadLines(file).Any(
+            line => line.Split(' ') is ["oom_kill", var count] && count != "0");
+    }
+
+    /// <summary>Kills all processes in the cgroup. Blocks until they have exited, for two seconds at most.</summary>
+    public void Kill()
+    {
+        for (var round = 0; round < KillRoundsMax && Members() is { Count: > 0 } members; round++)
+        {
+            foreach (var pid in members) _ = Native.Kill(pid, Native.SigKill);
+            Thread.Sleep(KillPauseMilliseconds);
+        }
+    }
+
+    /// <summary>Removes the cgroup if it is empty.</summary>
+    public void Remove()
+    {
+        foreach (var directory in Directories) _ = FileCalls.Remove(-1, FileCalls.NameOf(directory), isFolder: true);
+    }
+
+    // cgroup v1's "tasks" moves the calling thread without the global lock of "cgroup.procs", which takes milliseconds.
+    private static string JoinFile(bool isV2) => isV2 ? "cgroup.procs" : "tasks";
+
+    // The root's file belongs to systemd, which enables the controllers itself for a unit with Delegate=yes.
+    private static void Enable(string directory, string[] controllers)
+    {
+        var file = Path.Combine(directory, "cgroup.subtree_control");
+        var missing = string.Join(' ', controllers.Except(Words(file)).Select(name => $"+{name}"));
+        if (missing.Length > 0) File.WriteAllText(file, missing);
+    }
+
+    /// <returns>Empty if the file or its cgroup does not exist.</returns>
+    private static string[] Words(string file)
+    {
         try
         {
-            var most = ((string[])["pid_max", "threads-max"])
-                .Min(name => long.Parse(File.ReadAllText($"/proc/sys/kernel/{name}"), CultureInfo.InvariantCulture));
-            return Make(new Dictionary<string, Quantity> { ["pids"] = Quantity.Parse($"{most / 4}") });
+            return File.Exists(file)
+                ? File.ReadAllText(file).Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries) : [];
         }
-        catch (Exception refused) when (refused is IOException or UnauthorizedAccessException)
+        catch (IOException)
         {
             return [];
         }
     }
 
-    /// <summary>The files by which a process joins the limits of another, see <see cref="Make"/>.</summary>
-    /// <param name="groups">The lines of the other's <c>/proc/PID/cgroup</c>, such as
-    /// <c>4:memory:/controlplane/x</c>.</param>
-    public static IReadOnlyList<string> JoinFilesOf(IEnumerable<string> groups) =>
-        [.. groups.Select(line => line.Split(':', 3))
-            .Where(parts => parts.Length == 3 && parts[2].StartsWith($"/{Family}/", StringComparison.Ordinal))
-            .Select(parts => parts[1].Split(',')[0] is { Length: > 0 } resource ? $"{Machine}/{resource}{parts[2]}"
-                : Machine + parts[2])
-            .Select(folder => Path.Combine(folder, "cgroup.procs")).Where(File.Exists)];
+    private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
 
-    /// <summary>Whether the kernel killed a process because the group had reached its limit of memory.</summary>
-    public bool RanOutOfMemory()
-    {
-        var file = Path.Combine(FolderOf("memory"), _isUnified ? "memory.events" : "memory.oom_control");
-        return File.Exists(file) && File.ReadLines(file).Any(
-            line => line.Split(' ') is ["oom_kill", var count] && count != "0");
-    }
+    // A process of another PID namespace is listed as 0, which kill(2) takes for the caller's process group.
+    private List<int> Members() =>
+    [
+        .. Directories.Take(1).SelectMany(directory => Words(Path.Combine(directory, "cgroup.procs")))
+            .Select(pid => int.Parse(pid, CultureInfo.InvariantCulture)).Where(pid => pid > 0),
+    ];
 
-    /// <summary>Removes the group. Its processes have ended.</summary>
-    public void Remove()
+    private void SetCpu(CgroupLimits limits)
     {
-        foreach (var folder in FoldersOf(["memory", "cpu", "pids"]).Where(Directory.Exists))
+        Write("cpu", _isV2 ? "cpu.weight" : "cpu.shares", Text(_isV2 ? limits.CpuWeight : limits.CpuShares));
+        if (limits.CpuQuotaMicroseconds == 0) return;
+        var (quota, period) = (Text(limits.CpuQuotaMicroseconds), Text(CgroupLimits.PeriodMicroseconds));
+        if (_isV2) Write("cpu", "cpu.max", $"{quota} {period}");
+        else
         {
-            try
-            {
-                // The files in it are the kernel's, and go with it.
-                Directory.Delete(folder);
-            }
-            catch (IOException)
-            {
-                // A process is still ending; the folder is empty and costs nothing.
-                continue;
-            }
+            Write("cpu", "cpu.cfs_period_us", period);
+            Write("cpu", "cpu.cfs_quota_us", quota);
         }
     }
 
-    private IEnumerable<string> FoldersOf(IEnumerable<string> resources) => resources.Select(FolderOf).Distinct();
-
-    private string FolderOf(string resource) =>
-        _isUnified ? Path.Combine(_root, Family, _name) : Path.Combine(_root, resource, Family, _name);
-
-    private void Write(string resource, string file, string value) =>
-        File.WriteAllText(Path.Combine(FolderOf(resource), file), value);
-
-    private void TryWrite(string resource, string file, string value)
+    // Kernels without swap accounting lack the swap files.
+    private void SetMemory(long bytes)
     {
-        if (File.Exists(Path.Combine(FolderOf(resource), file))) Write(resource, file, value);
+        if (_isV2)
+        {
+            Write("memory", "memory.max", Text(bytes));
+            WriteIfPresent("memory", "memory.swap.max", "0");
+            return;
+        }
+
+        // This one limits memory and swap together, and may never be below the other.
+        WriteIfPresent("memory", "memory.memsw.limit_in_bytes", "-1");
+        Write("memory", "memory.limit_in_bytes", Text(bytes));
+        WriteIfPresent("memory", "memory.memsw.limit_in_bytes", Text(bytes));
+    }
+
+    private string DirectoryOf(string controller) => Path.Combine(_root, _isV2 ? "" : controller, Parent, _name);
+
+    private void Write(string controller, string file, string value) =>
+        File.WriteAllText(Path.Combine(DirectoryOf(controller), file), value);
+
+    private void WriteIfPresent(string controller, string file, string value)
+    {
+        if (File.Exists(Path.Combine(DirectoryOf(controller), file))) Write(controller, file, value);
     }
 }

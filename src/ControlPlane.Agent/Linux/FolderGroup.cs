@@ -16,6 +16,11 @@ internal static class FolderGroup
     public static void GiveOnce(string folder, long group) => Give(
         FileCalls.Open(folder, FileCalls.PathOnly), group, GroupReads | GroupWrites, 0, skipsIfDone: true);
 
+    /// <summary>The same without the exception, for <c>fsGroupChangePolicy: Always</c>.</summary>
+    /// <exception cref="IOException">The disk refused.</exception>
+    public static void GiveAlways(string folder, long group) => Give(
+        FileCalls.Open(folder, FileCalls.PathOnly), group, GroupReads | GroupWrites, 0, skipsIfDone: false);
+
     /// <summary>Lets the group read all files.</summary>
     /// <exception cref="IOException">The disk refused.</exception>
     public static void GiveToRead(string folder, long group) =>
@@ -28,7 +33,8 @@ internal static class FolderGroup
         if (file < 0) throw new IOException($"open a file for fsGroup {group}: {FileCalls.ErrorText(file)}");
         try
         {
-            if (!Environment.IsPrivilegedProcess || FileCalls.OwnerOf(file) is not var (user, before, mode)
+            if (!Environment.IsPrivilegedProcess || UserNamespace.IsRootless) return;
+            if (FileCalls.OwnerOf(file) is not var (user, before, mode)
                 || (mode & TypeBits) is not (Folder or PlainFile)) return;
             var isFolder = (mode & TypeBits) == Folder;
             // A program must not come to run as the new group.

@@ -9,6 +9,15 @@ internal static class MountTable
 
     public static bool IsMountPoint(string path) => FileCalls.StatusOf(path) is { IsMountPoint: true };
 
+    /// <summary>The <c>nosuid</c>, <c>nodev</c> and <c>noexec</c> flags of the mount that holds a path. A remount
+    /// clears those that it does not repeat, and fails for that in a user namespace.</summary>
+    public static unsafe long RestrictionsOf(string path)
+    {
+        const int fieldCount = 16, flagsField = 9, restrictions = 2 | 4 | 8;
+        var status = stackalloc long[fieldCount];
+        return Native.FileSystemStatus(path, status) == 0 ? status[flagsField] & restrictions : 0;
+    }
+
     /// <summary>Whether mounts made below an existing path propagate between mount namespaces.</summary>
     public static bool IsShared(string path)
     {

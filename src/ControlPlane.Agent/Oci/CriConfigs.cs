@@ -1,11 +1,12 @@
 using System.Globalization;
+using System.Text.Json.Nodes;
 using ControlPlane.Agent.Containers;
 using ControlPlane.Agent.Environments;
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Processes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Agent.Oci;
 
@@ -16,7 +17,18 @@ internal sealed class CriConfigs(string data)
     /// <summary>They mark what belongs to this agent: containerd may serve others too.</summary>
     public Dictionary<string, string> Labels { get; } = new() { ["controlplane.dev/agent"] = data };
 
-    public SandboxConfig SandboxOf(Pod pod) => new()
+    /// <summary>The cgroup below which a runtime handler's sandboxes are created. runc's systemd driver needs a slice.
+    /// Empty: containerd's default.</summary>
+    /// <param name="configuration">The JSON of containerd's CRI configuration.</param>
+    /// <param name="handler">Empty: the default one.</param>
+    public static string CgroupParentOf(string configuration, string handler)
+    {
+        var settings = JsonNode.Parse(configuration).At("containerd");
+        var name = handler.Length > 0 ? handler : settings.Text("defaultRuntimeName");
+        return settings.Flag("runtimes", name, "options", "SystemdCgroup") == true ? "/controlplane.slice" : "";
+    }
+
+    public SandboxConfig SandboxOf(Pod pod, string cgroupParent) => new()
     {
         Metadata = new() { Name = pod.Metadata.Name, Namespace = pod.Metadata.Namespace, Uid = pod.Metadata.Uid },
         Hostname = pod.Spec.HostNetwork == true ? "" : NameFiles.HostNameOf(pod),
@@ -24,6 +36,12 @@ internal sealed class CriConfigs(string data)
         Labels = { Labels },
         Linux = new()
         {
+            CgroupParent = cgroupParent,
+            Sysctls =
+            {
+                PodNamespaces.SysctlsOf(pod, hasOwnNetwork: pod.Spec.HostNetwork != true)
+                    .ToDictionary(sysctl => sysctl.DottedName, sysctl => sysctl.Value),
+            },
             Security = new()
             {
                 Namespaces = NamespacesOf(pod, null),
@@ -36,7 +54,7 @@ internal sealed class CriConfigs(string data)
     /// <param name="target">The id of the container whose processes it sees. Null: none.</param>
     /// <exception cref="ConfigurationMissingException">Its <c>securityContext</c> cannot be kept.</exception>
     public RunConfig RunOf(Pod pod, Container container, int attempt, StoredImage image,
-        Dictionary<string, string> environment, IEnumerable<BindMount> mounts, string? target)
+        Dictionary<string, string> environment, IEnumerable<BindMount> mounts, string? target, int oomScore)
     {
         // containerd adds the image's variables, and its PATH must win over our default.
         var variables = environment.Where(pair => pair is not { Key: "PATH", Value: ContainerEnvironment.DefaultPath });
@@ -55,7 +73,11 @@ internal sealed class CriConfigs(string data)
             Stdin = container.Stdin == true,
             StdinOnce = container.StdinOnce == true,
             Tty = container.Tty == true,
-            Linux = new() { Limits = LimitsOf(container), Security = SecurityOf(pod, container, image, target) },
+            Linux = new()
+            {
+                Limits = LimitsOf(pod, container, oomScore),
+                Security = SecurityOf(pod, container, image, target),
+            },
         };
     }
 
@@ -70,20 +92,30 @@ internal sealed class CriConfigs(string data)
     private static CriNamespaces NamespacesOf(Pod pod, string? target) => new()
     {
         Network = pod.Spec.HostNetwork == true ? Sharing.Node : Sharing.Pod,
-        Pid = target is not null ? Sharing.Target
+        Ipc = pod.Spec.HostIPC == true ? Sharing.Node : Sharing.Pod,
+        Pid = pod.Spec.HostPID == true ? Sharing.Node
+            : target is not null ? Sharing.Target
             : pod.Spec.ShareProcessNamespace == true ? Sharing.Pod : Sharing.Container,
         TargetId = target ?? "",
     };
 
-    private static RunLimits LimitsOf(Container container)
+    public static RunLimits LimitsOf(Pod pod, Container container, int oomScore)
     {
-        Quantity Limit(string name) => Quantity.Parse(container.Resources?.Limits?.GetValueOrDefault(name) ?? "0");
-        return new()
+        var limits = ContainerResources.LimitsOf(pod, container);
+        var result = new RunLimits
         {
-            MemoryBytes = Limit("memory").Value,
-            CpuPeriod = ControlGroup.PeriodMicroseconds,
-            CpuQuota = Limit("cpu").IsZero ? 0 : ControlGroup.QuotaMicroseconds(Limit("cpu")),
+            MemoryBytes = limits.MemoryBytes,
+            CpuPeriod = CgroupLimits.PeriodMicroseconds,
+            CpuQuota = limits.CpuQuotaMicroseconds,
+            CpuShares = limits.CpuShares,
+            OomScore = oomScore,
         };
+        if (ControlGroup.V1Hierarchies.Count > 0) return result;
+
+        // runc rejects the first on cgroup v1, and the second where v1 lacks swap accounting.
+        result.CgroupV2Files["memory.oom.group"] = "1";
+        result.MemoryAndSwapBytes = limits.MemoryBytes;
+        return result;
     }
 
     private static RunSecurity SecurityOf(Pod pod, Container container, StoredImage image, string? target)

@@ -12,6 +12,15 @@ namespace ControlPlane.Agent.Oci;
 /// </summary>
 internal sealed class CriSandboxes(CriClient cri, CriConfigs configs, string data)
 {
+    /// <summary>The configuration of a pod's sandbox, which containerd also wants with each container.</summary>
+    public async Task<SandboxConfig> ConfigOfAsync(Pod pod, CancellationToken cancellationToken)
+    {
+        var status = await cri.AskAsync(
+            cri.Runtime.StatusAsync, new StatusQuestion { Verbose = true }, cancellationToken);
+        return configs.SandboxOf(
+            pod, CriConfigs.CgroupParentOf(status.Info.GetValueOrDefault("config", "{}"), HandlerOf(pod)));
+    }
+
     /// <summary>Finds the pod's sandbox, or makes one.</summary>
     /// <param name="range">The addresses of this node's pods. Null: the API has given none.</param>
     /// <returns>Its id.</returns>
@@ -55,7 +64,7 @@ internal sealed class CriSandboxes(CriClient cri, CriConfigs configs, string dat
         // From this containerd writes the configuration of its network plug-in, unless it has one.
         var settings = new CriSettings { Runtime = new() { PodRange = new() { Text = $"{range}" } } };
         await cri.AskAsync(cri.Runtime.UpdateRuntimeConfigAsync, settings, cancellationToken);
-        var run = new RunSandbox { Config = configs.SandboxOf(pod), Handler = pod.Spec.RuntimeClassName ?? "" };
+        var run = new RunSandbox { Config = await ConfigOfAsync(pod, cancellationToken), Handler = HandlerOf(pod) };
         return (await cri.AskAsync(cri.Runtime.RunPodSandboxAsync, run, cancellationToken)).Text;
     }
 
@@ -70,6 +79,8 @@ internal sealed class CriSandboxes(CriClient cri, CriConfigs configs, string dat
         var ours = new ListSandboxes { Filter = new() { Labels = { configs.Labels } } };
         return (await cri.AskAsync(cri.Runtime.ListPodSandboxAsync, ours, cancellationToken)).Items;
     }
+
+    private static string HandlerOf(Pod pod) => pod.Spec.RuntimeClassName ?? "";
 
     private string NoteOf(string uid) => Path.Combine(new PodDirectory(data, uid).Network, "sandbox");
 }

@@ -1,3 +1,4 @@
+using ControlPlane.Agent.Containers;
 using ControlPlane.Agent.Environments;
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Networks;
@@ -78,11 +79,13 @@ internal sealed class OciRuntime : IMachineRuntime
             using var pinned = new PinnedPaths(_data);
             var mounts = NameFiles.AddTo(volumes, pod, directory.Names, network, _network.NameServerFor(pod, network))
                 .Select(pinned.Pin);
-            var config = _configs.RunOf(pod, specification, attempt, image, variables, mounts, target);
+            var config = _configs.RunOf(pod, specification, attempt, image, variables,
+                TerminationMessages.AddMount(mounts, specification, stem), target,
+                ContainerResources.OomScoreOf(pod, specification, node.Allocatable));
+            var sandboxConfig = await _sandboxes.ConfigOfAsync(pod, cancellationToken);
             var id = await RunAsync(
-                new() { SandboxId = sandbox, Sandbox = _configs.SandboxOf(pod), Config = config },
-                stem, cancellationToken);
-            _runs.Follow(stem, id, container, attempt, report);
+                new() { SandboxId = sandbox, Sandbox = sandboxConfig, Config = config }, stem, cancellationToken);
+            _runs.Follow(stem, id, container, attempt, WithMessage(report, pod));
             return new PodInput.Started(container, attempt, _time.GetUtcNow(), image.Digest);
         }
         catch (Exception failure) when (StartFailures.AnswerTo(failure, container, attempt) is { } answer)
@@ -110,7 +113,7 @@ internal sealed class OciRuntime : IMachineRuntime
             if (File.Exists(IdFileOf(stem)))
             {
                 news = new PodInput.Started(index, attempt, container.StartedAt ?? now, container.ImageId);
-                _runs.Follow(stem, File.ReadAllText(IdFileOf(stem)), index, attempt, report);
+                _runs.Follow(stem, File.ReadAllText(IdFileOf(stem)), index, attempt, WithMessage(report, pod));
                 // The last agent may have ended before it passed the order on.
                 if (container.TermSent || container.KillSent) _runs.Signal(stem, container.KillSent);
             }
@@ -218,6 +221,9 @@ internal sealed class OciRuntime : IMachineRuntime
             await Task.Delay(interval, _time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
+
+    private Action<PodInput> WithMessage(Action<PodInput> report, Pod pod) =>
+        input => report(TerminationMessages.AddTo(input, pod, DirectoryOf(pod)));
 
     private static string IdFileOf(string stem) => stem + ".id";
 

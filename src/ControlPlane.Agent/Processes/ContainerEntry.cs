@@ -151,6 +151,12 @@ internal sealed class ContainerEntry(ProcessRuntime runtime, TimeProvider time) 
                 0, [NamespaceEntry, $"--mount=/proc/{inside}/ns/mnt", $"--wd=/proc/{inside}/cwd", "--"]);
         }
 
+        if (ChildOf(parent) is { } own
+            && ControlGroup.JoinFilesOf(File.ReadLines($"/proc/{own}/cgroup")) is [_, ..] files)
+        {
+            words.InsertRange(0, Shim.JoinPrefix(files));
+        }
+
         var child = Spawner.Start(words[0], words, terminal is null ? streams : [], [.. variables],
             inside is null ? folder : "/", terminal);
         return (child, runtime.WaitForJoined(pod, container, attempt, child));

@@ -61,7 +61,9 @@ internal sealed class ContainerSupplies(string data, ISourceReader reader)
         if (volume.FolderNode == node)
         {
             var folder = _volumes.Make(volume);
-            if (pod.Spec.SecurityContext?.FsGroup is { } group) FolderGroup.GiveOnce(folder, group);
+            if (pod.Spec.SecurityContext is not { FsGroup: { } group } security) return folder;
+            if (security.FsGroupChangePolicy == "Always") FolderGroup.GiveAlways(folder, group);
+            else FolderGroup.GiveOnce(folder, group);
             return folder;
         }
 

@@ -3,13 +3,11 @@ using System.Globalization;
 using ControlPlane.Agent.Containers;
 using ControlPlane.Agent.Environments;
 using ControlPlane.Agent.Images;
-using ControlPlane.Agent.Layers;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networks;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Pulling;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Agent.Processes;
 
@@ -18,6 +16,8 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
     : IAsyncDisposable
 {
     private const string RootSuffix = ".root";
+
+    private static readonly string[] KernelMounts = ["/proc", "/sys", "/dev"];
 
     private readonly Lazy<bool> _isInMemory = new(store.UseMemoryOnOverlay);
 
@@ -68,12 +68,13 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
     /// <param name="mounts">Volumes, and the files of <see cref="NameFiles"/>.</param>
     /// <param name="network">Null: the machine's.</param>
     /// <param name="target">See <see cref="ContainerStart.Target"/>.</param>
+    /// <param name="oomScore">See <see cref="ContainerResources.OomScoreOf"/>.</param>
     /// <param name="stem">See <see cref="ContainerRun"/>.</param>
     /// <returns>The keeper's pid, a child of this process.</returns>
     /// <exception cref="ContainerStartException">The kernel refused a step, or the program is not there.</exception>
     public int Start(Pod pod, Container container, StoredImage image, PodDirectory directory,
         Dictionary<string, string> environment, IReadOnlyList<BindMount> mounts, PodNetwork? network, int? target,
-        string stem)
+        int oomScore, string stem)
     {
         // An image's own words stay as they are: "$$" is for the shell in it.
         ImmutableArray<string> Expanded(ImmutableArray<string> own) =>
@@ -85,7 +86,9 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
                 $"image {container.Image} says no program to run: set command of container {container.Name}");
         }
 
-        var user = UserOf(pod, container, image);
+        var root = new LayeredRoot(
+            [.. image.Layers.Reverse().Select(layer => Path.GetFullPath(layer, Path.GetFullPath(store.Layers)))]);
+        var user = UserOf(pod, container, image, root);
         var rights = RightsOf(pod, container);
         environment.TryAdd("HOME", user.Home);
         if (container.Tty == true) environment.TryAdd("TERM", "xterm");
@@ -99,11 +102,15 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
             throw new IOException($"image {image.Name} was removed a moment ago; it is pulled again");
         }
 
-        // Of an attempt that a crash of the agent interrupted.
-        GroupOf(stem).Remove();
-        var limits = (container.Resources?.Limits ?? new Dictionary<string, string>())
-            .Where(limit => limit.Key is "cpu" or "memory" && !Quantity.Parse(limit.Value).IsZero)
-            .ToDictionary(limit => limit.Key, limit => Quantity.Parse(limit.Value));
+        var shared = directory.Namespaces;
+        shared.Ensure(pod, network);
+        if (target is null && pod.Spec.ShareProcessNamespace == true) target = shared.EnsurePause(network);
+        var hasHostIpc = pod.Spec.HostIPC == true;
+        BindMount sharedMemory = new(hasHostIpc ? "/dev/shm" : shared.SharedMemory, "/dev/shm", IsReadOnly: false);
+        var (resolved, mountPoints) = Resolve(root, TerminationMessages.AddMount(
+            mounts.Any(mount => mount.Target == sharedMemory.Target) ? mounts : [sharedMemory, .. mounts],
+            container, stem));
+        var workingDirectory = container.WorkingDir is { Length: > 0 } wanted ? wanted : image.Program.WorkingDirectory;
         return Inputs.Start(container, new()
         {
             LayerRoot = store.Layers,
@@ -112,26 +119,47 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
             WritesInMemory = _isInMemory.Value,
             Words = words,
             Variables = environment,
-            WorkingDirectory = container.WorkingDir is { Length: > 0 } wanted ? wanted
-                : image.Program.WorkingDirectory is { Length: > 0 } own ? Path.GetFullPath(own, "/") : "/",
+            WorkingDirectory = root.Resolve(workingDirectory ?? "/", mountPoints),
             User = user,
             Rights = rights,
             IsRootReadOnly = container.SecurityContext?.ReadOnlyRootFilesystem == true,
             Target = target,
             HostName = NameFiles.HostNameOf(pod),
             Network = network?.File,
-            Groups = [.. GroupOf(stem).LimitProcesses().Union(limits.Count == 0 ? [] : Bound(container, stem, limits))],
-            Mounts = [.. mounts],
+            HasHostPid = pod.Spec.HostPID == true,
+            Ipc = hasHostIpc ? null : shared.Ipc,
+            OomScore = oomScore,
+            Groups = CreateCgroup(pod, container, stem, isRequired: !UserNamespace.IsRootless),
+            Mounts = resolved,
+            ImageVolumes = [.. image.Program.Volumes.Select(path => root.Resolve(path, KernelMounts))
+                .Where(path => path != "/" && !mountPoints.Any(point => MountTable.Contains(point, path)))],
         }, stem);
     }
 
-    /// <summary>Whether an ended container was killed because it reached its limit of memory.</summary>
-    public static bool RanOutOfMemory(string stem) => GroupOf(stem).RanOutOfMemory();
+    /// <summary>Creates the cgroup of a run. Where the machine does not allow it, an event reports the limits that are
+    /// not enforced.</summary>
+    /// <param name="isRequired">A container with limits must not start without them.</param>
+    /// <returns>See <see cref="ControlGroup.Create"/>.</returns>
+    public IReadOnlyList<string> CreateCgroup(Pod pod, Container container, string stem, bool isRequired)
+    {
+        var limits = ContainerResources.LimitsOf(pod, container);
+        var files = RunCgroups.Create(stem, limits, out var failure);
+        if (failure is null || !limits.HasLimit) return files;
+        var message = $"the limits of container {container.Name} cannot be enforced on this machine";
+        if (isRequired)
+        {
+            throw new IOException($"{message}; leave out resources.limits to run it all the same: {failure}");
+        }
 
-    /// <summary>Removes what an ended container wrote, and its limits.</summary>
+        journal.Tell(pod, pod.Spec.IndexOf(container.Name), "Warning", "LimitsNotEnforced", $"{message}: {failure}");
+        return files;
+    }
+
+    /// <summary>Removes the processes, the cgroup and the writable layer of a run whose program has exited.</summary>
     public static void CleanUp(string stem)
     {
-        GroupOf(stem).Remove();
+        RunCgroups.Kill(stem);
+        RunCgroups.Of(stem).Remove();
         try
         {
             FolderRemoval.Delete(stem + RootSuffix);
@@ -148,7 +176,8 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
     {
         try
         {
-            return SignalNumber(store.Find(ImageReference.Parse(container.Image ?? ""))?.Program.StopSignal);
+            return Signals.Parse(store.Find(ImageReference.Parse(container.Image ?? ""))?.Program.StopSignal)
+                ?? Native.SigTerm;
         }
         catch (FormatException)
         {
@@ -168,38 +197,20 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
 
     public ValueTask DisposeAsync() => images.DisposeAsync();
 
-    internal static int SignalNumber(string? name) => name?.ToUpperInvariant() switch
+    /// <summary>Follows the image's symlinks in the targets of mounts, so that a dangling one gets its target created.
+    /// </summary>
+    private static (List<BindMount> Mounts, List<string> MountPoints) Resolve(LayeredRoot root, List<BindMount> mounts)
     {
-        "SIGHUP" or "HUP" or "1" => 1,
-        "SIGINT" or "INT" or "2" => 2,
-        "SIGQUIT" or "QUIT" or "3" => 3,
-        "SIGKILL" or "KILL" or "9" => Native.SigKill,
-        "SIGUSR1" or "USR1" or "10" => 10,
-        "SIGUSR2" or "USR2" or "12" => 12,
-        "SIGWINCH" or "WINCH" or "28" => 28,
-        { } real when real.StartsWith("SIGRTMIN+", StringComparison.Ordinal)
-            && int.TryParse(real["SIGRTMIN+".Length..], NumberStyles.None, CultureInfo.InvariantCulture, out var more)
-            && more <= 30 => 34 + more,
-        _ => Native.SigTerm,
-    };
+        List<string> points = [.. KernelMounts];
+        var resolved = new List<BindMount>();
+        foreach (var mount in mounts)
+        {
+            resolved.Add(mount with { Target = root.Resolve(mount.Target, points) });
+            points.Add(resolved[^1].Target);
+        }
 
-    private static IReadOnlyList<string> Bound(
-        Container container, string stem, Dictionary<string, Quantity> limits)
-    {
-        try
-        {
-            return GroupOf(stem).Make(limits);
-        }
-        catch (Exception refused) when (refused is IOException or UnauthorizedAccessException)
-        {
-            throw new IOException($"the limits of container {container.Name} cannot be enforced on this machine; leave "
-                + $"out resources.limits to run it all the same: {refused.Message}", refused);
-        }
+        return (resolved, points);
     }
-
-    // The last parts of the path: pod, "logs", container, attempt.
-    private static ControlGroup GroupOf(string stem) =>
-        new(stem.Split('/') is [.., var pod, _, var container, var attempt] ? $"{pod}-{container}-{attempt}" : stem);
 
     /// <exception cref="ConfigurationMissingException">The container asks for what does not exist.</exception>
     public static ContainerRights RightsOf(Pod pod, Container container)
@@ -214,19 +225,17 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
         }
     }
 
-    private ContainerUser UserOf(Pod pod, Container container, StoredImage image)
+    private static ContainerUser UserOf(Pod pod, Container container, StoredImage image, LayeredRoot root)
     {
         var (own, shared) = (container.SecurityContext, pod.Spec.SecurityContext);
         var wanted = own?.RunAsUser ?? shared?.RunAsUser;
-        string? Read(string path) => image.Layers.Reverse()
-            .Select(layer => UnpackedLayer.ReadText(Path.Combine(store.Layers, layer), path))
-            .FirstOrDefault(text => text is not null);
         ContainerUser user;
         try
         {
             user = ContainerUser.Resolve(
                 wanted?.ToString(CultureInfo.InvariantCulture) ?? image.Program.User ?? "",
-                (uint?)(own?.RunAsGroup ?? shared?.RunAsGroup), Read("etc/passwd"), Read("etc/group"));
+                (uint?)(own?.RunAsGroup ?? shared?.RunAsGroup),
+                root.ReadText("/etc/passwd"), root.ReadText("/etc/group"));
         }
         catch (FormatException unknown)
         {
@@ -234,6 +243,9 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
         }
 
         RunAs.RequireAllowed(pod, container, user.User);
-        return user with { Groups = [.. user.Groups.Union(RunAs.GroupsOf(pod))] };
+
+        // The primary group is a supplementary one too: a set-group-ID program must not be a way to drop it.
+        var ofImage = shared?.SupplementalGroupsPolicy == "Strict" ? [] : user.Groups;
+        return user with { Groups = [.. ofImage.Prepend(user.Group).Union(RunAs.GroupsOf(pod))] };
     }
 }

@@ -17,7 +17,8 @@ namespace ControlPlane.Agent.Processes;
 /// &lt;data&gt;/pods/&lt;uid&gt;/layers             the layers of the images it has used, one a line
 /// &lt;data&gt;/pods/&lt;uid&gt;/names/             hosts, hostname and resolv.conf of containers that run images
 /// &lt;data&gt;/pods/&lt;uid&gt;/network/           see PodNetworks
-/// &lt;data&gt;/pods/&lt;uid&gt;/logs/&lt;container&gt;/&lt;attempt&gt;.{log,idx,pid,exit,err,reader}
+/// &lt;data&gt;/pods/&lt;uid&gt;/namespaces/        see PodNamespaces
+/// &lt;data&gt;/pods/&lt;uid&gt;/logs/&lt;container&gt;/&lt;attempt&gt;.{log,idx,pid,exit,err,reader,message}
 /// </code>
 /// A run of an image has other files: see <see cref="Containers.ContainerRun"/>.</summary>
 internal sealed class PodDirectory
@@ -58,6 +59,8 @@ internal sealed class PodDirectory
     public string Names => Path.Combine(_path, "names");
 
     public string Network => Path.Combine(_path, "network");
+
+    public PodNamespaces Namespaces => new(Path.Combine(_path, "namespaces"));
 
     /// <summary>The folder that a container sees as <c>/tmp</c>. It lives as long as the pod.</summary>
     public string Temporary(string container)

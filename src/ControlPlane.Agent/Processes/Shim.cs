@@ -30,7 +30,7 @@ internal static class Shim
         trap : HUP INT QUIT USR1 USR2 PIPE ALRM TERM
         umask 022
         echo $$ >"$0.pid"
-        (exec "$@" 2>&3 3>&-)
+        (RUN)
         code=$?
         echo $code >"$0.exit"
         exit $code
@@ -75,17 +75,24 @@ internal static class Shim
     /// mounts.</param>
     /// <param name="shell"><see cref="Shell"/> or <see cref="ThoroughShell"/>, which must not run what the program's
     /// variables name (<c>BASH_ENV</c>).</param>
+    /// <param name="cgroups">The files by which the program joins its cgroup. The shim stays outside, so it survives
+    /// an OOM kill and records the exit code.</param>
     public static List<string> Arguments(string stem, IReadOnlyList<string> program, IReadOnlyList<BindMount> mounts,
-        string workingDirectory, string shell)
+        string workingDirectory, string shell, IReadOnlyList<string> cgroups, int oomScore)
     {
         Invariant.That(program[0].Contains('/'));
-        IReadOnlyList<string> start = shell == Shell ? [shell, "-c"] : [shell, "-p", "-c"];
-        List<string> arguments = [.. start, Script, stem];
+        var start = ScriptPrefix(shell);
+
+        // A negative score needs CAP_SYS_RESOURCE.
+        var join = JoinCommands(cgroups)
+            + string.Create(CultureInfo.InvariantCulture, $"echo {oomScore} 2>/dev/null >/proc/self/oom_score_adj; ");
+
+        // The inner shell's own errors must not reach the log: its standard error is the shim's, and the program's is
+        // descriptor 3.
+        var run = $"{join}exec \"$@\"{(mounts.Count > 0 ? "" : " 2>&3 3>&-")}";
+        List<string> arguments = [.. start, Script.Replace("RUN", run, StringComparison.Ordinal), stem];
         if (mounts.Count > 0)
         {
-            // The inner shell's own errors must not reach the log: its standard error is the shim's, and the program's
-            // is descriptor 3.
-            arguments[start.Count] = Script.Replace("(exec \"$@\" 2>&3 3>&-)", "\"$@\"", StringComparison.Ordinal);
             var unshare = UnsharePath ?? throw new InvalidOperationException("mounts without unshare");
             var propagation = mounts.Any(mount => mount.Propagation != MountPropagation.None) ? "slave" : "private";
             arguments.AddRange([unshare, "--mount", $"--propagation={propagation}", .. start, MountScript, "mounts"]);
@@ -100,6 +107,10 @@ internal static class Shim
         arguments.AddRange(program);
         return arguments;
     }
+
+    /// <summary>The words to put before a command line so that it runs in a container's cgroup.</summary>
+    public static List<string> JoinPrefix(IReadOnlyList<string> cgroups) =>
+        [.. ScriptPrefix(ThoroughShell ?? Shell), $"{JoinCommands(cgroups)}exec \"$@\"", "join"];
 
     /// <summary>The argument vector of the process that copies a run's output to its log.</summary>
     public static List<string> ReaderArguments(string stem) => [Shell, "-c", ReaderScript, stem];
@@ -145,6 +156,12 @@ internal static class Shim
             return false;
         }
     }
+
+    private static string[] ScriptPrefix(string shell) => shell == Shell ? [shell, "-c"] : [shell, "-p", "-c"];
+
+    // The names of cgroups contain no quotes.
+    private static string JoinCommands(IReadOnlyList<string> cgroups) =>
+        string.Concat(cgroups.Select(file => $"echo 0 >'{file}'; "));
 
     private static int? ReadNumber(string path)
     {

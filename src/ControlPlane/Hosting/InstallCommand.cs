@@ -79,9 +79,11 @@ internal static class InstallCommand
             Documentation=man:systemd.service(5)
             After=network-online.target
             Wants=network-online.target
+            StartLimitIntervalSec=0
 
             [Service]
             Type=exec
+            EnvironmentFile=-/etc/default/controlplane-{what}
             ExecStart={line}
             WorkingDirectory={folder.Replace("%", "%%", StringComparison.Ordinal)}
             Restart=always

@@ -4,6 +4,7 @@ using ControlPlane.Agent;
 using ControlPlane.Agent.Containers;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Networks;
+using ControlPlane.Agent.Processes;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Wire;
 using ControlPlane.Tests.Agent.Images;
@@ -344,20 +345,15 @@ public sealed class ContainerPodTests : IAsyncLifetime
             .SelectMany(pid => ((string[])["net", "pid", "ipc", "uts"]).Select(kind => $"/proc/{pid}/ns/{kind}"))
             .Select(link => new FileInfo(link).LinkTarget!).ToHashSet();
         Assert.Equal(4 * count, spaces.Count);
-        IEnumerable<string> Groups() => ((string[])["", "memory", "cpu", "pids"])
-            .SelectMany(part => uids.Select(uid => $"{ControlGroup.Machine}/{part}/controlplane/{uid}-main-0"))
-            .Where(Directory.Exists);
-        Assert.True(Groups().Count() >= count);
+        var cgroups = uids.ConvertAll(uid => RunCgroups.Of($"{data}/pods/{uid}/logs/main/0"));
+        Assert.All(cgroups, cgroup => Assert.True(cgroup.Exists));
 
         for (var i = 0; i < count; i++) agent.Api.DeletePod($"p{i}", 0);
         await UntilAsync(() => !Directory.EnumerateDirectories($"{data}/pods").Any() && !ProcessesOf(data).Any(),
             () => string.Join('\n', Directory.EnumerateDirectories($"{data}/pods").Concat(ProcessesOf(data))));
         Assert.Empty(MountsBelow(data));
         Assert.All(links, link => Assert.Equal(0, NetworkCalls.FindLink(link)));
-        Assert.Empty(new[] { "memory/controlplane", "controlplane" }
-            .Select(group => Path.Combine(ControlGroup.Machine, group)).Where(Directory.Exists)
-            .SelectMany(Directory.EnumerateDirectories));
-        Assert.Empty(Groups());
+        Assert.All(cgroups, cgroup => Assert.False(cgroup.Exists));
         Assert.Equal(0, RuleCount());
 
         // A process of a container would hold its namespaces, and so would a thread or a file of the agent.

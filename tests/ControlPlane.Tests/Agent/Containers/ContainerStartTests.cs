@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Diagnostics;
 using System.Text.RegularExpressions;
 using ControlPlane.Agent.Containers;
+using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Processes;
 using ControlPlane.Api.Kinds.Pods;
 
@@ -33,13 +34,20 @@ public sealed class ContainerStartTests
         Assert.Throws<FormatException>(() => ContainerUser.Resolve(name, null, Users, Groups)).Message);
 
     [Theory]
-    [InlineData(null, 15)]
+    [InlineData(null, null)]
+    [InlineData("37", 37)]
+    [InlineData("SIGABRT", 6)]
+    [InlineData("pwr", 30)]
+    [InlineData("SIGSYS", 31)]
+    [InlineData("RTMAX-1", 63)]
+    [InlineData("SIGRTMIN+31", null)]
+    [InlineData("0", null)]
     [InlineData("SIGQUIT", 3)]
     [InlineData("9", 9)]
     [InlineData("SIGRTMIN+3", 37)]
-    [InlineData("nonsense", 15)]
-    public void An_image_says_how_it_wants_to_be_stopped(string? name, int number) =>
-        Assert.Equal(number, ImageContainers.SignalNumber(name));
+    [InlineData("nonsense", null)]
+    public void An_image_says_how_it_wants_to_be_stopped(string? name, int? number) =>
+        Assert.Equal(number, Signals.Parse(name));
 
     [Theory]
     [InlineData(nameof(ImageUse.WherePossible), null, "", null, true)]

@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Processes;
-using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Tests.Agent.Images;
 
@@ -30,7 +29,7 @@ internal static class ImageSupport
             trial.WaitForExit();
             if (trial.ExitCode != 0) return $"this machine does not allow to make namespaces and mount in them: {why}";
             var group = new ControlGroup($"trial-{Guid.NewGuid():n}");
-            group.Make(new Dictionary<string, Quantity> { ["memory"] = Quantity.Parse("1Gi") });
+            group.Create(CgroupLimits.Of(memoryLimitBytes: 1 << 30, 0, 0));
             group.Remove();
             return null;
         }

@@ -127,7 +127,7 @@ public abstract class VolumeTests(AgentRuntime runtime) : RuntimeTests(runtime)
             - {name: c, hostPath: {path: /dev/null, type: CharDevice}}
             - {name: d, hostPath: {path: {{{Agent.Shared}}}/late, type: Directory}}
             """);
-        await Node.UntilEventAsync("FailedMount", $"hostPath type check failed: {Agent.Shared}/late is not a directory");
+        await Node.UntilEventAsync("FailedMount", $"type check failed: {Agent.Shared}/late is not a directory");
         Directory.CreateDirectory($"{Agent.Shared}/late");
         await Node.UntilLogAsync("p", "directory\nregular empty file\ncharacter special file\ndirectory\n");
     }

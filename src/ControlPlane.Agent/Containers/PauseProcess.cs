@@ -1,0 +1,72 @@
+using ControlPlane.Agent.Linux;
+using Microsoft.Win32.SafeHandles;
+using static ControlPlane.Agent.Containers.CommonCalls;
+
+namespace ControlPlane.Agent.Containers;
+
+/// <summary>PID 1 of a pod with <c>shareProcessNamespace</c>. It keeps the PID namespace alive and reaps orphans.
+/// Containers can see it, so it has an empty root, no open files and no privileges.</summary>
+internal static class PauseProcess
+{
+    private const uint Unprivileged = 65535;
+
+    /// <summary>Starts it. It is no child of the agent, and outlives it.</summary>
+    /// <param name="stem">An existing directory. It is part of the command line, and
+    /// <see cref="ContainerRun.ReadProgram"/> finds the PID by it.</param>
+    /// <param name="network">The file of the pod's network namespace. Null: the host's.</param>
+    /// <exception cref="ContainerStartException">The kernel rejected a step.</exception>
+    public static unsafe void Start(string stem, string? network)
+    {
+        var calls = CallsOf(stem, network);
+        var ends = stackalloc int[2];
+        if (Native.Pipe(ends, Native.OpenCloseOnExec) != 0) throw new IOException("create a pipe");
+        using var report = new FileStream(new SafeFileHandle(ends[0], ownsHandle: true), FileAccess.Read, 0);
+        int parent;
+        using (new SafeFileHandle(ends[1], ownsHandle: true))
+        using (var list = new SafeFileHandle(StartProgram.MemoryFile("controlplane-pause-list", calls.Build()), true))
+        using (var note = File.OpenHandle(ContainerRun.NoteOf(stem), FileMode.Create, FileAccess.Write, FileShare.Read))
+        {
+            var unused = (int)list.DangerousGetHandle();
+            parent = Spawner.Start(StartProgram.Path, ["controlplane-pause", stem],
+                [unused, unused, unused, (int)list.DangerousGetHandle(), ends[1], (int)note.DangerousGetHandle()]);
+        }
+
+        Span<byte> failure = stackalloc byte[16];
+        var count = report.ReadAtLeast(failure, failure.Length, throwOnEndOfStream: false);
+        var status = stackalloc int[32];
+        _ = Native.WaitId(Native.WaitByPid, parent, status, Native.WaitExited);
+        if (count > 0) throw new ContainerStartException(calls.Describe(failure));
+    }
+
+    private static CallList CallsOf(string stem, string? network)
+    {
+        const int childSignal = 17, ignore = 1, actionBytes = 32, setName = 15;
+        var calls = new CallList();
+        if (network is not null) Enter(calls, network, NetworkCalls.NewNetwork, "the pod's network");
+        var pid = calls.Bytes(new byte[sizeof(long)]);
+        var clone = calls.Do("clone", SystemCall.Clone, NewMounts | NewProcesses | childSignal, 0, 0, 0, 0);
+        clone.ResultIn = pid;
+        calls.Do("note the pid", SystemCall.Write, NoteDescriptor, pid, sizeof(long));
+        calls.Try(SystemCall.ExitAll, 0);
+
+        clone.AfterZero = calls.Next;
+        Mount(calls, "", "/", null, Recursive | Slave);
+        Mount(calls, "tmpfs", stem, "tmpfs", ReadOnly);
+        ChangeFolder(calls, stem);
+        calls.Do("change the root", SystemCall.SetRoot, calls.Text("."), calls.Text("."));
+        calls.Do("unmount the old root", SystemCall.Unmount, calls.Text("."), Native.UnmountDetach);
+        SetUser(calls, new(Unprivileged, Unprivileged, [], "/"));
+        calls.Try(SystemCall.ControlProcess, setName, calls.Text("pause"));
+
+        // While SIGCHLD is ignored, the kernel reaps children itself.
+        var action = new byte[actionBytes];
+        action[0] = ignore;
+        calls.Do("ignore SIGCHLD", SystemCall.SetSignalAction, childSignal, calls.Bytes(action), 0, sizeof(long));
+        calls.Do("close descriptors (needs Linux 5.9)", SystemCall.CloseRange, 0, uint.MaxValue, 0);
+        var sleep = calls.Next;
+        var poll = calls.Try(SystemCall.Poll, 0, 0, 0, 0);
+        poll.AfterError = poll.AfterZero = sleep;
+        ReportFailure(calls);
+        return calls;
+    }
+}

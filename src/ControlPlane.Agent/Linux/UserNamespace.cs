@@ -1,0 +1,19 @@
+using System.Globalization;
+
+namespace ControlPlane.Agent.Linux;
+
+/// <summary>The user namespace of this process.</summary>
+internal static class UserNamespace
+{
+    /// <summary>The host's IDs behind root, if root is the only user of the namespace. Otherwise null.</summary>
+    public static (uint User, uint Group)? Owner { get; } =
+        OnlyIdIn("uid_map") is { } user && OnlyIdIn("gid_map") is { } group ? (user, group) : null;
+
+    /// <summary>The agent is an ordinary user's process that is root in a user namespace. It can mount, but has one
+    /// UID, no cgroups and no rights over the host's network.</summary>
+    public static bool IsRootless => Owner is not null;
+
+    private static uint? OnlyIdIn(string map) => File.Exists($"/proc/self/{map}")
+        && File.ReadAllText($"/proc/self/{map}").Split([' ', '\n'], StringSplitOptions.RemoveEmptyEntries)
+            is ["0", var outer, "1"] ? uint.Parse(outer, CultureInfo.InvariantCulture) : null;
+}

@@ -1,0 +1,105 @@
+using System.Runtime.InteropServices;
+using ControlPlane.Agent.Containers;
+using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Networks;
+using ControlPlane.Api.Kinds.Pods;
+
+namespace ControlPlane.Agent.Processes;
+
+/// <summary>The namespaces and shared memory of a pod, except its network. They outlive containers and the agent.
+/// <code>
+/// ipc         the IPC namespace, as a bind mount
+/// shm/        the tmpfs for /dev/shm; mounted last
+/// pause.run   the PID of the pause process
+/// </code></summary>
+internal sealed class PodNamespaces(string directory)
+{
+    /// <summary>Docker and containerd 2 set these, and images that run as another user than root rely on them.
+    /// </summary>
+    private static readonly Sysctl[] DefaultSysctls =
+        [new("net.ipv4.ip_unprivileged_port_start", "0"), new("net.ipv4.ping_group_range", "0 2147483647")];
+
+    public string Ipc => Path.Combine(directory, "ipc");
+
+    public string SharedMemory => Path.Combine(directory, "shm");
+
+    private string PauseStem => Path.Combine(directory, "pause");
+
+    /// <summary>The safe sysctls that the pod asks for, then the defaults. None is of a namespace of the host.
+    /// </summary>
+    public static IEnumerable<Sysctl> SysctlsOf(Pod pod, bool hasOwnNetwork) =>
+        (pod.Spec.SecurityContext?.Sysctls ?? []).Concat(DefaultSysctls).DistinctBy(sysctl => sysctl.DottedName)
+            .Where(sysctl => sysctl.IsSafe && (sysctl.IsOfNetwork ? hasOwnNetwork : pod.Spec.HostIPC != true));
+
+    /// <summary>Creates the IPC namespace and <c>/dev/shm</c> and sets the sysctls, unless that was done.</summary>
+    /// <param name="network">Null: the host's.</param>
+    /// <exception cref="IOException">The kernel rejected a step or a value.</exception>
+    public void Ensure(Pod pod, PodNetwork? network)
+    {
+        const long noSetUserDevicesOrExecute = 2 | 4 | 8, bind = 4096;
+        if (MountTable.IsMountPoint(SharedMemory)) return;
+        Directory.CreateDirectory(SharedMemory);
+        _ = Native.Unmount(Ipc, Native.UnmountDetach);
+        File.WriteAllBytes(Ipc, []);
+
+        // /proc/sys shows the namespaces of the calling thread.
+        NetworkThread.Run(() =>
+        {
+            Require("create an IPC namespace", Native.Unshare(CommonCalls.NewMessages));
+            if (network is not null)
+            {
+                var file = FileCalls.Open(network.File, Native.OpenReadOnly);
+                var entered = NetworkCalls.EnterNetwork(file);
+                _ = Native.Close(file);
+                if (entered < 0) throw new IOException($"join the pod's network: {FileCalls.ErrorText(entered)}");
+            }
+
+            foreach (var sysctl in SysctlsOf(pod, hasOwnNetwork: network is not null)) Set(sysctl);
+            Require("keep the IPC namespace", Native.Mount("/proc/thread-self/ns/ipc", Ipc, null, bind, null));
+            return true;
+        });
+        Require("mount /dev/shm",
+            Native.Mount("shm", SharedMemory, "tmpfs", noSetUserDevicesOrExecute, "mode=1777,size=65536k"));
+    }
+
+    /// <summary>The PID of the pause process. It is started if it does not run.</summary>
+    public int EnsurePause(PodNetwork? network)
+    {
+        if (FindPause() is { } running) return running;
+        Directory.CreateDirectory(PauseStem);
+        PauseProcess.Start(PauseStem, network?.File);
+        return FindPause() ?? throw new IOException("the pod's pause process has exited");
+    }
+
+    /// <summary>Releases all of it. Does nothing if none was created.</summary>
+    public void Remove()
+    {
+        if (!Directory.Exists(directory)) return;
+        if (FindPause() is { } pause) _ = Native.Kill(pause, Native.SigKill);
+        _ = Native.Unmount(SharedMemory, Native.UnmountDetach);
+        _ = Native.Unmount(Ipc, Native.UnmountDetach);
+    }
+
+    private int? FindPause() =>
+        ContainerRun.ReadProgram(PauseStem) is { } pid && Shim.IsAt(pid, PauseStem) ? pid : null;
+
+    private static void Set(Sysctl sysctl)
+    {
+        try
+        {
+            File.WriteAllText($"/proc/sys/{sysctl.DottedName.Replace('.', '/')}", sysctl.Value);
+        }
+        catch (Exception rejected) when (rejected is IOException or UnauthorizedAccessException)
+        {
+            // An agent in a container may have a read-only /proc/sys. The pod did not ask for the defaults.
+            if (DefaultSysctls.Any(other => ReferenceEquals(other, sysctl))) return;
+            throw new IOException($"securityContext.sysctls: the kernel rejects {sysctl.Name}=\"{sysctl.Value}\"; "
+                + $"correct or remove it: {rejected.Message}", rejected);
+        }
+    }
+
+    private static void Require(string purpose, int result)
+    {
+        if (result != 0) throw new IOException($"{purpose}: {Marshal.GetLastPInvokeErrorMessage()}");
+    }
+}
