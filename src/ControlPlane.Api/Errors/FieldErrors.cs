@@ -51,6 +51,21 @@ public sealed class FieldErrors
     public void TypeInvalid(string field, string value, string detail) =>
         Add(new("FieldValueTypeInvalid", field, $"Invalid value: {Short(value)}: {detail}"));
 
+    /// <summary>These errors without those that the stored object already has. List indexes are ignored, since an
+    /// update can move an invalid item.</summary>
+    internal FieldErrors Except(FieldErrors stored)
+    {
+        var known = stored._errors.ConvertAll(WithoutIndexes);
+        var rest = new FieldErrors();
+        rest._errors.AddRange(_errors.Where(error => !known.Remove(WithoutIndexes(error))));
+        // Errors past the limit cannot be compared, so there must not be more of them.
+        if (rest.Any || LeftOutCount <= stored.LeftOutCount) return rest;
+        return this;
+
+        static FieldError WithoutIndexes(FieldError error) =>
+            error with { Field = string.Concat(error.Field.Where(letter => !char.IsAsciiDigit(letter))) };
+    }
+
     // A schema and a kind's own rules may both miss a field; the caller needs to hear it once, in the words that say
     // more.
     private void Add(FieldError error)
@@ -64,7 +79,16 @@ public sealed class FieldErrors
         for (var i = 0; i < _errors.Count; i++)
         {
             var known = _errors[i];
-            if (known.Reason != error.Reason || known.Field != error.Field) continue;
+            if (known.Field != error.Field) continue;
+            // The schema's enums are checked last, and add nothing to a rule that has rejected the value.
+            if (error.Reason == "FieldValueNotSupported" && known.Reason is "FieldValueInvalid") return;
+            if (known.Reason != error.Reason) continue;
+            if (error.Reason == "FieldValueNotSupported"
+                && known.Message.Split(": supported")[0] == error.Message.Split(": supported")[0])
+            {
+                return;
+            }
+
             if (known.Message == error.Message) return;
             if (error.Reason != "FieldValueRequired") continue;
             if (error.Message.Length > known.Message.Length) _errors[i] = error;

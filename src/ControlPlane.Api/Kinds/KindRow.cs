@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds;
 
@@ -28,6 +29,8 @@ internal sealed class KindRow
         _resource = known with { Subresources = served.ToImmutable() };
         View = view;
         Rules = rules ?? KindRules.PlainFor(_resource);
+        rules?.TypeValidation = (document, errors) =>
+            TypeRuleTable.Validate(document, SchemaCatalog.BuiltIn.Of(_resource), errors);
     }
 
     /// <summary>Null: all that Kubernetes has for the kind.</summary>

@@ -4,10 +4,13 @@ using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.ControllerRevisions;
 using ControlPlane.Api.Kinds.CronJobs;
+using ControlPlane.Api.Kinds.Csi;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Devices;
 using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Api.Kinds.FlowControl;
 using ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
 using ControlPlane.Api.Kinds.Ingresses;
 using ControlPlane.Api.Kinds.Jobs;
@@ -26,8 +29,10 @@ using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.ReplicationControllers;
 using ControlPlane.Api.Kinds.ResourceQuotas;
+using ControlPlane.Api.Kinds.RuntimeClasses;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Kinds.ServiceAccounts;
+using ControlPlane.Api.Kinds.ServiceCidrs;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Kinds.StorageClasses;
@@ -43,8 +48,8 @@ namespace ControlPlane.Api.Kinds;
 public static class KindTable
 {
     /// <summary>Path, typed view, rules, and the subresources that are served.</summary>
-    /// <remarks>A kind gets its row once something gives it the effect that its users expect. Kinds that wait for a
-    /// program of the users (an ingress controller, a network plug-in) say so in a warning at every write.</remarks>
+    /// <remarks>A kind that nothing in the cluster acts on (Ingress, CSIDriver) states that in a warning on every
+    /// write.</remarks>
     internal static readonly ImmutableArray<KindRow> Rows =
     [
         new("v1/bindings"),
@@ -57,7 +62,7 @@ public static class KindTable
         new("v1/persistentvolumeclaims", typeof(PersistentVolumeClaim), new PersistentVolumeClaimRules(), "status"),
         new("v1/persistentvolumes", typeof(PersistentVolume), new PersistentVolumeRules(), "status"),
         new("v1/pods", typeof(Pod), new PodRules(),
-            "attach", "binding", "ephemeralcontainers", "eviction", "exec", "log", "portforward", "status"),
+            "attach", "binding", "ephemeralcontainers", "eviction", "exec", "log", "portforward", "resize", "status"),
         new("v1/podtemplates", null, new PodTemplateRules()),
         new("v1/replicationcontrollers", typeof(ReplicationController), new ReplicationControllerRules(), "scale", "status"),
         new("v1/resourcequotas", typeof(ResourceQuota), new ResourceQuotaRules(), "status"),
@@ -85,16 +90,30 @@ public static class KindTable
         new("coordination.k8s.io/v1/leases", typeof(Lease), new LeaseRules()),
         new("discovery.k8s.io/v1/endpointslices", typeof(EndpointSlice), new EndpointSliceRules()),
         new("events.k8s.io/v1/events", null, new EventRules()),
+        new("flowcontrol.apiserver.k8s.io/v1/flowschemas", null, new FlowSchemaRules(), "status"),
+        new("flowcontrol.apiserver.k8s.io/v1/prioritylevelconfigurations", null, new PriorityLevelRules(), "status"),
         new("networking.k8s.io/v1/ingressclasses", null, new IngressClassRules()),
         new("networking.k8s.io/v1/ingresses", null, new IngressRules(), "status"),
+        new("networking.k8s.io/v1/ipaddresses", null, new IpAddressRules()),
         new("networking.k8s.io/v1/networkpolicies", null, new NetworkPolicyRules()),
+        new("networking.k8s.io/v1/servicecidrs", null, new ServiceCidrRules(), "status"),
+        new("node.k8s.io/v1/runtimeclasses", null, new RuntimeClassRules()),
         new("policy/v1/poddisruptionbudgets", typeof(PodDisruptionBudget), new PodDisruptionBudgetRules(), "status"),
+        new("resource.k8s.io/v1/deviceclasses", null, new DeviceClassRules()),
+        new("resource.k8s.io/v1/resourceclaims", null, new ResourceClaimRules(), "status"),
+        new("resource.k8s.io/v1/resourceclaimtemplates", null, new ResourceClaimTemplateRules()),
+        new("resource.k8s.io/v1/resourceslices", null, new ResourceSliceRules()),
         new("scheduling.k8s.io/v1/priorityclasses", typeof(PriorityClass), new PriorityClassRules()),
         new("scheduling.k8s.io/v1beta1/compositepodgroups",
             typeof(CompositePodGroup), new PodGroupRules(GroupForm.OfGroups), "status"),
         new("scheduling.k8s.io/v1beta1/podgroups", typeof(PodGroup), new PodGroupRules(GroupForm.OfPods), "status"),
         new("scheduling.k8s.io/v1beta1/workloads", typeof(Workload), new WorkloadRules()),
+        new("storage.k8s.io/v1/csidrivers", null, new CsiDriverRules()),
+        new("storage.k8s.io/v1/csinodes", null, new CsiNodeRules()),
+        new("storage.k8s.io/v1/csistoragecapacities", null, new CsiStorageCapacityRules()),
         new("storage.k8s.io/v1/storageclasses", typeof(StorageClass), new StorageClassRules()),
+        new("storage.k8s.io/v1/volumeattachments", null, new VolumeAttachmentRules(), "status"),
+        new("storage.k8s.io/v1/volumeattributesclasses", null, new VolumeAttributesClassRules()),
 
         // Worked out when they are read: agents are asked, and nothing is stored.
         new("metrics.k8s.io/v1beta1/nodes"),

@@ -9,7 +9,8 @@ using ControlPlane.Api.Schemas;
 namespace ControlPlane.Api.Patches;
 
 /// <summary>Applies the usual patch of a status to the stored bytes, without making a document. The result has the
-/// same bytes as that of <see cref="Patch"/> and <see cref="DocumentReader.CleanPatched"/>.</summary>
+/// same bytes as that of <see cref="Patch"/> followed by <see cref="DocumentReader.CleanPatched"/> and
+/// <see cref="CanonicalForm"/>.</summary>
 /// <remarks>It refuses nothing. It gives up at a directive, an unknown field, a wrong type, an escape, a value that
 /// needs another spelling, and a merged list with an element that the patch does not name.</remarks>
 public ref struct PlainStatusMerge
@@ -59,7 +60,7 @@ public ref struct PlainStatusMerge
                 return TryWriteObject(old, value, field.Node);
             case (SchemaType.Array, JsonValueKind.Array):
                 return TryWriteList(old, value, field);
-            case (SchemaType.Int32, JsonValueKind.Number):
+            case (SchemaType.Int32 or SchemaType.Int64, JsonValueKind.Number):
                 if (!value.TryGetInt32(out var number)) return false;
                 Utf8Formatter.TryFormat(number, _output[_length..], out var digitCount);
                 _length += digitCount;
@@ -106,6 +107,12 @@ public ref struct PlainStatusMerge
     {
         if (!schema.Fields.TryGetValue(SharedTexts.Of(name), out var field)) return false;
         if (value.ValueKind == JsonValueKind.Null) return true;
+        if (field.IsOmittedWhenEmpty && IsEmpty(value, field.Node.Type))
+        {
+            // An empty list that is merged into an old one changes nothing.
+            return !field.IsPatchMerged || old.ValueKind == JsonValueKind.Undefined;
+        }
+
         Write(_output[_length - 1] == '{' ? "\""u8 : ",\""u8);
         Write(name);
         Write("\":"u8);
@@ -142,6 +149,16 @@ public ref struct PlainStatusMerge
         Write("]"u8);
         return unnamedCount == 0;
     }
+
+    private static bool IsEmpty(JsonElement value, SchemaType type) => (type, value.ValueKind) switch
+    {
+        (SchemaType.String, JsonValueKind.String) => value.ValueEquals(""u8),
+        (SchemaType.Int32 or SchemaType.Int64, JsonValueKind.Number) =>
+            value.TryGetInt64(out var number) && number == 0,
+        (SchemaType.Array, JsonValueKind.Array) => value.GetArrayLength() == 0,
+        (SchemaType.Boolean, JsonValueKind.False) => true,
+        _ => false,
+    };
 
     private static JsonElement Find(JsonElement list, string keyName, ReadOnlySpan<byte> key)
     {

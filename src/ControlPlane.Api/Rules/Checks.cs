@@ -78,51 +78,5 @@ internal static class Checks
         if (name.Length > lengthMax) errors.TooLong(at, lengthMax);
     }
 
-    /// <summary>A <c>metav1.LabelSelector</c>; null is fine.</summary>
-    public static void LabelSelector(JsonObject? selector, string path, FieldErrors errors)
-    {
-        MetadataValidation.ValidateLabels(selector.Object("matchLabels"), $"{path}.matchLabels", errors);
-        var i = 0;
-        foreach (var expression in selector.Items("matchExpressions"))
-        {
-            LabelExpression(expression, $"{path}.matchExpressions[{i++}]", errors);
-        }
-    }
-
-    private static void LabelExpression(JsonObject expression, string path, FieldErrors errors)
-    {
-        var values = expression.Texts("values");
-        switch (expression.Text("operator"))
-        {
-            case "In" or "NotIn" when values.Count == 0:
-                errors.Required($"{path}.values", "must be specified when `operator` is 'In' or 'NotIn'");
-                break;
-            case "Exists" or "DoesNotExist" when values.Count > 0:
-                errors.Forbidden(
-                    $"{path}.values", "may not be specified when `operator` is 'Exists' or 'DoesNotExist'");
-                break;
-            case "In" or "NotIn" or "Exists" or "DoesNotExist":
-                break;
-            default:
-                errors.Invalid(
-                    $"{path}.operator", $"\"{expression.Text("operator")}\"", "not a valid selector operator");
-                break;
-        }
-
-        var key = expression.Text("key");
-        if (ObjectNames.QualifiedNameProblem(key) is { } problem)
-        {
-            errors.Invalid($"{path}.key", Fields.Show(key), problem);
-        }
-
-        for (var i = 0; i < values.Count; i++)
-        {
-            if (ObjectNames.LabelValueProblem(values[i]) is { } valueProblem)
-            {
-                errors.Invalid($"{path}.values[{i}]", Fields.Show(values[i]), valueProblem);
-            }
-        }
-    }
-
     public static string Join(string path, string field) => path.Length == 0 ? field : $"{path}.{field}";
 }

@@ -22,6 +22,10 @@ public class KindRules
         HasGeneration = hasGeneration;
     }
 
+    /// <summary>The metadata that the status of newer kinds leaves alone: all that a client can set.</summary>
+    private protected static ImmutableArray<string> AllMetadata { get; } =
+        ["annotations", "finalizers", "labels", "ownerReferences"];
+
     /// <summary>The rules of a kind without peculiarities.</summary>
     internal static KindRules PlainFor(ResourceDescriptor resource) => resource.HasSubresource("status")
         ? PlainWithStatus : Plain;
@@ -68,8 +72,7 @@ public class KindRules
                 if (name is not ("status" or "metadata" or "apiVersion" or "kind")) updated.Restore(name, existing);
             }
 
-            // As a real server does: who owns an object is not a matter of its status.
-            metadata.Restore("ownerReferences", existing.Object("metadata") ?? []);
+            foreach (var name in MetadataFixedOnStatus) metadata.Restore(name, existing.Object("metadata") ?? []);
             return;
         }
 
@@ -80,10 +83,24 @@ public class KindRules
         }
     }
 
-    /// <summary>Checks across fields; names, labels and schema types are already checked.</summary>
+    /// <summary>Checks everything but metadata and status: the kind's own rules, then those of the types that it
+    /// contains.</summary>
     public virtual void Validate(JsonObject document, FieldErrors errors)
     {
+        ValidateKind(document, errors);
+        TypeValidation?.Invoke(document, errors);
     }
+
+    /// <summary>Applies the <see cref="TypeRule"/>s to an object of the kind. Set by the kind's row.</summary>
+    internal Action<JsonObject, FieldErrors>? TypeValidation { get; set; }
+
+    /// <summary>The rules that belong to this kind and not to a type that it shares with others.</summary>
+    internal virtual void ValidateKind(JsonObject document, FieldErrors errors)
+    {
+    }
+
+    /// <summary>The fields of <c>metadata</c> that a write to <c>/status</c> cannot change.</summary>
+    internal virtual ImmutableArray<string> MetadataFixedOnStatus => ["ownerReferences"];
 
     /// <summary>Checks that hold for a new object only.</summary>
     public virtual void ValidateCreate(JsonObject document, FieldErrors errors)

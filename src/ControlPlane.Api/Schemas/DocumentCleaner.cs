@@ -242,7 +242,7 @@ internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = n
         ? text
         : Excerpt.Of(text, ShownLengthMax) + (text[0] == '"' ? "\"" : "");
 
-    private ApiException Refuse(string problem)
+    public ApiException Refuse(string problem)
     {
         if (patch is null) return ApiErrors.BadRequest($"{CannotBeHandled(kind)}: {problem}");
         var errors = new FieldErrors();

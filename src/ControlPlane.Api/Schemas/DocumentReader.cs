@@ -97,7 +97,7 @@ public static class DocumentReader
             validation, duplicates, warnings);
 
     /// <summary>The same for a document that a patch has changed.</summary>
-    /// <exception cref="ApiException">422 for a value of the wrong type, which the patch must have brought; 400 for
+    /// <exception cref="ApiException">422 for a value of the wrong type, which the patch must have brought, and for
     /// unknown fields when they are refused.</exception>
     public static void CleanPatched(JsonObject document, ResourceDescriptor resource, JsonNode patch,
         FieldValidation validation, ICollection<string> warnings) =>
@@ -126,13 +126,15 @@ public static class DocumentReader
     {
         RequireKind(document, kind);
         cleaner.Clean(document, schema);
-        Report(cleaner.Unknown, kind, validation, duplicates, warnings);
+        Report(cleaner.Unknown, kind, validation, duplicates, warnings, cleaner);
     }
 
     /// <summary>Refuses unknown and duplicate fields, or warns about them.</summary>
-    /// <exception cref="ApiException">400 when they are to be refused.</exception>
+    /// <exception cref="ApiException">400 when they are to be refused; 422 if the cleaner is of a patch.
+    /// </exception>
     internal static void Report(IReadOnlyCollection<UnknownField> unknownFields, GroupVersionKind kind,
-        FieldValidation validation, ICollection<string> duplicates, ICollection<string> warnings)
+        FieldValidation validation, ICollection<string> duplicates, ICollection<string> warnings,
+        DocumentCleaner? cleaner = null)
     {
         if (validation == FieldValidation.Ignore || (unknownFields.Count == 0 && duplicates.Count == 0)) return;
         var duplicateTexts = duplicates.Select(path => $"duplicate field \"{path}\"");
@@ -147,8 +149,7 @@ public static class DocumentReader
         }
 
         var texts = duplicateTexts.Concat(unknownFields.Select(unknown => unknown.TextWithRemedy));
-        throw ApiErrors.BadRequest(
-            $"{DocumentCleaner.CannotBeHandled(kind)}: strict decoding error: {string.Join(", ", texts)}");
+        throw (cleaner ?? new(kind)).Refuse($"strict decoding error: {string.Join(", ", texts)}");
     }
 
     /// <summary>Checks <c>apiVersion</c> and <c>kind</c>, and fills in those that are absent or empty.</summary>

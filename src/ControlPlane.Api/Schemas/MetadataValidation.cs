@@ -23,9 +23,11 @@ public static class MetadataValidation
     public static string? NameProblem(ResourceDescriptor resource, string name) =>
         (resource.Group, resource.Plural) switch
         {
-            ("", "namespaces") => ObjectNames.Dns1123LabelProblem(name),
+            ("", "namespaces") or ("apps", "statefulsets") => ObjectNames.Dns1123LabelProblem(name),
             ("", "services") => ObjectNames.Dns1035LabelProblem(name),
-            ("rbac.authorization.k8s.io", _) => ObjectNames.PathSegmentProblem(name),
+            ("storage.k8s.io", "csidrivers") => ObjectNames.DriverNameProblem(name),
+            ("rbac.authorization.k8s.io", _) or ("" or "events.k8s.io", "events") or ("policy", "poddisruptionbudgets")
+                or ("networking.k8s.io", "ipaddresses") => ObjectNames.PathSegmentProblem(name),
             _ => ObjectNames.Dns1123SubdomainProblem(name),
         };
 

@@ -52,6 +52,10 @@ public static class ObjectNames
     public static string? Dns1035LabelProblem(string name) =>
         !IsDnsLabel(name) || !char.IsAsciiLetter(name[0]) ? Dns1035Label : TooLong(name, Dns1123LabelLengthMax);
 
+    /// <summary>Names of CSI and device drivers: a domain name in any case, of at most 63 characters.</summary>
+    public static string? DriverNameProblem(string name) =>
+        Dns1123SubdomainProblem(name.ToLowerInvariant()) ?? TooLong(name, Dns1123LabelLengthMax);
+
     /// <summary>Names that only must fit a path: roles, bindings.</summary>
     public static string? PathSegmentProblem(string name) => name switch
     {

@@ -66,9 +66,16 @@ internal sealed class SchemaCompiler(SchemaCatalog catalog)
         var required = schema.TryGetProperty("required", out var names)
             ? names.EnumerateArray().Select(item => item.GetString()!).ToHashSet() : [];
         var omitted = catalog.OmittedScalarsOf(name);
-        var fields = properties.EnumerateObject().Select(property => Field(
-            property.Name, property.Value, required.Contains(property.Name), omitted.Contains(property.Name)))
-            .ToImmutableArray();
+        // Go cannot tell an empty slice or map from an absent one. Our own kinds have no Go types.
+        var omitsCollections = name?.StartsWith("io.k8s.", StringComparison.Ordinal) == true;
+        var fields = properties.EnumerateObject().Select(property =>
+        {
+            var isRequired = required.Contains(property.Name);
+            var isCollection = property.Value.TextOrNull("type") == "array"
+                || property.Value.TryGetProperty("additionalProperties", out _);
+            return Field(property.Name, property.Value, isRequired,
+                omitted.Contains(property.Name) || (omitsCollections && isCollection && !isRequired));
+        }).ToImmutableArray();
         return new()
         {
             Name = name,
@@ -79,16 +86,13 @@ internal sealed class SchemaCompiler(SchemaCatalog catalog)
         };
     }
 
-    private SchemaField Field(string name, JsonElement schema, bool isRequired, bool isOmittedScalar = false)
+    private SchemaField Field(string name, JsonElement schema, bool isRequired, bool isOmitted = false)
     {
         var reference = schema.TextOrNull("$ref");
         var strategies = schema.TextOrNull("x-kubernetes-patch-strategy")?.Split(',') ?? [];
-        var node = reference is null ? Node(schema, null) : null;
-        // Go cannot tell an empty slice or map from an absent one once it has passed through storage.
-        var isOmitted = isOmittedScalar || (!isRequired && node?.Type is SchemaType.Array or SchemaType.Map);
         var hasDefault = schema.TryGetProperty("default", out var value)
             && !(isOmitted && value.GetRawText() is "\"\"" or "0" or "false");
-        return new(catalog, name, node, reference)
+        return new(catalog, name, reference is null ? Node(schema, null) : null, reference)
         {
             IsRequired = isRequired,
             IsOmittedWhenEmpty = isOmitted,

@@ -57,9 +57,11 @@ internal sealed class SchemaNode
     /// <summary>The fields in the file's order, which is alphabetical.</summary>
     public ImmutableArray<SchemaField> OrderedFields { get; init; } = [];
 
-    /// <summary>Those of <see cref="OrderedFields"/> that are required, or may hold a field that is.</summary>
-    public SchemaField[] FieldsWithRequirements => field ??= [.. OrderedFields.Where(one => one.IsRequired
-        || one.Node is { Type: SchemaType.Object } or { Element.Node.Type: SchemaType.Object })];
+    /// <summary>Those of <see cref="OrderedFields"/> that are required.</summary>
+    public SchemaField[] RequiredFields => field ??= [.. OrderedFields.Where(one => one.IsRequired)];
+
+    /// <summary>Those of <see cref="OrderedFields"/> that are strings of a closed set.</summary>
+    public SchemaField[] FieldsWithEnums => field ??= [.. OrderedFields.Where(one => !one.EnumValues.IsEmpty)];
 
     /// <summary>Those of <see cref="OrderedFields"/> that have a value even when a client leaves them out.</summary>
     public SchemaField[] FieldsWithDefaults => field ??= [.. OrderedFields.Where(one => one.Default is not null)];

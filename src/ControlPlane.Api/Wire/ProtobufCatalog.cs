@@ -81,8 +81,8 @@ internal sealed class ProtobufCatalog
 
         // A message that JSON has no field for lends its fields to its parent.
         var isInline = schema is { Type: SchemaType.Object } && known is null && ScalarKind(type) is null;
-        var shortName = message[(message.LastIndexOf('.') + 1)..];
-        var keepsZero = isRepeated || known is { IsRequired: true } || ProtobufZeros.AreKept(shortName, name, ScalarKind(type) ?? ProtobufKind.Message);
+        // Go always sends a field that is no pointer, so its zero means absence.
+        var keepsZero = isRepeated || known is not { IsOmittedWhenEmpty: true };
         return Typed(message, type, number, name, isRepeated, isInline, keepsZero);
     }
 

@@ -16,6 +16,8 @@ internal sealed class ServiceAdmission
     /// other. No namespace has this name.</summary>
     public const string Turn = "/services";
 
+    private const string HealthCheckPort = "healthCheckNodePort";
+
     private static readonly byte[] Start = ObjectKeys.Prefix(Service.Resource, null);
     private static readonly byte[] End = ObjectKeys.EndOf(Start);
 
@@ -86,7 +88,7 @@ internal sealed class ServiceAdmission
             return;
         }
 
-        if (given.Length == 0) given = before;
+        if (given.Length == 0) given = _spec.Texts("clusterIPs").FirstOrDefault(before);
         if (given.Length == 0) given = ChooseAddress();
         else if (given != before && given != "None") CheckAddress(given);
         _spec["clusterIP"] = given;
@@ -154,6 +156,12 @@ internal sealed class ServiceAdmission
             own.Add(given);
             port["nodePort"] = given;
         }
+
+        if (!ServiceTypes.HasHealthCheck(_spec)) return;
+        var stored = _before.Number(HealthCheckPort);
+        var wanted = _spec.Number(HealthCheckPort) ?? stored;
+        if (wanted is { } number && number != stored) CheckPort(number, $"spec.{HealthCheckPort}");
+        _spec[HealthCheckPort] = wanted ?? ChoosePort([], [], own);
     }
 
     // One port of the service by two protocols has one node port.
@@ -203,6 +211,7 @@ internal sealed class ServiceAdmission
             if (record.Key.Span.SequenceEqual(self)) continue;
             var spec = StoredObjects.ToDocument(record).Object("spec");
             if (AddressPool.TryNumber(spec.Text("clusterIP"), out var address)) taken.Addresses.Add(address);
+            if (spec.Number(HealthCheckPort) is { } healthCheck) taken.Ports.Add(healthCheck);
             foreach (var port in PortsOf(spec))
             {
                 if (port.Number("nodePort") is > 0 and { } number) taken.Ports.Add(number);

@@ -185,10 +185,11 @@ internal sealed class ResourceEndpoint(
         var form = FormOf(http.Request, target.Resource, isList: false);
         using var sent = await bodies.ReadDocumentAsync(http.Request, target.Resource.Kind.Kind, cancellationToken);
         var request = http.Request.WriteRequest(caller, "UpdateOptions", sent.Duplicates);
-        var updated = await WriteAsync(
-            http, request, sent,
-            () => pipeline.UpdateAsync(target.Key, target.Subresource, sent.Take, request, cancellationToken));
-        await answers.WriteAsync(http, 200, updated, form);
+        var code = StatusCodes.Status200OK;
+        var updated = await WriteAsync(http, request, sent, () => pipeline.UpdateAsync(
+            target.Key, target.Subresource, sent.Take, request, cancellationToken,
+            onCreate: () => code = StatusCodes.Status201Created));
+        await answers.WriteAsync(http, code, updated, form);
     }
 
     /// <summary>Which patch a request's body is.</summary>

@@ -72,12 +72,14 @@ internal sealed class ApiPipeline : IAsyncDisposable
 
     /// <summary>Replaces an object, or one of its subresources.</summary>
     /// <param name="document">Gives a copy of what was sent, as for a create.</param>
+    /// <param name="onCreate">Called when the object is absent and its kind is created by a PUT.</param>
     public async Task<ResourceObject> UpdateAsync(
         ResourceKey key,
         string? subresource,
         Func<JsonObject> document,
         WriteRequest request,
-        CancellationToken cancellationToken)
+        CancellationToken cancellationToken,
+        Action? onCreate = null)
     {
         try
         {
@@ -88,6 +90,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
         {
             // A caller that names a resourceVersion means an object that was there.
             if (document().Metadata().Text("resourceVersion").Length > 0) throw;
+            onCreate?.Invoke();
             return await CreateAsync(
                 new Creation(Context, key.Resource, key.Namespace, key.Name, document, request), cancellationToken);
         }
@@ -202,24 +205,25 @@ internal sealed class ApiPipeline : IAsyncDisposable
     private async Task<ResourceObject> CreateAsync(Creation creation, CancellationToken cancellationToken)
     {
         await Context.CarryOutAsync(creation, cancellationToken);
-        return await RecountAsync(creation.Created, creation.Request, cancellationToken);
+        return await RecountAsync(creation.Created, creation.Request, isStatus: false, cancellationToken);
     }
 
     private async Task<ResourceObject> UpdateAsync(Update update, CancellationToken cancellationToken)
     {
         await Context.CarryOutAsync(update, cancellationToken);
         if (update is { Revision: > 0, IsReport: false }) Writers.Add(update.Revision, update.Request);
-        return await RecountAsync(update.Updated, update.Request, cancellationToken);
+        return await RecountAsync(update.Updated, update.Request, update.IsReport, cancellationToken);
     }
 
     // A quota is counted from one view, and objects may come and go until it is stored. From then on every write
-    // charges it, so a second look is exact. When the first was too, nothing is written.
+    // charges it, so a second look is exact. When the first was too, nothing is written. A client that writes the
+    // status gets back what it wrote, as on Kubernetes, and the recount then corrects it.
     private async Task<ResourceObject> RecountAsync(
-        ResourceObject written, WriteRequest request, CancellationToken cancellationToken)
+        ResourceObject written, WriteRequest request, bool isStatus, CancellationToken cancellationToken)
     {
         if (!KindTable.RulesOf(written.Resource).CountsItsNamespace || request.DryRun) return written;
         var again = new Update(Context, written.Key, null, request, existing => (JsonObject)existing.DeepClone());
         await Context.CarryOutAsync(again, cancellationToken);
-        return again.Updated;
+        return isStatus ? written : again.Updated;
     }
 }

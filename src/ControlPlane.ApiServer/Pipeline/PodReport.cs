@@ -2,6 +2,7 @@ using System.Runtime.InteropServices;
 using System.Text.Json;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
@@ -48,6 +49,7 @@ internal sealed class PodReport(PipelineContext context, ResourceKey pod, JsonEl
             && metadata.TextOrNull("uid") == StoredMetadata.Uid(stored.Span) && metadata.GetPropertyCount() == 1;
         if (!isPlain || !patch.TryGetProperty("status"u8, out var status)) return null;
         var sent = JsonMarshal.GetRawUtf8Value(status);
+        if (!PodStatusValidation.IsValidPatch(status)) return null;
         return stored.Length + sent.Length < WriteSteps.SplicedSizeMax && sent.IndexOf("qosClass"u8) < 0
             && !MayHaveEnded(sent) && !MayHaveEnded(stored.Span) && stored.Span.IndexOf("deletionTimestamp"u8) < 0
             ? PlainStatusMerge.TryApply(pod.Resource, stored, status)

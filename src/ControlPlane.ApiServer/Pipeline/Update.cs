@@ -117,6 +117,14 @@ internal sealed class Update(
         if (isGone) return Transaction.DeleteIf(_record.Key, _record.Modified).With(charges);
         // A write that changes nothing makes no revision and no event.
         if (stored.AsSpan().SequenceEqual(_record.Value.Span)) return null;
+        if (JsonNode.DeepEquals(draft.Document["status"], existing["status"])
+            && JsonNode.DeepEquals(draft.Document, existing))
+        {
+            // Only the order of fields or their empty values differ. The response is the object as it stays.
+            _answer = WriteSteps.ToObject(StoredObjects.ToDocument(_record), _record.Value.ToArray(), key.Resource);
+            return null;
+        }
+
         var put = Transaction.PutIf(_record.Key, _record.Modified, stored);
         if (draft.Condition is { } condition) put = put with { Compares = put.Compares.Add(condition) };
         return put.With(charges);

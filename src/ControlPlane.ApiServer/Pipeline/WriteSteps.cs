@@ -117,7 +117,17 @@ internal static class WriteSteps
 
     private static void Default(PipelineContext context, Draft draft, StoreView view)
     {
-        if (!draft.IsWithoutSpec) KindTable.RulesOf(draft.Resource).Default(draft.Document);
+        var rules = KindTable.RulesOf(draft.Resource);
+        CanonicalForm.Apply(draft.Document, draft.Resource);
+        if (!draft.IsWithoutSpec) rules.Default(draft.Document);
+        // An earlier release may have stored the object in another form, which must not count as a change. A write of
+        // the status keeps the stored spec as it is.
+        if (draft is { Existing: { } existing, Subresource: not "status", Resource.Custom: null })
+        {
+            CanonicalForm.Apply(existing, draft.Resource);
+            rules.Default(existing);
+        }
+
         var metadata = draft.Document.Metadata();
         if (draft.Existing is not null || metadata.Text("name").Length > 0) return;
         if (metadata.Text("generateName") is not { Length: > 0 } prefix) return;
@@ -177,17 +187,8 @@ internal static class WriteSteps
 
     private static void Validate(Draft draft)
     {
-        var errors = new FieldErrors();
         var (document, resource) = (draft.Document, draft.Resource);
-        var rules = KindTable.RulesOf(resource);
-        var isStatus = draft.Subresource == "status";
-        SchemaValidation.Validate(document, resource, errors, isMetadataOnly: isStatus);
-        if (draft.Existing is { } before) SchemaValidation.ValidateUpdate(document, before, resource, errors);
-        if (isStatus) rules.ValidateStatus(document, errors);
-        else rules.Validate(document, errors);
-        if (draft.Existing is { } existing) rules.ValidateUpdate(document, existing, draft.Subresource, errors);
-        else rules.ValidateCreate(document, errors);
-        rules.ValidateDefined(document, draft.Existing, errors);
+        var errors = ObjectValidation.Validate(document, draft.Existing, resource, draft.Subresource);
         if (errors.Any) throw ApiErrors.Invalid(resource.Kind, document.Metadata().Text("name"), errors);
     }
 
@@ -195,7 +196,8 @@ internal static class WriteSteps
     private static void Allow(PipelineContext context, Draft draft, StoreView view)
     {
         var rules = KindTable.RulesOf(draft.Resource);
-        if (rules.Limited == LimitedAmounts.ContainerResources && draft.Existing is null)
+        if (rules.Limited == LimitedAmounts.ContainerResources
+            && draft is { Existing: null } or { Subresource: "resize" })
         {
             LimitRangeAdmission.Check(draft.Document, context.Values, view, draft.Namespace);
         }
@@ -205,7 +207,7 @@ internal static class WriteSteps
             LimitRangeAdmission.CheckClaim(draft.Document, context.Values, view, draft.Namespace);
         }
 
-        if (rules.CountsItsNamespace)
+        if (rules.CountsItsNamespace && draft.Subresource is null)
         {
             QuotaAdmission.Count(draft.Document, context.Values, view, context.Kinds.At(view), draft.Namespace!);
         }
@@ -257,7 +259,8 @@ internal static class WriteSteps
         }
 
         var (uid, actualUid) = (metadata.Text("uid"), existing.Text("uid"));
-        if (uid.Length == 0 || uid == actualUid) return;
+        // In a patch of the object, another uid is an attempt to change it, which validation rejects.
+        if (uid.Length == 0 || uid == actualUid || draft is { Patch: not null, Subresource: null }) return;
         throw ApiErrors.Conflict(
             draft.Resource, name, $"Precondition failed: UID in precondition: {uid}, UID in object meta: {actualUid}");
     }

@@ -413,7 +413,8 @@ internal sealed class ControllerStage : IStage
         foreach (var (name, value) in document["status"] as JsonObject ?? [])
         {
             // What a machine is made of says nothing about controllers.
-            if (name is not ("nodeInfo" or "daemonEndpoints")) facts.Add($"{name}={Text(value)}");
+            if (name is "nodeInfo" or "daemonEndpoints" or "lastPhaseTransitionTime") continue;
+            facts.Add($"{name}={Text(value)}");
         }
 
         return string.Join(' ', facts);

@@ -10,7 +10,7 @@ namespace ControlPlane.Api.Kinds.ConfigMaps;
 
 internal sealed class ConfigMapRules : KindRules
 {
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         long sizeBytes = 0;
         if (document.Object("data") is { } data)

@@ -9,8 +9,11 @@ namespace ControlPlane.Api.Kinds.ControllerRevisions;
 
 internal sealed class ControllerRevisionRules : KindRules
 {
-    public override void Validate(JsonObject document, FieldErrors errors) =>
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    {
+        if (!document.Has("data")) errors.Required("data", "data is mandatory");
         Checks.NotNegative(document, "revision", "", errors);
+    }
 
     public override void ValidateUpdate(
         JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)

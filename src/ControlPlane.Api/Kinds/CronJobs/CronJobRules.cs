@@ -25,7 +25,7 @@ internal sealed class CronJobRules() : KindRules(hasStatus: true, hasGeneration:
         spec.Default("failedJobsHistoryLimit", 1);
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         var name = document.Text("metadata", "name");
         if (name.Length > NameLengthMax) errors.Invalid("metadata.name", $"\"{name}\"", $"must be no more than {NameLengthMax} characters");

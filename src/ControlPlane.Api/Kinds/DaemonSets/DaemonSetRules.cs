@@ -52,9 +52,9 @@ internal sealed class DaemonSetRules() : PodSetRules("DaemonSet", hasReplicas: f
             .ObjectOrNew("annotations")[TemplateGeneration] = now.ToString(CultureInfo.InvariantCulture);
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
-        base.Validate(document, errors);
+        base.ValidateKind(document, errors);
         var spec = document.Object("spec") ?? [];
         Checks.NotNegative(spec, "revisionHistoryLimit", "spec", errors);
         var strategy = spec.Object("updateStrategy") ?? [];
@@ -63,6 +63,13 @@ internal sealed class DaemonSetRules() : PodSetRules("DaemonSet", hasReplicas: f
         const string path = "spec.updateStrategy.rollingUpdate";
         var unavailable = Checks.CountOrPercentage(limits, "maxUnavailable", path, errors);
         var surge = Checks.CountOrPercentage(limits, "maxSurge", path, errors);
+        foreach (var (field, value) in (ReadOnlySpan<(string, long?)>)
+            [("maxUnavailable", unavailable), ("maxSurge", surge)])
+        {
+            if (!(value > 100) || limits.Text(field).Length == 0) continue;
+            errors.Invalid($"{path}.{field}", Fields.Show(limits[field]), "must not be greater than 100%");
+        }
+
         if (unavailable == 0 && surge == 0)
         {
             errors.Required($"{path}.maxUnavailable", "cannot be 0 when `maxSurge` is 0");

@@ -12,6 +12,8 @@ internal sealed class DeploymentRules() : PodSetRules("Deployment")
 {
     private const int ProgressDeadlineDefaultSeconds = 600;
 
+    internal override ImmutableArray<string> MetadataFixedOnStatus => ["labels", "ownerReferences"];
+
     public override void Default(JsonObject document)
     {
         base.Default(document);
@@ -26,9 +28,9 @@ internal sealed class DeploymentRules() : PodSetRules("Deployment")
         limits.Default("maxSurge", "25%");
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
-        base.Validate(document, errors);
+        base.ValidateKind(document, errors);
         var spec = document.Object("spec") ?? [];
         Checks.NotNegative(spec, "revisionHistoryLimit", "spec", errors);
         Checks.NotNegative(spec, "progressDeadlineSeconds", "spec", errors);

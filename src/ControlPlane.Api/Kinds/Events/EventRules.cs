@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Events;
@@ -37,18 +38,15 @@ internal sealed class EventRules : KindRules
         return base.SelectableField(document, path);
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
-    {
-        var @namespace = document.Text("metadata", "namespace");
-        var about = About(document).Text("namespace");
-        var field = document.Has("regarding") ? "regarding.namespace" : "involvedObject.namespace";
-        // Events about cluster-scoped objects live in "default".
-        var matches = about.Length == 0 ? @namespace is "" or "default" : about == @namespace;
-        if (!matches)
-        {
-            errors.Invalid(field, $"\"{about}\"", "does not match event.namespace");
-        }
-    }
+    internal override void ValidateKind(JsonObject document, FieldErrors errors) =>
+        EventValidation.Validate(ObjectCheck.Of(document, errors));
+
+    public override void ValidateCreate(JsonObject document, FieldErrors errors) =>
+        EventValidation.ValidateCreate(ObjectCheck.Of(document, errors));
+
+    public override void ValidateUpdate(
+        JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors) =>
+        EventValidation.ValidateUpdate(ObjectCheck.Of(updated, errors), existing);
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
     {
@@ -72,7 +70,7 @@ internal sealed class EventRules : KindRules
             about.TryGetText(out var name, "name") ? $"{kind}/{name}" : kind,
             about.Text("fieldPath"),
             SourceText(document),
-            (document.Text("message") ?? document.Text("note")).Trim(),
+            (document.TextOrNull("message") ?? document.Text("note")).Trim(),
             first ?? "<unknown>",
             count,
             Cell.Name(document),

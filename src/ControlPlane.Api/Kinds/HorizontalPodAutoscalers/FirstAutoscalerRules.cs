@@ -44,12 +44,15 @@ internal sealed class FirstAutoscalerRules() : KindRules(hasStatus: true)
         }
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         if (ToSecond(document, errors) is { } second) Second.Validate(second, errors);
     }
 
-    public override void ValidateStatus(JsonObject document, FieldErrors errors) => ToSecond(document, errors);
+    public override void ValidateStatus(JsonObject document, FieldErrors errors)
+    {
+        if (ToSecond(document, errors) is { } second) Second.ValidateStatus(second, errors);
+    }
 
     public override void Warn(JsonObject document, ICollection<string> warnings) =>
         Second.Warn(FirstAutoscalerVersion.ToSecond(document), warnings);

@@ -55,7 +55,12 @@ internal static class IngressBackends
         }
 
         var port = service.At("port");
-        var hasName = port.TryGetText(out _, "name");
+        var hasName = port.TryGetText(out var portName, "name");
+        if (hasName && ValueSyntax.PortName(portName!) is { } portProblem)
+        {
+            errors.Invalid($"{path}.service.port.name", Fields.Show(portName), portProblem);
+        }
+
         var hasNumber = port.Number("number") is not (null or 0);
         if (hasName && hasNumber) errors.Invalid(path, "\"\"", "cannot set both port name & port number");
         if (!hasName && !hasNumber) errors.Required(path, "port name or number is required");

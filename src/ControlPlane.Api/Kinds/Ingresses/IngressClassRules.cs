@@ -4,6 +4,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Ingresses;
@@ -19,7 +20,7 @@ internal sealed class IngressClassRules() : KindRules(hasGeneration: true)
     public override void Default(JsonObject document) =>
         document.Object("spec", "parameters")?.DefaultText("scope", "Cluster");
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         var spec = document.Object("spec") ?? [];
         if (!spec.Has("controller")) errors.Required("spec.controller");
@@ -31,6 +32,9 @@ internal sealed class IngressClassRules() : KindRules(hasGeneration: true)
             if (!parameters.TryGetText(out _, field)) errors.Required($"{Path}.{field}");
         }
 
+        var reference = ObjectCheck.Of(document, errors).ChildOrEmpty("spec").ChildOrEmpty("parameters");
+        reference.Syntax("apiGroup", ObjectNames.Dns1123SubdomainProblem);
+        reference.Syntax("namespace", ObjectNames.Dns1123LabelProblem);
         Checks.OneOf(parameters, "scope", Path, errors, "Cluster", "Namespace");
         var isNamed = parameters.TryGetText(out _, "namespace");
         if (parameters.Text("scope") == "Namespace" && !isNamed)

@@ -31,7 +31,7 @@ internal sealed class IngressRules() : KindRules(hasStatus: true, hasGeneration:
         document["status"] = new JsonObject { ["loadBalancer"] = new JsonObject() };
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         var spec = document.Object("spec") ?? [];
         var backend = spec.Object("defaultBackend");
@@ -49,14 +49,16 @@ internal sealed class IngressRules() : KindRules(hasStatus: true, hasGeneration:
 
         var index = 0;
         foreach (var rule in spec.Items("rules")) CheckRule(rule, $"spec.rules[{index++}]", errors);
-        index = 0;
-        foreach (var tls in spec.Items("tls"))
+        foreach (var tls in ObjectCheck.Of(document, errors).ChildOrEmpty("spec").Items("tls"))
         {
-            var path = $"spec.tls[{index++}].hosts";
-            var hosts = tls.Texts("hosts");
-            for (var i = 0; i < hosts.Count; i++) CheckHost(hosts[i], $"{path}[{i}]", errors);
+            tls.Syntax("secretName", ObjectNames.Dns1123SubdomainProblem);
+            var hosts = tls.Value.Texts("hosts");
+            for (var i = 0; i < hosts.Count; i++) CheckHost(hosts[i], tls.PathOf($"hosts[{i}]"), errors);
         }
     }
+
+    public override void ValidateStatus(JsonObject document, FieldErrors errors) =>
+        LoadBalancerStatusValidation.Validate(ObjectCheck.Of(document, errors));
 
     public override void Warn(JsonObject document, ICollection<string> warnings) =>
         warnings.Add("spec: nothing on this server routes requests by an Ingress; it has no effect until an ingress"

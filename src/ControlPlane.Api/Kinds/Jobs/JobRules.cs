@@ -4,6 +4,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Jobs;
@@ -38,30 +39,27 @@ internal sealed class JobRules() : KindRules(hasStatus: true, hasGeneration: tru
         spec.Default("manualSelector", false);
         spec.DefaultText("podReplacementPolicy", spec.Has("podFailurePolicy") ? "Failed" : "TerminatingOrFailed");
         JobSpecDefaults.ApplyToTemplates(spec);
-        AdoptTemplateLabels(document);
     }
 
     public override void PrepareForCreate(JsonObject document, in WriteContext context)
     {
         base.PrepareForCreate(document, context);
         var spec = document.ObjectOrNew("spec");
-        if (spec.Flag("manualSelector") == true) return;
-
-        var hasOwnLabels =
-            !JsonNode.DeepEquals(document.At("metadata", "labels"), spec.At("template", "metadata", "labels"));
-        var labels = spec.ObjectOrNew("template").ObjectOrNew("metadata").ObjectOrNew("labels");
-        var name = document.Text("metadata", "name");
-        labels[ControllerUid] = context.Uid;
-        labels[JobName] = name;
-        labels["controller-uid"] = context.Uid;
-        labels["job-name"] = name;
-        // Labels taken over from the template go on following it.
-        if (!hasOwnLabels) document.ObjectOrNew("metadata")["labels"] = labels.DeepClone();
-        var selected = spec.ObjectOrNew("selector").ObjectOrNew("matchLabels");
-        selected.Default(ControllerUid, context.Uid);
+        if (spec.Flag("manualSelector") != true) GenerateSelector(spec, document.Text("metadata", "name"), context.Uid);
+        AdoptTemplateLabels(document);
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    public override void PrepareForUpdate(
+        JsonObject updated, JsonObject existing, string? subresource, in WriteContext context)
+    {
+        base.PrepareForUpdate(updated, existing, subresource, context);
+        AdoptTemplateLabels(updated);
+    }
+
+    public override void ValidateStatus(JsonObject document, FieldErrors errors) => ObjectCheck.Of(document, errors)
+        .Child("status")?.NotNegative("active", "succeeded", "failed", "ready", "terminating");
+
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         var spec = document.Object("spec") ?? [];
         JobSpecValidation.Validate(spec, "spec", errors);
@@ -103,6 +101,16 @@ internal sealed class JobRules() : KindRules(hasStatus: true, hasGeneration: tru
             Cell.Age(document, now),
             .. Cell.OfTemplate(document),
         ];
+    }
+
+    private static void GenerateSelector(JsonObject spec, string name, string uid)
+    {
+        var labels = spec.ObjectOrNew("template").ObjectOrNew("metadata").ObjectOrNew("labels");
+        labels[ControllerUid] = uid;
+        labels[JobName] = name;
+        labels["controller-uid"] = uid;
+        labels["job-name"] = name;
+        spec.ObjectOrNew("selector").ObjectOrNew("matchLabels").Default(ControllerUid, uid);
     }
 
     private static void AdoptTemplateLabels(JsonObject document)

@@ -1,8 +1,8 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds.Jobs;
 
@@ -49,6 +49,19 @@ internal static class JobSpecValidation
                 "requires indexed completion mode");
         }
 
+        if (isIndexed && spec.Has("backoffLimitPerIndex") && completions > IndexesMax)
+        {
+            // status.failedIndexes must stay small.
+            if (!spec.Has("maxFailedIndexes"))
+            {
+                errors.Required(
+                    $"{path}.maxFailedIndexes", $"must be specified when completions is above {IndexesMax}");
+            }
+
+            Checks.Between(spec, "parallelism", path, 0, 10_000, errors);
+            Checks.Between(spec, "maxFailedIndexes", path, 0, 10_000, errors);
+        }
+
         if (spec.Number("maxFailedIndexes") is not { } maxFailed) return;
         if (completions is { } count && maxFailed > count)
         {
@@ -70,7 +83,6 @@ internal static class JobSpecValidation
             return;
         }
 
-        PodSpecValidation.Validate(pod, podPath, errors);
         // "Always" is what a missing policy was defaulted to, so both read as missing.
         if (pod.Text("restartPolicy") is "" or "Always")
         {
@@ -134,7 +146,12 @@ internal static class JobSpecValidation
         foreach (var pattern in rule.Items("onPodConditions"))
         {
             var patternPath = $"{path}.onPodConditions[{i++}]";
-            if (!pattern.TryGetText(out _, "type")) errors.Required($"{patternPath}.type");
+            if (!pattern.TryGetText(out var type, "type")) errors.Required($"{patternPath}.type");
+            else if (ObjectNames.QualifiedNameProblem(type) is { } problem)
+            {
+                errors.Invalid($"{patternPath}.type", Fields.Show(type), problem);
+            }
+
             Checks.OneOf(pattern, "status", patternPath, errors, "False", "True", "Unknown");
         }
     }
@@ -168,6 +185,20 @@ internal static class JobSpecValidation
         }
     }
 
+    private static void CheckSucceededIndexes(JsonObject rule, long completions, string path, FieldErrors errors)
+    {
+        if (rule.TextOrNull("succeededIndexes") is not { } list) return;
+        if (IndexList.Problem(list, completions, out var count) is { } problem)
+        {
+            errors.Invalid($"{path}.succeededIndexes", Fields.Show(list), $"error parsing succeededIndexes: {problem}");
+        }
+        else if (rule.Number("succeededCount") is { } wanted && wanted > count)
+        {
+            errors.Invalid($"{path}.succeededCount", $"{wanted}",
+                $"must be less than or equal to {count} (the number of indexes in succeededIndexes)");
+        }
+    }
+
     private static void CheckSuccessPolicy(JsonObject spec, string path, FieldErrors errors)
     {
         if (spec.Object("successPolicy") is not { } policy) return;
@@ -192,6 +223,7 @@ internal static class JobSpecValidation
                 errors.Required(rulePath, "at least one of succeededCount or succeededIndexes must be specified");
             }
 
+            CheckSucceededIndexes(rule, spec.Number("completions") ?? 0, rulePath, errors);
             Checks.NotNegative(rule, "succeededCount", rulePath, errors);
             if (rule.Number("succeededCount") is { } wanted && spec.Number("completions") is { } completions
                 && wanted > completions)

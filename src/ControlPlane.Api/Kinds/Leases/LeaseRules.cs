@@ -13,7 +13,7 @@ internal sealed class LeaseRules : KindRules
 
     public override bool IsRenewed => true;
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         if (document.Number("spec", "leaseDurationSeconds") is <= 0 and { } duration)
         {

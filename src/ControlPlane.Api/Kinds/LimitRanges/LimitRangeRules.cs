@@ -4,6 +4,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.LimitRanges;
@@ -21,6 +22,8 @@ internal sealed class LimitRangeRules : KindRules
         ("default", "max", "default value", "max value"),
     ];
 
+    public override bool IsCreatedByPut => true;
+
     /// <summary>Absent defaults of containers follow from the other bounds, as in Kubernetes.</summary>
     public override void Default(JsonObject document)
     {
@@ -33,8 +36,28 @@ internal sealed class LimitRangeRules : KindRules
         }
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    public override void PrepareForCreate(JsonObject document, in WriteContext context)
     {
+        base.PrepareForCreate(document, context);
+        document.Metadata().DefaultText("name", context.Uid);
+    }
+
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    {
+        foreach (var item in ObjectCheck.Of(document, errors).ChildOrEmpty("spec").Items("limits"))
+        {
+            foreach (var (field, amounts) in item.Value)
+            {
+                foreach (var (name, _) in amounts as JsonObject ?? [])
+                {
+                    var problem = item.Text("type") == "PersistentVolumeClaim"
+                        ? ObjectNames.QualifiedNameProblem(name)
+                        : ValueSyntax.ContainerResourceName(name);
+                    if (problem is not null) item.Invalid($"{field}[{name}]", name, problem);
+                }
+            }
+        }
+
         var types = new HashSet<string>(StringComparer.Ordinal);
         var index = 0;
         foreach (var item in document.Items("spec", "limits"))

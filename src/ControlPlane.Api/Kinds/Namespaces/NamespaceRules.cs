@@ -60,7 +60,7 @@ internal sealed class NamespaceRules() : KindRules(hasStatus: true)
     // Until its content is gone.
     public override bool IsHeld(JsonObject document) => document.Texts("spec", "finalizers").Count > 0;
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         var i = 0;
         if (document.At("spec", "finalizers") is not JsonArray finalizers) return;
@@ -74,6 +74,14 @@ internal sealed class NamespaceRules() : KindRules(hasStatus: true)
 
             i++;
         }
+    }
+
+    public override void ValidateStatus(JsonObject document, FieldErrors errors)
+    {
+        var expected = document.At("metadata", "deletionTimestamp") is null ? "Active" : "Terminating";
+        if (document.TextOrNull("status", "phase") is not { } phase || phase == expected) return;
+        errors.Invalid(
+            "status.phase", Fields.Show(phase), $"must be '{expected}', which follows from `deletionTimestamp`");
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>

@@ -31,10 +31,9 @@ internal sealed class NetworkPolicyRules() : KindRules(hasGeneration: true)
         }
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         var spec = document.Object("spec") ?? [];
-        Checks.LabelSelector(spec.Object("podSelector"), "spec.podSelector", errors);
         foreach (var (rules, peers) in Directions)
         {
             var index = 0;
@@ -70,6 +69,11 @@ internal sealed class NetworkPolicyRules() : KindRules(hasGeneration: true)
     {
         Checks.OneOf(port, "protocol", path, errors, "SCTP", "TCP", "UDP");
         Checks.Port(port, "port", path, errors);
+        if (port.TextOrNull("port") is { } name && ValueSyntax.PortName(name) is { } nameProblem)
+        {
+            errors.Invalid($"{path}.port", Fields.Show(name), nameProblem);
+        }
+
         if (port.Number("endPort") is not { } end) return;
         Checks.Port(port, "endPort", path, errors);
         var problem = port.Number("port") is { } first
@@ -81,14 +85,7 @@ internal sealed class NetworkPolicyRules() : KindRules(hasGeneration: true)
 
     private static void CheckPeer(JsonObject peer, string path, FieldErrors errors)
     {
-        var isOfPods = false;
-        foreach (var field in (ReadOnlySpan<string>)["podSelector", "namespaceSelector"])
-        {
-            if (peer.Object(field) is not { } selector) continue;
-            isOfPods = true;
-            Checks.LabelSelector(selector, $"{path}.{field}", errors);
-        }
-
+        var isOfPods = peer.Has("podSelector") || peer.Has("namespaceSelector");
         if (peer.Object("ipBlock") is { } block)
         {
             if (isOfPods) errors.Forbidden(path, "may not specify both ipBlock and another peer");

@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
@@ -23,6 +22,13 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
 
     public override void Default(JsonObject document)
     {
+        // podCIDR is the first of podCIDRs, and wins where they differ.
+        if (document.Object("spec") is { } spec && spec.Texts("podCIDRs") is [var first, ..])
+        {
+            spec.DefaultText("podCIDR", first);
+            if (spec.Text("podCIDR") != first) spec.SetTexts("podCIDRs", [spec.Text("podCIDR")]);
+        }
+
         if (document.Object("status") is not { } status) return;
         if (status.Object("capacity") is { Count: > 0 } capacity && !status.Has("allocatable"))
         {
@@ -48,7 +54,7 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
         }
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         var seen = new HashSet<(string?, string?)>();
         var i = 0;
@@ -72,13 +78,21 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
             if (!seen.Add((key, effect))) errors.Duplicate($"{path}", $"\"{key}:{effect}\"");
         }
 
+        var spec = ObjectCheck.Of(document, errors).ChildOrEmpty("spec");
+        spec.Syntax("podCIDRs", ValueSyntax.Cidr);
+        if (spec.Value.Texts("podCIDRs").DistinctBy(cidr => cidr.Contains(':')).Count() < spec.Count("podCIDRs"))
+        {
+            spec.Invalid("podCIDRs", "may specify no more than one CIDR for each IP family");
+        }
+
         ValidateStatus(document, errors);
     }
 
     public override void ValidateStatus(JsonObject document, FieldErrors errors)
     {
-        CheckQuantities(document, "capacity", errors);
-        CheckQuantities(document, "allocatable", errors);
+        var status = ObjectCheck.Of(document, errors).ChildOrEmpty("status");
+        status.NotNegativeAmounts("capacity");
+        status.NotNegativeAmounts("allocatable");
     }
 
     public override void ValidateUpdate(
@@ -87,6 +101,11 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
         if (existing.TryGetText(out var before, "spec", "providerID") && updated.Text("spec", "providerID") != before)
         {
             errors.Forbidden("spec.providerID", "node updates may not change providerID except from \"\" to valid");
+        }
+
+        if (updated.Text("spec", "externalID") != existing.Text("spec", "externalID"))
+        {
+            errors.Forbidden("spec.externalID", "may not be updated");
         }
 
         // Its pods have these addresses.
@@ -129,18 +148,6 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
     private static bool IsReady(JsonObject document) =>
         document.Items("status", "conditions")
             .Any(condition => condition.Text("type") == "Ready" && condition.Text("status") == "True");
-
-    private static void CheckQuantities(JsonObject document, string field, FieldErrors errors)
-    {
-        if (document.Object("status", field) is not { } quantities) return;
-        foreach (var (name, value) in quantities)
-        {
-            if (Quantity.TryParse(value?.ToString() ?? "", out var quantity) && quantity.IsNegative)
-            {
-                errors.Invalid($"status.{field}.{name}", $"\"{value}\"", "must be greater than or equal to 0");
-            }
-        }
-    }
 
     private static string Status(JsonObject document)
     {

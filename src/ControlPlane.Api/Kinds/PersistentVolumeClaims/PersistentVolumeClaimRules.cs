@@ -6,6 +6,7 @@ using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.PersistentVolumeClaims;
@@ -14,8 +15,23 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
 {
     public override LimitedAmounts Limited => LimitedAmounts.Storage;
 
-    public override void Default(JsonObject document) =>
-        document.ObjectOrNew("spec").DefaultText("volumeMode", "Filesystem");
+    public override void Default(JsonObject document)
+    {
+        var spec = document.ObjectOrNew("spec");
+        spec.DefaultText("volumeMode", "Filesystem");
+        // The two fields mirror each other. The older one can only name a claim or a snapshot, and is dropped
+        // otherwise.
+        if (spec.Object("dataSourceRef") is { } reference)
+        {
+            if (!reference.Has("namespace")) spec.Default("dataSource", reference.DeepClone());
+        }
+        else if ((spec.Text("dataSource", "apiGroup"), spec.Text("dataSource", "kind"))
+            is ("", "PersistentVolumeClaim") or ("snapshot.storage.k8s.io", "VolumeSnapshot"))
+        {
+            spec["dataSourceRef"] = spec["dataSource"]!.DeepClone();
+        }
+        else spec.Remove("dataSource");
+    }
 
     public override void Admit(JsonObject document, bool isNew, Surroundings others)
     {
@@ -40,12 +56,18 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
         VolumeChecks.AddFinalizer(document, PersistentVolumeClaim.ProtectionFinalizer);
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    public override void ValidateStatus(JsonObject document, FieldErrors errors)
     {
-        var spec = document.Object("spec") ?? [];
-        VolumeChecks.AccessModes(spec, errors);
-        VolumeChecks.Size(spec.At("resources", "requests"), "spec.resources", errors);
-        VolumeChecks.ClassAndMode(spec, errors);
+        var status = ObjectCheck.Of(document, errors).ChildOrEmpty("status");
+        status.NotNegativeAmounts("capacity");
+        status.NotNegativeAmounts("allocatedResources");
+    }
+
+    public override void Warn(JsonObject document, ICollection<string> warnings)
+    {
+        if (document.At("spec", "dataSourceRef") is null) return;
+        if (document.Text("spec", "storageClassName") != "local") return;
+        warnings.Add("spec.dataSourceRef: the local provisioner creates empty volumes; copy the data in a Job");
     }
 
     public override void ValidateUpdate(
@@ -59,7 +81,12 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
             if (!before.Has(field) || (field == "volumeName" && before.Text(field) == "")) after.Restore(field, before);
         }
 
-        if (existing.Text("status", "phase") == "Bound") after.Restore("resources", before);
+        if (existing.Text("status", "phase") == "Bound")
+        {
+            after.Restore("resources", before);
+            after.Restore("volumeAttributesClassName", before);
+        }
+
         if (!JsonNode.DeepEquals(after, before))
         {
             errors.Forbidden("spec", "spec is immutable after creation except resources.requests for bound claims");

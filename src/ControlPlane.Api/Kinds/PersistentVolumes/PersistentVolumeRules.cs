@@ -2,7 +2,6 @@ using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Schemas;
@@ -12,6 +11,8 @@ namespace ControlPlane.Api.Kinds.PersistentVolumes;
 
 internal sealed class PersistentVolumeRules() : KindRules(hasStatus: true)
 {
+    private const string PhaseTime = "lastPhaseTransitionTime";
+
     // What is in the spec besides the source.
     private static readonly ImmutableHashSet<string> Common =
     [
@@ -33,18 +34,31 @@ internal sealed class PersistentVolumeRules() : KindRules(hasStatus: true)
     public override void PrepareForCreate(JsonObject document, in WriteContext context)
     {
         base.PrepareForCreate(document, context);
-        document["status"] = new JsonObject { ["phase"] = "Pending" };
+        document["status"] = new JsonObject { ["phase"] = "Pending", [PhaseTime] = Timestamps.Format(context.Now) };
         VolumeChecks.AddFinalizer(document, PersistentVolume.ProtectionFinalizer);
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    public override void PrepareForUpdate(
+        JsonObject updated, JsonObject existing, string? subresource, in WriteContext context)
+    {
+        base.PrepareForUpdate(updated, existing, subresource, context);
+        var (status, before) = (updated.ObjectOrNew("status"), existing.Object("status") ?? []);
+        if (status.Has(PhaseTime) && status.Text(PhaseTime) != before.Text(PhaseTime)) return;
+        if (status.Text("phase") == before.Text("phase")) status.Restore(PhaseTime, before);
+        else status[PhaseTime] = Timestamps.Format(context.Now);
+    }
+
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         var spec = document.Object("spec") ?? [];
-        VolumeChecks.AccessModes(spec, errors);
+        VolumeChecks.Common(ObjectCheck.Of(document, errors).ChildOrEmpty("spec"));
         if (spec.Count("capacity") == 0) errors.Required("spec.capacity");
         else VolumeChecks.Size(spec["capacity"], "spec.capacity", errors);
-        VolumeChecks.ClassAndMode(spec, errors);
-        Checks.OneOf(spec, "persistentVolumeReclaimPolicy", "spec", errors, "Delete", "Recycle", "Retain");
+        foreach (var (name, _) in (spec.Object("capacity") ?? []).Where(amount => amount.Key != "storage"))
+        {
+            errors.NotSupported("spec.capacity", name, "storage");
+        }
+
         var sources = SourcesOf(spec).ToList();
         if (sources.Count == 0) errors.Required("spec", "must specify a volume type");
         foreach (var more in sources.Skip(1))
@@ -52,22 +66,11 @@ internal sealed class PersistentVolumeRules() : KindRules(hasStatus: true)
             errors.Forbidden($"spec.{more}", "may not specify more than 1 volume type");
         }
 
-        foreach (var source in (ReadOnlySpan<string>)["local", "hostPath"])
-        {
-            if (!spec.Has(source)) continue;
-            if (!spec.TryGetText(out var path, source, "path")) errors.Required($"spec.{source}.path");
-            else if (path.Split('/').Contains(".."))
-            {
-                errors.Invalid($"spec.{source}.path", $"\"{path}\"", "must not contain '..'");
-            }
-        }
-
         if (spec.Text("csi", "driver") == StorageClass.Local) ValidateFolder(spec, errors);
-        if (spec.Object("nodeAffinity", "required") is { } required)
+        if (spec.Has("local") && !spec.Has("nodeAffinity"))
         {
-            PlacementValidation.CheckNodeSelector(required, "spec.nodeAffinity.required", errors);
+            errors.Required("spec.nodeAffinity", "Local volume requires node affinity");
         }
-        else if (spec.Has("local")) errors.Required("spec.nodeAffinity", "Local volume requires node affinity");
     }
 
     public override void ValidateUpdate(

@@ -15,41 +15,41 @@ internal static class VolumeChecks
 
     private const string OnePod = "ReadWriteOncePod";
 
-    public static void AccessModes(JsonObject spec, FieldErrors errors, string path = "spec")
+    public static readonly TypeRule[] All =
+    [
+        new("core.v1.PersistentVolumeClaimSpec", ClaimSpec),
+        new("core.v1.VolumeNodeAffinity", affinity => affinity.Require("required")),
+    ];
+
+    /// <summary>Checks the fields that the specs of volumes and claims share.</summary>
+    public static void Common(ObjectCheck spec)
     {
-        var field = $"{path}.accessModes";
-        var modes = spec.Texts("accessModes");
-        if (modes.Count == 0) errors.Required(field, "at least 1 access mode is required");
-        foreach (var mode in modes)
+        var modes = spec.Value.Texts("accessModes");
+        if (modes.Count == 0) spec.Required("accessModes", "at least 1 access mode is required");
+        foreach (var mode in modes.Where(mode => Abbreviation(mode).Length == 0))
         {
-            if (Abbreviation(mode).Length > 0) continue;
-            errors.NotSupported(
-                field, mode, "ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", OnePod);
+            spec.Errors.NotSupported(
+                spec.PathOf("accessModes"), mode, "ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", OnePod);
         }
 
         if (modes.Count > 1 && modes.Contains(OnePod))
         {
-            errors.Forbidden(field, $"may not use {OnePod} with other access modes");
+            spec.Forbidden("accessModes", $"may not use {OnePod} with other access modes");
+        }
+
+        foreach (var field in (ReadOnlySpan<string>)["storageClassName", "volumeAttributesClassName"])
+        {
+            if (spec.Text(field).Length > 0) spec.Syntax(field, ObjectNames.Dns1123SubdomainProblem);
         }
     }
 
-    /// <summary>A map of quantities that must hold <c>storage</c>.</summary>
+    /// <summary>Checks a map of quantities that must hold <c>storage</c>.</summary>
     public static void Size(JsonNode? amounts, string path, FieldErrors errors)
     {
         if (amounts.At("storage") is not { } size) errors.Required($"{path}[storage]");
         else if (Quantity.TryParse(size.ToString(), out var amount) && !(amount > Quantity.Zero))
         {
             errors.Invalid($"{path}[storage]", Fields.Show(size), "must be greater than zero");
-        }
-    }
-
-    public static void ClassAndMode(JsonObject spec, FieldErrors errors)
-    {
-        Checks.OneOf(spec, "volumeMode", "spec", errors, "Block", "Filesystem");
-        if (spec.TryGetText(out var name, "storageClassName")
-            && ObjectNames.Dns1123SubdomainProblem(name) is { } problem)
-        {
-            errors.Invalid("spec.storageClassName", $"\"{name}\"", problem);
         }
     }
 
@@ -66,6 +66,25 @@ internal static class VolumeChecks
 
     /// <summary>The cell of access modes: <c>RWO,ROX</c>, each once.</summary>
     public static string Short(IEnumerable<string> modes) => string.Join(',', modes.Select(Abbreviation).Distinct());
+
+    private static void ClaimSpec(ObjectCheck spec)
+    {
+        Common(spec);
+        Size(spec.Value.At("resources", "requests"), spec.PathOf("resources"), spec.Errors);
+        foreach (var field in (ReadOnlySpan<string>)["dataSource", "dataSourceRef"])
+        {
+            if (spec.Child(field) is not { } source || source.Text("apiGroup").Length > 0) continue;
+            if (source.Text("kind") == "PersistentVolumeClaim") continue;
+            source.Invalid(
+                "", source.Text("kind"), "must be 'PersistentVolumeClaim' when referencing the default apiGroup");
+        }
+
+        if (spec.CountOf("dataSource", "dataSourceRef") == 2
+            && !JsonNode.DeepEquals(spec.Value["dataSource"], spec.Value["dataSourceRef"]))
+        {
+            spec.Invalid("dataSource", "must match dataSourceRef");
+        }
+    }
 
     private static string Abbreviation(string mode) => mode switch
     {

@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.PodDisruptionBudgets;
@@ -23,7 +24,7 @@ internal sealed class PodDisruptionBudgetRules() : KindRules(hasStatus: true, ha
         };
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         var spec = document.Object("spec") ?? [];
         if (spec.Has("minAvailable") && spec.Has("maxUnavailable"))
@@ -42,6 +43,9 @@ internal sealed class PodDisruptionBudgetRules() : KindRules(hasStatus: true, ha
 
         Checks.OneOf(spec, "unhealthyPodEvictionPolicy", "spec", errors, "IfHealthyBudget", "AlwaysAllow");
     }
+
+    public override void ValidateStatus(JsonObject document, FieldErrors errors) => ObjectCheck.Of(document, errors)
+        .Child("status")?.NotNegative("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods");
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
     [

@@ -33,7 +33,7 @@ internal sealed class PodGroupRules(GroupForm form) : KindRules(hasStatus: true,
             : $"spec.workloadRef: Workload \"{workload}\" has no template \"{template}\" in {form.TemplatesField}");
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         GroupChecks.Validate(document.Object("spec") ?? [], form, "spec", errors);
         if (document.TryGetText(out var parent, "spec", ParentField)

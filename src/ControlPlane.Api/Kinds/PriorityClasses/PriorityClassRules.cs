@@ -44,7 +44,7 @@ internal sealed class PriorityClassRules() : KindRules(hasGeneration: true)
         throw ApiErrors.Forbidden(key.Resource, key.Name, "this is a system priority class and cannot be deleted");
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         var name = document.Text("metadata", "name");
         var value = document.Number("value") ?? 0;

@@ -51,7 +51,7 @@ internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: t
         string? ParentOf(string queue) => others.Find(Queue.Resource, null, queue)?.Text("spec", "parent");
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         if (document.Text("metadata", "name").Length > NameLengthMax) errors.TooLong("metadata.name", NameLengthMax);
         var spec = document.Object("spec") ?? [];

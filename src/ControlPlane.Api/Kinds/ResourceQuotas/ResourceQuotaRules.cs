@@ -4,6 +4,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.ResourceQuotas;
@@ -13,12 +14,12 @@ internal sealed class ResourceQuotaRules() : KindRules(hasStatus: true)
 {
     private static readonly string[] Scopes =
     [
-        "Terminating", "NotTerminating", "BestEffort", "NotBestEffort", "PriorityClass"
+        "Terminating", "NotTerminating", "BestEffort", "NotBestEffort", "PriorityClass", "CrossNamespacePodAffinity",
     ];
 
     public override bool CountsItsNamespace => true;
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         foreach (var (name, value) in document.Object("spec", "hard") ?? [])
         {
@@ -39,6 +40,13 @@ internal sealed class ResourceQuotaRules() : KindRules(hasStatus: true)
         ValidateScopes(document, errors);
     }
 
+    public override void ValidateStatus(JsonObject document, FieldErrors errors)
+    {
+        var status = ObjectCheck.Of(document, errors).ChildOrEmpty("status");
+        status.NotNegativeAmounts("hard");
+        status.NotNegativeAmounts("used");
+    }
+
     public override void ValidateUpdate(
         JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
     {
@@ -49,9 +57,9 @@ internal sealed class ResourceQuotaRules() : KindRules(hasStatus: true)
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
     [
         Cell.Name(document),
-        Cell.Age(document, now),
         Amounts(document, areLimits: false),
         Amounts(document, areLimits: true),
+        Cell.Age(document, now),
     ];
 
     private static void ValidateScopes(JsonObject document, FieldErrors errors)
@@ -77,11 +85,17 @@ internal sealed class ResourceQuotaRules() : KindRules(hasStatus: true)
                     "must be at least one value when `operator` is 'In' or 'NotIn' for scope selector");
             }
 
+            if (!isAboutValues && expression.Count("values") > 0)
+            {
+                errors.Invalid($"{path}.values", Fields.Show(expression["values"]),
+                    "must be no value when `operator` is 'Exists' or 'DoesNotExist' for scope selector");
+            }
+
             if (isAboutValues && expression.Text("scopeName") != "PriorityClass")
             {
                 errors.Invalid(
                     $"{path}.operator", Fields.Show(expression["operator"]),
-                    "must be 'Exist' when scope is any of the fixed ones");
+                    "must be 'Exists' when scope is any of the fixed ones");
             }
         }
 

@@ -29,7 +29,7 @@ internal sealed class SecretRules : KindRules
         }
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         long sizeBytes = 0;
         var data = document.Object("data") ?? [];

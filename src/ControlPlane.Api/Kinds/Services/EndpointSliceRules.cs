@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Services;
@@ -23,22 +24,24 @@ internal sealed class EndpointSliceRules() : KindRules(hasGeneration: true)
         }
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
-        if (!document.TryGetText(out _, "addressType")) errors.Required("addressType");
-        else Checks.OneOf(document, "addressType", "", errors, "FQDN", "IPv4", "IPv6");
-        if (document.Count("endpoints") is > EndpointsMax and var count)
+        var slice = ObjectCheck.Of(document, errors);
+        slice.Require("addressType");
+        slice.AtMost("endpoints", EndpointsMax);
+        slice.UniqueBy("ports", "name");
+        foreach (var port in slice.Items("ports")) EndpointsRules.ValidatePortNames(port);
+        // The controller copies addresses from pods and Endpoints, where they were validated.
+        var isCopy = slice.Text("metadata", "labels", "endpointslice.kubernetes.io/managed-by")
+            == "endpointslice-controller.k8s.io";
+        foreach (var endpoint in slice.Items("endpoints"))
         {
-            errors.TooMany("endpoints", count, EndpointsMax);
-        }
-
-        var endpoints = document.Items("endpoints").ToList();
-        for (var i = 0; i < endpoints.Count; i++)
-        {
-            if (endpoints[i].Count("addresses") == 0)
-            {
-                errors.Required($"endpoints[{i}].addresses", "must contain at least 1 address");
-            }
+            if (endpoint.Count("addresses") == 0) endpoint.Required("addresses", "must contain at least 1 address");
+            endpoint.AtMost("addresses", 100);
+            if (!isCopy) endpoint.Syntax("addresses", AddressRuleOf(endpoint, slice.Text("addressType")));
+            EndpointsRules.ValidateNames(endpoint);
+            ValidateHints(endpoint.Child("hints"), "forZones", ObjectNames.LabelValueProblem);
+            ValidateHints(endpoint.Child("hints"), "forNodes", ObjectNames.Dns1123SubdomainProblem);
         }
     }
 
@@ -58,6 +61,21 @@ internal sealed class EndpointSliceRules() : KindRules(hasGeneration: true)
                 .Select(address => $"{address}").ToList();
         return [Cell.Name(document),
             document.Text("addressType"), Shorten(ports), Shorten(addresses), Cell.Age(document, now)];
+    }
+
+    private static SyntaxRule AddressRuleOf(ObjectCheck endpoint, string addressType) => addressType == "FQDN"
+        ? name => name.TrimEnd('.').Contains('.')
+            ? ObjectNames.Dns1123SubdomainProblem(name.TrimEnd('.'))
+            : "should be a domain with at least two segments separated by dots"
+        : address => EndpointsRules.AddressRuleOf(endpoint)(address)
+            ?? (address.Contains(':') == (addressType == "IPv6") ? null : $"must be an {addressType} address");
+
+    private static void ValidateHints(ObjectCheck? hints, string field, SyntaxRule name)
+    {
+        if (hints is null) return;
+        hints.AtMost(field, 8);
+        hints.UniqueBy(field, "name");
+        foreach (var hint in hints.Items(field)) hint.Syntax("name", name);
     }
 
     private static string Shorten(List<string> items)

@@ -1,7 +1,9 @@
 using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Services;
@@ -18,6 +20,49 @@ internal sealed class EndpointsRules : KindRules
         {
             foreach (var port in subset.Items("ports")) port.DefaultText("protocol", "TCP");
         }
+    }
+
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    {
+        // Servers publish their advertised addresses here, which may be host names or loopback addresses.
+        var isOfServers = document.Text("metadata", "namespace") == "default"
+            && document.Text("metadata", "name") == "kubernetes";
+        foreach (var subset in ObjectCheck.Of(document, errors).Items("subsets"))
+        {
+            if (subset.CountOf("addresses", "notReadyAddresses") == 0)
+            {
+                subset.Required("", "must specify `addresses` or `notReadyAddresses`");
+            }
+
+            foreach (var address in subset.Items("addresses").Concat(subset.Items("notReadyAddresses")))
+            {
+                if (!isOfServers) address.Syntax("ip", AddressRuleOf(address));
+                ValidateNames(address);
+            }
+
+            foreach (var port in subset.Items("ports"))
+            {
+                if (subset.Count("ports") > 1) port.Require("name");
+                port.Port("port");
+                ValidatePortNames(port);
+            }
+        }
+    }
+
+    /// <summary>A pod that runs as a host process has its node's address, which can be a loopback address.</summary>
+    internal static SyntaxRule AddressRuleOf(ObjectCheck endpoint) =>
+        endpoint.Text("targetRef", "kind") == "Pod" ? ValueSyntax.IpAddress : ValueSyntax.RoutableAddress;
+
+    internal static void ValidateNames(ObjectCheck endpoint)
+    {
+        endpoint.Syntax("hostname", ObjectNames.Dns1123LabelProblem);
+        endpoint.Syntax("nodeName", ObjectNames.Dns1123SubdomainProblem);
+    }
+
+    internal static void ValidatePortNames(ObjectCheck port)
+    {
+        if (port.Text("name").Length > 0) port.Syntax("name", ObjectNames.Dns1123LabelProblem);
+        port.Syntax("appProtocol", ObjectNames.QualifiedNameProblem);
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)

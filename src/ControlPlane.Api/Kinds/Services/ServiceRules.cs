@@ -3,6 +3,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Services;
@@ -10,6 +11,8 @@ namespace ControlPlane.Api.Kinds.Services;
 internal sealed class ServiceRules() : KindRules(hasStatus: true)
 {
     public override bool IsDeletionAnsweredWithObject => true;
+
+    public override bool IsCreatedByPut => true;
 
     public override bool HasOwnAddress => true;
 
@@ -23,6 +26,7 @@ internal sealed class ServiceRules() : KindRules(hasStatus: true)
         {
             spec.ObjectOrNew("sessionAffinityConfig").ObjectOrNew("clientIP").Default("timeoutSeconds", 10800);
         }
+        else spec.Remove("sessionAffinityConfig");
 
         spec.DefaultText("type", "ClusterIP");
         foreach (var port in spec.Items("ports"))
@@ -35,12 +39,18 @@ internal sealed class ServiceRules() : KindRules(hasStatus: true)
         }
 
         var type = spec.Text("type");
-        if (type is "NodePort" or "LoadBalancer") spec.DefaultText("externalTrafficPolicy", "Cluster");
+        if (ServiceTypes.IsExternal(spec)) spec.DefaultText("externalTrafficPolicy", "Cluster");
         if (type == "LoadBalancer") spec.Default("allocateLoadBalancerNodePorts", true);
         if (type == "ExternalName") return;
         spec.DefaultText("internalTrafficPolicy", "Cluster");
+        // A headless Service without a selector has no addresses of its own, so it covers both families.
+        var isUnrestricted = spec.Text("clusterIP") == "None" && !spec.Has("selector");
+        spec.DefaultText("ipFamilyPolicy", isUnrestricted ? "RequireDualStack" : "SingleStack");
         spec.Default("ipFamilies", new JsonArray("IPv4"));
-        spec.DefaultText("ipFamilyPolicy", "SingleStack");
+        if (isUnrestricted && spec.Text("ipFamilyPolicy") != "SingleStack" && spec.Texts("ipFamilies") is [var first])
+        {
+            spec.SetTexts("ipFamilies", [first, first == "IPv4" ? "IPv6" : "IPv4"]);
+        }
     }
 
     public override void PrepareForCreate(JsonObject document, in WriteContext context)
@@ -49,31 +59,34 @@ internal sealed class ServiceRules() : KindRules(hasStatus: true)
         document["status"] = new JsonObject { ["loadBalancer"] = new JsonObject() };
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    public override void PrepareForUpdate(
+        JsonObject updated, JsonObject existing, string? subresource, in WriteContext context)
     {
-        var spec = document.Object("spec") ?? [];
-        Checks.OneOf(spec, "type", "spec", errors, "ClusterIP", "ExternalName", "LoadBalancer", "NodePort");
-        Checks.OneOf(spec, "sessionAffinity", "spec", errors, "ClientIP", "None");
-        var isExternalName = spec.Text("type") == "ExternalName";
-        var isHeadless = spec.Text("clusterIP") == "None";
-        if (isExternalName && !spec.TryGetText(out _, "externalName")) errors.Required("spec.externalName");
-        var ports = spec.Items("ports").ToList();
-        if (ports.Count == 0 && !isExternalName && !isHeadless) errors.Required("spec.ports");
-        var names = new HashSet<string>();
-        var numbers = new HashSet<(long?, string?)>();
-        for (var i = 0; i < ports.Count; i++)
-        {
-            CheckPort(ports[i], $"spec.ports[{i}]", ports.Count > 1, names, numbers, errors);
-        }
+        base.PrepareForUpdate(updated, existing, subresource, context);
+        if (subresource is not null) return;
+        ServiceTypes.DropObsoleteFields(updated.ObjectOrNew("spec"), existing.ObjectOrNew("spec"));
     }
+
+    internal override void ValidateKind(JsonObject document, FieldErrors errors) =>
+        ServiceValidation.Validate(ObjectCheck.Of(document, errors).ChildOrEmpty("spec"));
+
+    public override void ValidateStatus(JsonObject document, FieldErrors errors) =>
+        LoadBalancerStatusValidation.Validate(ObjectCheck.Of(document, errors));
 
     public override void ValidateUpdate(
         JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
     {
-        if (existing.TryGetText(out var before, "spec", "clusterIP")
-            && updated.Text("spec", "type") != "ExternalName" && updated.Text("spec", "clusterIP") != before)
+        var (spec, before) = (ObjectCheck.Of(updated, errors).ChildOrEmpty("spec"), existing["spec"]);
+        if (before.Text("clusterIP").Length > 0 && spec.Text("type") != "ExternalName")
         {
-            errors.Invalid("spec.clusterIP", Fields.Show(updated.At("spec", "clusterIP")), "field is immutable");
+            spec.Immutable(before, "clusterIP");
+        }
+
+        if (before.Text("type") != "LoadBalancer" || spec.Text("type") != "LoadBalancer") return;
+        spec.Immutable(before, "loadBalancerClass");
+        if (spec.Has("healthCheckNodePort") && before.At("healthCheckNodePort") is not null)
+        {
+            spec.Immutable(before, "healthCheckNodePort");
         }
     }
 
@@ -102,36 +115,18 @@ internal sealed class ServiceRules() : KindRules(hasStatus: true)
             Cell.Name(document),
             spec.Text("type"),
             Cell.OrNone(spec.Text("clusterIP")),
-            ExternalIp(spec),
+            ExternalIp(spec, document.Items("status", "loadBalancer", "ingress")),
             Ports(spec),
             Cell.Age(document, now),
             Cell.Labels(spec.At("selector")),
         ];
     }
 
-    private static void CheckPort(JsonObject port,
-        string path, bool needsName, HashSet<string> names, HashSet<(long?, string?)> numbers, FieldErrors errors)
-    {
-        if (port.TryGetText(out var name, "name"))
-        {
-            if (!names.Add(name)) errors.Duplicate($"{path}.name", $"\"{name}\"");
-        }
-        else if (needsName)
-        {
-            errors.Required($"{path}.name");
-        }
-
-        if (port.Number("port") is null) errors.Required($"{path}.port");
-        Checks.Port(port, "port", path, errors);
-        Checks.Port(port, "targetPort", path, errors);
-        Checks.OneOf(port, "protocol", path, errors, "SCTP", "TCP", "UDP");
-        if (!numbers.Add((port.Number("port"), port.Text("protocol")))) errors.Duplicate(path, Fields.Show(port));
-    }
-
-    private static string ExternalIp(JsonNode? spec) => spec.Text("type") switch
+    private static string ExternalIp(JsonNode? spec, IEnumerable<JsonObject> ingress) => spec.Text("type") switch
     {
         "ExternalName" => Cell.OrNone(spec.Text("externalName")),
-        "LoadBalancer" => "<pending>",
+        "LoadBalancer" => ingress.Select(point => point.TextOrNull("ip") ?? point.Text("hostname"))
+            .Concat(spec.Texts("externalIPs")).ToList() is { Count: > 0 } all ? string.Join(',', all) : "<pending>",
         _ => spec.At("externalIPs") is JsonArray { Count: > 0 } addresses
             ? string.Join(',', addresses.Select(address => address?.ToString())) : Cell.None,
     };

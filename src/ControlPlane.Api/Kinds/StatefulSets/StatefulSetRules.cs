@@ -2,9 +2,9 @@ using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.StatefulSets;
@@ -25,15 +25,16 @@ internal sealed class StatefulSetRules() : PodSetRules("StatefulSet")
         spec.DefaultText("podManagementPolicy", "OrderedReady");
         spec.Default("revisionHistoryLimit", 10);
         var strategy = spec.ObjectOrNew("updateStrategy");
+        if (strategy.Text("type").Length == 0) strategy.ObjectOrNew("rollingUpdate");
         strategy.DefaultText("type", "RollingUpdate");
-        if (strategy.Text("type") == "RollingUpdate") strategy.ObjectOrNew("rollingUpdate").Default("partition", 0);
+        if (strategy.Text("type") == "RollingUpdate") strategy.Object("rollingUpdate")?.Default("partition", 0);
         var retention = spec.ObjectOrNew("persistentVolumeClaimRetentionPolicy");
         retention.DefaultText("whenDeleted", "Retain");
         retention.DefaultText("whenScaled", "Retain");
         foreach (var claim in spec.Items("volumeClaimTemplates"))
         {
-            claim.DefaultText("apiVersion", "v1");
-            claim.DefaultText("kind", "PersistentVolumeClaim");
+            claim["apiVersion"] = "v1";
+            claim["kind"] = "PersistentVolumeClaim";
             claim.ObjectOrNew("spec").DefaultText("volumeMode", "Filesystem");
             claim.ObjectOrNew("status").DefaultText("phase", "Pending");
         }
@@ -45,14 +46,15 @@ internal sealed class StatefulSetRules() : PodSetRules("StatefulSet")
         document["status"] = new JsonObject { ["replicas"] = 0, ["availableReplicas"] = 0 };
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
-        base.Validate(document, errors);
+        base.ValidateKind(document, errors);
         var spec = document.Object("spec") ?? [];
         Checks.OneOf(spec, "podManagementPolicy", "spec", errors, "OrderedReady", "Parallel");
-        Checks.NotNegative(spec, "revisionHistoryLimit", "spec", errors);
         Checks.NotNegative(spec["ordinals"], "start", "spec.ordinals", errors);
-        ValidateClaims(spec, errors);
+        var check = ObjectCheck.Of(document, errors).ChildOrEmpty("spec");
+        if (check.Text("serviceName").Length > 0) check.Syntax("serviceName", ObjectNames.Dns1123LabelProblem);
+        ValidateClaims(check);
         ValidateStrategy(spec.Object("updateStrategy") ?? [], errors);
     }
 
@@ -76,40 +78,13 @@ internal sealed class StatefulSetRules() : PodSetRules("StatefulSet")
         .. Cell.OfTemplate(document)[..2],
     ];
 
-    // Each pod gets its claims as volumes, in place of volumes of the same names.
-    protected override JsonObject? PodSpecIn(JsonObject spec)
+    private static void ValidateClaims(ObjectCheck spec)
     {
-        var pod = base.PodSpecIn(spec);
-        if (pod is null || spec.Count("volumeClaimTemplates") == 0) return pod;
-        var whole = (JsonObject)pod.DeepClone();
-        var names = spec.Items("volumeClaimTemplates").Select(claim => claim.Text("metadata", "name")).ToHashSet();
-        whole["volumes"] = new JsonArray([
-            .. whole.Items("volumes").Where(volume => !names.Contains(volume.Text("name")))
-                .Select(volume => volume.DeepClone()),
-            .. names.Where(name => name.Length > 0).Select(name => new JsonObject
-            {
-                ["name"] = name,
-                ["persistentVolumeClaim"] = new JsonObject { ["claimName"] = name },
-            }),
-        ]);
-        return whole;
-    }
-
-    // Here rather than when the first claim is made: a set that never gets a pod is worse than a refusal.
-    private static void ValidateClaims(JsonObject spec, FieldErrors errors)
-    {
-        var retention = spec.Object("persistentVolumeClaimRetentionPolicy");
-        Checks.OneOf(retention, "whenDeleted", "spec.persistentVolumeClaimRetentionPolicy", errors, "Retain", "Delete");
-        Checks.OneOf(retention, "whenScaled", "spec.persistentVolumeClaimRetentionPolicy", errors, "Retain", "Delete");
-        var names = new HashSet<string>(StringComparer.Ordinal);
-        var index = 0;
+        spec.Child("persistentVolumeClaimRetentionPolicy")?.OneOf("whenDeleted", "Retain", "Delete");
+        spec.Child("persistentVolumeClaimRetentionPolicy")?.OneOf("whenScaled", "Retain", "Delete");
         foreach (var claim in spec.Items("volumeClaimTemplates"))
         {
-            var path = $"spec.volumeClaimTemplates[{index++}]";
-            if (!claim.TryGetText(out var name, "metadata", "name")) errors.Required($"{path}.metadata.name");
-            else if (!names.Add(name)) errors.Duplicate($"{path}.metadata.name", $"\"{name}\"");
-            VolumeChecks.AccessModes(claim.Object("spec") ?? [], errors, $"{path}.spec");
-            VolumeChecks.Size(claim.At("spec", "resources", "requests"), $"{path}.spec.resources", errors);
+            claim.ChildOrEmpty("metadata").RequireSyntax("name", ObjectNames.Dns1123LabelProblem);
         }
     }
 

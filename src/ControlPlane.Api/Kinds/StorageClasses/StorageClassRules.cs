@@ -19,7 +19,7 @@ internal sealed class StorageClassRules : KindRules
         document.DefaultText("volumeBindingMode", "Immediate");
     }
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         if (!document.TryGetText(out var provisioner, "provisioner")) errors.Required("provisioner");
         else if (ObjectNames.QualifiedNameProblem(provisioner.ToLowerInvariant()) is { } problem)
@@ -29,6 +29,17 @@ internal sealed class StorageClassRules : KindRules
 
         Checks.OneOf(document, "reclaimPolicy", "", errors, "Delete", "Retain");
         Checks.OneOf(document, "volumeBindingMode", "", errors, "Immediate", "WaitForFirstConsumer");
+        var terms = new HashSet<string>(StringComparer.Ordinal);
+        foreach (var term in ObjectCheck.Of(document, errors).Items("allowedTopologies"))
+        {
+            if (term.Require("matchLabelExpressions") && !terms.Add(term.Value.ToJsonString())) term.Duplicate("");
+            term.UniqueBy("matchLabelExpressions", "key");
+            foreach (var requirement in term.Items("matchLabelExpressions"))
+            {
+                requirement.Syntax("key", ObjectNames.QualifiedNameProblem);
+                requirement.Unique("values");
+            }
+        }
     }
 
     public override void ValidateUpdate(

@@ -12,7 +12,7 @@ internal sealed class WorkloadRules() : KindRules(hasGeneration: true)
 {
     private const int TemplatesMax = 8;
 
-    public override void Validate(JsonObject document, FieldErrors errors)
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         var spec = document.Object("spec") ?? [];
         ValidateCounts(spec, "spec", errors);

@@ -1,6 +1,5 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Definitions;
-using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.Api.Resources;
@@ -33,6 +32,7 @@ public class ExamplesTests
             }
             else DocumentReader.Clean(document, resource, FieldValidation.Strict, [], warnings);
             var rules = KindTable.RulesOf(resource);
+            CanonicalForm.Apply(document, resource);
             rules.Default(document);
             var metadata = document["metadata"]!.AsObject();
             metadata["uid"] = "f0f0f0f0-0000-4000-8000-000000000000";
@@ -40,14 +40,12 @@ public class ExamplesTests
             if (resource.IsNamespaced) metadata["namespace"] = "default";
             rules.PrepareForCreate(
                 document, new WriteContext(new(2026, 1, 2, 3, 4, 5, TimeSpan.Zero), metadata["uid"]!.ToString(), "me"));
-            var errors = new FieldErrors();
-            SchemaValidation.Validate(document, resource, errors);
-            rules.Validate(document, errors);
-            Assert.Empty(errors.All);
+            Assert.Empty(ObjectValidation.Validate(document, null, resource, null).All);
 
             // A kind that is only stored says so; nothing else is worth a word.
             rules.Warn(document, warnings);
-            var isOnlyStored = resource.Plural == "services" || resource.Group == "networking.k8s.io";
+            var isOnlyStored = resource.Plural == "services" || resource.Group == "networking.k8s.io"
+                || rules is StoredKindRules;
             Assert.True(warnings.Count == (isOnlyStored ? 1 : 0), string.Join('\n', warnings));
         }
     }

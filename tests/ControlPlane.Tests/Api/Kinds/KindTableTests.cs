@@ -18,15 +18,15 @@ namespace ControlPlane.Tests.Api.Kinds;
 public sealed class KindTableTests
 {
     private static readonly KindRow Toy =
-        new("storage.k8s.io/v1/csistoragecapacities", typeof(ToyKind), new ToyRules());
+        new("rbac.authorization.k8s.io/v1/roles", typeof(ToyKind), new ToyRules());
 
     [Fact]
     public void A_new_kind_needs_a_view_its_rules_and_a_row()
     {
         CheckRow(Toy);
         var registry = new ResourceRegistry(KindTable.Rows.Append(Toy).Select(row => row.Resource));
-        Assert.True(registry.TryFindByUserInput("csistoragecapacity", out var resource));
-        Assert.Equal("/apis/storage.k8s.io/v1/namespaces/a/csistoragecapacities/b", resource.Path("a", "b"));
+        Assert.True(registry.TryFindByUserInput("role", out var resource));
+        Assert.Equal("/apis/rbac.authorization.k8s.io/v1/namespaces/a/roles/b", resource.Path("a", "b"));
 
         var document = (JsonObject)JsonNode.Parse("""{"metadata":{"name":"toy"},"spec":{"wheels":-1}}""")!;
         Toy.Rules.Default(document);
@@ -60,7 +60,7 @@ public sealed class KindTableTests
 internal sealed record ToyKind : IResource<ToyKind>
 {
     public static ResourceDescriptor Resource { get; } =
-        ResourceFacts.Of("storage.k8s.io", "v1", "csistoragecapacities");
+        ResourceFacts.Of("rbac.authorization.k8s.io", "v1", "roles");
 
     public static JsonTypeInfo<ToyKind> TypeInfo { get; } = KindJson.TypeInfo<ToyKind>(new ToyJson());
 

@@ -15,7 +15,7 @@ public sealed class PlainStatusMergeTests
     // Each is wrong for most fields, or needs another spelling, or is a directive.
     private static readonly string[] Odd =
     [
-        "null", "1.5", "-0", "3000000000", "true", "[]", "{}", "[null]", "[{}]", "[1]",
+        "null", "0", "\"\"", "1.5", "-0", "3000000000", "true", "[]", "{}", "[null]", "[{}]", "[1]",
         "\"é\"", "\"a\\nb\"", "\"<+>\"",
         "\"2026-02-30T03:04:05Z\"", "\"2026-01-02T03:04:05.5Z\"", "\"2026-01-02T03:04:05+01:00\"",
         "\"2026-01-02T03:04:60Z\"", "\"2026-01-02 03:04:05Z\"",
@@ -40,10 +40,11 @@ public sealed class PlainStatusMergeTests
             var before = DocumentReader.Parse(stored, []);
             var document = Patch.Apply(PatchKind.StrategicMerge, before, change, Pod.Resource);
             DocumentReader.CleanPatched(document, Pod.Resource, change, FieldValidation.Strict, []);
+            CanonicalForm.Apply(document, Pod.Resource);
             Assert.Equal(Encoding.UTF8.GetString(StoredForm.Encode(document)), Encoding.UTF8.GetString(merged));
         }
 
-        Assert.InRange(mergedCount, rounds / 4, rounds * 3 / 4);
+        Assert.InRange(mergedCount, rounds / 5, rounds * 3 / 4);
     }
 
     [Fact]
@@ -65,7 +66,8 @@ public sealed class PlainStatusMergeTests
     private string Status(double oddShare)
     {
         return Members(
-            ("phase", Text), ("startTime", Time), ("conditions", () => List(Condition)),
+            ("phase", Text), ("startTime", Time), ("observedGeneration", () => $"{_chance.Next(3)}"),
+            ("message", () => _chance.Next(2) == 0 ? "\"\"" : Text()), ("conditions", () => List(Condition)),
             ("podIPs", () => List(() => $$"""{"ip":{{Text()}}}""")), ("containerStatuses", () => List(Container)));
 
         string Condition()

@@ -53,7 +53,7 @@ public sealed class ResourceRegistryTests
     [Fact]
     public void A_kind_that_nothing_acts_on_is_not_offered()
     {
-        Assert.False(Registry.TryFind("flowcontrol.apiserver.k8s.io", "v1", "flowschemas", out _));
+        Assert.False(Registry.TryFind("rbac.authorization.k8s.io", "v1", "roles", out _));
         Assert.True(Registry.TryFind("", "v1", "pods", out var pods));
         Assert.False(pods.HasSubresource("proxy"));
     }

@@ -109,7 +109,8 @@ public sealed class OpenApiDocumentsTests
     {
         var template = Batch["components"]!["schemas"]!["io.k8s.api.core.v1.PodSpec"]!["properties"]!["containers"]!;
         Assert.Equal("name", (string?)template["x-kubernetes-patch-merge-key"]);
-        Assert.Equal("#/components/schemas/io.k8s.api.core.v1.Container", (string?)template["items"]!["$ref"]);
+        Assert.Equal("#/components/schemas/io.k8s.api.core.v1.Container",
+            (string?)template["items"]!["allOf"]![0]!["$ref"]);
     }
 
     [Fact]

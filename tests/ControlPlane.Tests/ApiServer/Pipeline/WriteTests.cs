@@ -272,7 +272,7 @@ public sealed class WriteTests(ServerFixture server) : IClassFixture<ServerFixtu
     {
         var @namespace = await server.NewNamespaceAsync();
         Assert.Equal(
-            200, (await server.SendAsync("PUT", $"/apis/coordination.k8s.io/v1/namespaces/{@namespace}/leases/l",
+            201, (await server.SendAsync("PUT", $"/apis/coordination.k8s.io/v1/namespaces/{@namespace}/leases/l",
                 """{"metadata":{"name":"l"},"spec":{"holderIdentity":"me"}}""")).Code);
         Assert.Equal(
             404, (await server.SendAsync(

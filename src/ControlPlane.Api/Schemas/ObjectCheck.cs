@@ -1,0 +1,243 @@
+using System.Globalization;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Quantities;
+
+namespace ControlPlane.Api.Schemas;
+
+/// <summary>Returns why a string is invalid, or null if it is valid.</summary>
+internal delegate string? SyntaxRule(string value);
+
+/// <summary>A JSON object under validation, with its position in the document. Methods take the name of one of its
+/// fields, or "" for the object itself. A path is formatted only when an error is reported.</summary>
+/// <remarks>Checks of a value pass when the field is absent. Use <see cref="Require"/> for mandatory fields.</remarks>
+internal sealed class ObjectCheck
+{
+    private readonly int _index;
+
+    private ObjectCheck(JsonObject value, ObjectCheck? parent, string name, int index, FieldErrors errors)
+    {
+        Value = value;
+        Parent = parent;
+        Name = name;
+        _index = index;
+        Errors = errors;
+    }
+
+    public JsonObject Value { get; }
+
+    /// <summary>The enclosing object. Null for the document.</summary>
+    public ObjectCheck? Parent { get; }
+
+    /// <summary>The field of <see cref="Parent"/> that holds this object, or the list that it is in.</summary>
+    public string Name { get; }
+
+    public FieldErrors Errors { get; }
+
+    public static ObjectCheck Of(JsonObject document, FieldErrors errors) => new(document, null, "", -1, errors);
+
+    public string PathOf(string field)
+    {
+        var own = Parent is null ? ""
+            : _index < 0 ? Parent.PathOf(Name)
+            : string.Create(CultureInfo.InvariantCulture, $"{Parent.PathOf(Name)}[{_index}]");
+        return own.Length == 0 ? field : field.Length == 0 ? own : $"{own}.{field}";
+    }
+
+    /// <summary>The object in a field. Null: the field is absent.</summary>
+    public ObjectCheck? Child(string field) =>
+        Value[field] is JsonObject child ? new(child, this, field, -1, Errors) : null;
+
+    /// <summary>The object in a field; an absent one is checked as an empty one.</summary>
+    public ObjectCheck ChildOrEmpty(string field) => Child(field) ?? new([], this, field, -1, Errors);
+
+    /// <summary>The object in a map, under a key.</summary>
+    public ObjectCheck Entry(string field, string key, JsonObject entry) =>
+        new(entry, this, $"{field}[{key}]", -1, Errors);
+
+    public IEnumerable<ObjectCheck> Items(string field) => Value[field] is JsonArray items ? ItemsOf(field, items) : [];
+
+    public bool Has(string field) => Value.Has(field);
+
+    public string Text(params ReadOnlySpan<string> path) => Value.Text(path);
+
+    public long? Number(params ReadOnlySpan<string> path) => Value.Number(path);
+
+    public bool IsTrue(params ReadOnlySpan<string> path) => Value.Flag(path) == true;
+
+    public int Count(params ReadOnlySpan<string> path) => Value.Count(path);
+
+    public Quantity? Amount(params ReadOnlySpan<string> path) =>
+        Value.At(path) is { } node && Quantity.TryParse(node.ToString(), out var amount) ? amount : null;
+
+    /// <summary>Counts the fields that are present.</summary>
+    public int CountOf(params ReadOnlySpan<string> fields)
+    {
+        var count = 0;
+        foreach (var field in fields) count += Has(field) ? 1 : 0;
+        return count;
+    }
+
+    public void Required(string field, string detail = "") => Errors.Required(PathOf(field), detail);
+
+    public void Forbidden(string field, string detail) => Errors.Forbidden(PathOf(field), detail);
+
+    public void Invalid(string field, string detail) => Errors.Invalid(PathOf(field), Show(field), detail);
+
+    public void Invalid(string field, JsonNode? value, string detail) =>
+        Errors.Invalid(PathOf(field), Fields.Show(value), detail);
+
+    public void Duplicate(string field) => Errors.Duplicate(PathOf(field), Show(field));
+
+    public void NotFound(string field) => Errors.NotFound(PathOf(field), Show(field));
+
+    /// <summary>Reports each field that is absent, an empty string or an empty list.</summary>
+    /// <returns>True: all are present.</returns>
+    public bool Require(params ReadOnlySpan<string> fields)
+    {
+        var isComplete = true;
+        foreach (var field in fields)
+        {
+            if (Value[field] is not (null or JsonArray { Count: 0 }) && Value.TextOrNull(field) != "") continue;
+            Required(field);
+            isComplete = false;
+        }
+
+        return isComplete;
+    }
+
+    /// <summary>Checks a string, or each string of a list.</summary>
+    public void Syntax(string field, SyntaxRule rule)
+    {
+        if (Value[field] is JsonArray items)
+        {
+            for (var i = 0; i < items.Count; i++)
+            {
+                if (rule(items[i].Text()) is { } problem) Invalid($"{field}[{i}]", items[i], problem);
+            }
+        }
+        else if (Value.TextOrNull(field) is { } text && rule(text) is { } problem) Invalid(field, problem);
+    }
+
+    public void RequireSyntax(string field, SyntaxRule rule)
+    {
+        if (Require(field)) Syntax(field, rule);
+    }
+
+    /// <summary>Checks a string, or each string of a list, against a closed set.</summary>
+    public void OneOf(string field, params ReadOnlySpan<string> supported)
+    {
+        if (Value[field] is JsonArray items)
+        {
+            for (var i = 0; i < items.Count; i++)
+            {
+                if (supported.Contains(items[i].Text())) continue;
+                Errors.NotSupported(PathOf($"{field}[{i}]"), items[i].Text(), supported);
+            }
+        }
+        else if (Value.TextOrNull(field) is { } text && !supported.Contains(text))
+        {
+            Errors.NotSupported(PathOf(field), text, supported);
+        }
+    }
+
+    /// <summary>Checks a number, or each number of a list. Both bounds are inclusive.</summary>
+    public void Between(string field, long min, long max)
+    {
+        if (Value[field] is JsonArray items)
+        {
+            for (var i = 0; i < items.Count; i++)
+            {
+                if (items[i].Number() < min || items[i].Number() > max) Invalid($"{field}[{i}]", items[i], Problem());
+            }
+        }
+        else if (Number(field) < min || Number(field) > max) Invalid(field, Problem());
+
+        string Problem() => $"must be between {min} and {max}, inclusive";
+    }
+
+    public void NotNegative(params ReadOnlySpan<string> fields)
+    {
+        foreach (var field in fields)
+        {
+            if (Number(field) < 0) Invalid(field, "must be greater than or equal to 0");
+        }
+    }
+
+    public void Positive(string field)
+    {
+        if (Number(field) <= 0) Invalid(field, "must be greater than zero");
+    }
+
+    /// <summary>Checks that no quantity in a map is negative.</summary>
+    public void NotNegativeAmounts(string field)
+    {
+        foreach (var (name, value) in Value.Object(field) ?? [])
+        {
+            if (Amount(field, name) is not { IsNegative: true }) continue;
+            Invalid($"{field}[{name}]", value, "must be greater than or equal to 0");
+        }
+    }
+
+    /// <summary>Limits the items of a list or map, or the characters of a string.</summary>
+    public void AtMost(string field, int max)
+    {
+        if (Count(field) > max) Errors.TooMany(PathOf(field), Count(field), max);
+        else if (Text(field).Length > max) Errors.TooLong(PathOf(field), max);
+    }
+
+    /// <summary>Checks that the strings of a list differ.</summary>
+    public void Unique(string field)
+    {
+        if (Value[field] is not JsonArray { Count: > 1 } items) return;
+        var seen = new HashSet<string>(StringComparer.Ordinal);
+        for (var i = 0; i < items.Count; i++)
+        {
+            if (!seen.Add(items[i].Text())) Errors.Duplicate(PathOf($"{field}[{i}]"), Fields.Show(items[i]));
+        }
+    }
+
+    /// <summary>Checks that the objects of a list differ in a string field, where it is present.</summary>
+    public void UniqueBy(string field, string key)
+    {
+        if (Count(field) < 2) return;
+        var seen = new HashSet<string>(StringComparer.Ordinal);
+        foreach (var item in Items(field))
+        {
+            if (item.Value.TextOrNull(key) is { } text && !seen.Add(text)) item.Duplicate(key);
+        }
+    }
+
+    public void Labels(string field)
+    {
+        if (Value[field] is JsonObject labels) MetadataValidation.ValidateLabels(labels, PathOf(field), Errors);
+    }
+
+    public void Annotations(string field)
+    {
+        if (Value[field] is JsonObject values) MetadataValidation.ValidateAnnotations(values, PathOf(field), Errors);
+    }
+
+    /// <summary>Reports each field that differs from the stored object's.</summary>
+    public void Immutable(JsonNode? stored, params ReadOnlySpan<string> fields)
+    {
+        foreach (var field in fields)
+        {
+            if (!JsonNode.DeepEquals(Value[field], stored.At(field))) Invalid(field, "field is immutable");
+        }
+    }
+
+    private IEnumerable<ObjectCheck> ItemsOf(string field, JsonArray items)
+    {
+        for (var i = 0; i < items.Count; i++)
+        {
+            if (items[i] is JsonObject item) yield return new(item, this, field, i, Errors);
+        }
+    }
+
+    // Objects are abbreviated: they can be large, and their path identifies them.
+    private string Show(string field) => (field.Length == 0 ? Value : Value[field]) is var node
+        && node?.GetValueKind() == JsonValueKind.Object ? "{…}" : Fields.Show(node);
+}
