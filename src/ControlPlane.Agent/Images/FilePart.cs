@@ -2,11 +2,9 @@ using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Images;
 
-/// <summary>A part of a file as a stream of its own.</summary>
-internal sealed class FilePart(string path, long start, long sizeBytes) : Stream
+/// <summary>A part of a file as a stream of its own. The caller keeps the file open.</summary>
+internal sealed class FilePart(SafeFileHandle file, long start, long sizeBytes) : Stream
 {
-    private readonly SafeFileHandle _file = File.OpenHandle(path);
-
     public override bool CanRead => true;
 
     public override bool CanSeek => true;
@@ -20,7 +18,7 @@ internal sealed class FilePart(string path, long start, long sizeBytes) : Stream
     public override int Read(Span<byte> buffer)
     {
         var wanted = (int)Math.Min(buffer.Length, Math.Max(0, sizeBytes - Position));
-        var count = wanted == 0 ? 0 : RandomAccess.Read(_file, buffer[..wanted], start + Position);
+        var count = wanted == 0 ? 0 : RandomAccess.Read(file, buffer[..wanted], start + Position);
         Position += count;
         return count;
     }
@@ -41,10 +39,4 @@ internal sealed class FilePart(string path, long start, long sizeBytes) : Stream
     public override void SetLength(long value) => throw new NotSupportedException();
 
     public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
-
-    protected override void Dispose(bool disposing)
-    {
-        if (disposing) _file.Dispose();
-        base.Dispose(disposing);
-    }
 }

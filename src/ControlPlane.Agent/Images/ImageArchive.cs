@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using ControlPlane.Agent.Layers;
+using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Images;
 
@@ -15,15 +16,20 @@ internal sealed class ImageArchive
 
     /// <summary>The files of an archive; null for a folder.</summary>
     private readonly Dictionary<string, Place>? _places;
+    private readonly SafeFileHandle? _file;
 
+    /// <summary>Reads a directory.</summary>
+    public ImageArchive(string path) => _path = path;
+
+    /// <summary>Reads a tar file.</summary>
+    /// <param name="path">Its name in messages.</param>
+    /// <param name="file">Uncompressed. The caller keeps it open.</param>
     /// <exception cref="InvalidDataException">It is a damaged archive.</exception>
-    public ImageArchive(string path)
+    public ImageArchive(string path, FileStream file)
     {
-        _path = path;
-        if (Directory.Exists(path)) return;
+        (_path, _file) = (path, file.SafeFileHandle);
         _places = new(StringComparer.Ordinal);
         var links = new Dictionary<string, string>(StringComparer.Ordinal);
-        using var file = File.OpenRead(path);
         var archive = new LayerReader(file);
         while (archive.Next() is { } entry)
         {
@@ -50,7 +56,7 @@ internal sealed class ImageArchive
     public async Task<IReadOnlyList<StoredImage>> LoadAsync(
         ImageStore store, ImageReference? name, CancellationToken cancellationToken)
     {
-        var found = Has("manifest.json") ? Saved() : Has("index.json") ? Laid("index.json")
+        var found = Has("manifest.json") ? Saved() : Has("index.json") ? await LaidAsync()
             : throw new InvalidDataException(
                 $"{_path} is neither an archive of `docker save` nor an OCI layout: it has no manifest.json and no "
                     + "index.json");
@@ -60,10 +66,16 @@ internal sealed class ImageArchive
             var names = image.Names.IsEmpty && name is not null ? [name] : image.Names;
             if (names.IsEmpty) throw new InvalidDataException($"an image in {_path} has no name: give one with --name");
             var config = Read(image.Config);
+            var parsed = ImageConfig.Parse(config);
+            if (parsed.Layers.Count() != image.Layers.Length)
+            {
+                throw new InvalidDataException($"{names[0]} in {_path} is damaged: its two lists of layers differ");
+            }
+
             foreach (var one in names)
             {
                 loaded.Add(await store.AddAsync(one, image.Digest ?? ContentDigest.Of(config),
-                    ImageConfig.Parse(config), image.Layers.Sum(SizeOf),
+                    parsed, image.Layers.Sum(SizeOf),
                     (index, _) => Task.FromResult(Open(image.Layers[index])), cancellationToken, isLoaded: true));
             }
         }
@@ -73,30 +85,31 @@ internal sealed class ImageArchive
 
     private IEnumerable<Found> Saved() =>
         ImageJson.Read(Read("manifest.json"), ImageJson.Default.ImmutableArraySavedImage, "list").Select(
-            image => new Found([.. (image.Names.IsDefault ? [] : image.Names).Select(Parse)], null, image.Config,
-                image.Layers.IsDefault ? [] : image.Layers));
+            image => new Found([.. (image.Names.IsDefault ? [] : image.Names).Select(Parse)], null,
+                image.Config ?? throw Missing("Config in manifest.json"), image.Layers.IsDefault ? [] : image.Layers));
 
-    private IEnumerable<Found> Laid(string index)
+    private async Task<IEnumerable<Found>> LaidAsync()
     {
-        foreach (var listed in ImageManifest.Parse(Read(index)).Manifests)
+        var (index, host) = (ImageManifest.Parse(Read("index.json")), ImagePlatform.OfHost);
+        var found = new List<Found>();
+        foreach (var listed in index.CandidatesFor(host))
         {
-            var manifest = ImageManifest.Parse(Checked(listed));
-            var chosen = listed;
-            if (manifest.IsIndex)
-            {
-                chosen = manifest.ChooseFor(ImageManifest.Architecture);
-                manifest = ImageManifest.Parse(Checked(chosen));
-            }
-
-            if (manifest.Config is null) throw new InvalidDataException($"manifest {chosen.Digest} has no config");
+            var manifest = await ImageManifest.Parse(Checked(listed))
+                .ResolveAsync(host, entry => Task.FromResult(ImageManifest.Parse(Checked(entry))));
+            var config = manifest.RequireConfig();
             var text = listed.Annotations?.GetValueOrDefault(WholeNameAnnotation)
                 ?? listed.Annotations?.GetValueOrDefault(NameAnnotation);
             // A tag alone, such as "1.2", is no name.
             ImmutableArray<ImageReference> names = text is not null && text.AsSpan().ContainsAny('/', ':')
                 ? [Parse(text)] : [];
-            _ = Checked(manifest.Config);
-            yield return new(names, chosen.Content, BlobOf(manifest.Config), [.. manifest.Layers.Select(BlobOf)]);
+            _ = Checked(config);
+
+            // Variants of one image share a name, and the best came first.
+            if (listed.Platform is not null && found.Any(other => other.Names.SequenceEqual(names))) continue;
+            found.Add(new(names, listed.Content, BlobOf(config), [.. manifest.Layers.Select(BlobOf)]));
         }
+
+        return found.Count > 0 ? found : throw ImageManifest.NoImageFor(host, [index]);
     }
 
     private byte[] Checked(ContentDescriptor content)
@@ -146,7 +159,7 @@ internal sealed class ImageArchive
         }
 
         return _places.TryGetValue(Inside(name), out var place)
-            ? new FilePart(_path, place.At, place.SizeBytes) : throw Missing(name);
+            ? new FilePart(_file!, place.At, place.SizeBytes) : throw Missing(name);
     }
 
     private InvalidDataException Missing(string name) => new($"{_path} is not whole: it has no {name}");

@@ -30,7 +30,7 @@ public sealed partial record ImageReference(string Registry, string Repository, 
         string? tag = null;
         var colon = name.LastIndexOf(':');
         if (colon > name.LastIndexOf('/')) (name, tag) = (name[..colon], name[(colon + 1)..]);
-        if (registry is "index.docker.io" or "registry-1.docker.io") registry = DockerHub;
+        registry = NormalizeRegistry(registry);
         if (registry == DockerHub && !name.Contains('/')) name = $"library/{name}";
 
         if (!Host().IsMatch(registry)) throw Invalid(text, $"\"{registry}\" is not a host");
@@ -46,6 +46,10 @@ public sealed partial record ImageReference(string Registry, string Repository, 
 
         return new(registry, name, tag ?? (digest is null ? LatestTag : null), digest);
     }
+
+    /// <summary>Maps the aliases of Docker Hub to <see cref="DockerHub"/>.</summary>
+    internal static string NormalizeRegistry(string host) =>
+        host is "index.docker.io" or "registry-1.docker.io" ? DockerHub : host;
 
     /// <summary>The whole name: registry, repository, tag and digest.</summary>
     public override string ToString() =>

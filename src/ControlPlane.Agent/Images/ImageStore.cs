@@ -27,6 +27,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
     private static readonly TimeSpan UnusedMin = TimeSpan.FromMinutes(2);
 
     private readonly string _root = Path.Combine(Path.GetFullPath(data), "images");
+    private readonly StagedLayers _staged = new(time);
 
     /// <summary>The folder of all layers.</summary>
     public string Layers => Path.Combine(_root, "layers");
@@ -57,8 +58,26 @@ internal sealed class ImageStore(string data, TimeProvider time)
     private static bool IsOn(string folder, string fileSystem) =>
         new DriveInfo(folder).DriveFormat.StartsWith(fileSystem, StringComparison.Ordinal);
 
-    /// <summary>The image of a name, or null.</summary>
-    public StoredImage? Find(ImageReference name) => Load(FileOf(name.ToString()));
+    /// <summary>The image of a name, or null. A name with a digest also finds what was pulled by a tag.</summary>
+    public StoredImage? Find(ImageReference name) => Load(FileOf(name.ToString()))
+        ?? (name.Digest is null ? null : All().FirstOrDefault(image => image.Id == $"{name with { Tag = null }}"));
+
+    /// <summary>The indexes of an image's layers that would have to be downloaded.</summary>
+    public IReadOnlyList<int> MissingLayers(ImageConfig config)
+    {
+        var slots = FoldersOf([.. config.Layers]).Select(_staged.Acquire).ToList();
+        var missing = Enumerable.Range(0, slots.Count).Where(index => IsMissing(slots[index])).ToList();
+        foreach (var slot in slots) _staged.Release(slot, retain: true);
+        return missing;
+    }
+
+    /// <summary>A file on the layers' disk that is deleted when it is closed.</summary>
+    public FileStream CreateTemporaryFile()
+    {
+        Directory.CreateDirectory(Incoming);
+        return new(Path.Combine(Incoming, $"{Guid.NewGuid():n}"), FileMode.CreateNew, FileAccess.ReadWrite,
+            FileShare.None, 1, FileOptions.DeleteOnClose);
+    }
 
     /// <summary>Whether all layers of an image are here.</summary>
     public bool IsWhole(StoredImage image) =>
@@ -69,7 +88,8 @@ internal sealed class ImageStore(string data, TimeProvider time)
         [.. Directory.EnumerateFiles(Names, "*.json").Select(Load).OfType<StoredImage>()
             .OrderBy(image => image.Name, StringComparer.Ordinal)];
 
-    /// <summary>Adds an image. Layers that are here already are not opened.</summary>
+    /// <summary>Adds an image. Layers that are here already are not opened, nor are those that a concurrent call or a
+    /// recent failed pull has unpacked.</summary>
     /// <param name="name">A name that another image had goes over to this one.</param>
     /// <param name="digest">The identity of the image.</param>
     /// <param name="open">Opens a layer by its index, packed or not. The caller's stream must be able to go
@@ -88,34 +108,27 @@ internal sealed class ImageStore(string data, TimeProvider time)
         var image = new StoredImage(
             name.ToString(), digest.ToString(), sizeBytes, time.GetUtcNow(), folders, config.Program,
             isLoaded);
-        var unpacked = new Part?[folders.Length];
+        var slots = folders.Select(_staged.Acquire).ToList();
         var parallel = new ParallelOptions
         {
             MaxDegreeOfParallelism = ParallelLayers,
             CancellationToken = cancellationToken,
         };
+        var isComplete = false;
         try
         {
             // Again when `image prune` took a layer away meanwhile.
-            while (!TryKeep(image, unpacked))
+            while (!(isComplete = TryKeep(image, slots)))
             {
-                var missing = Enumerable.Range(0, folders.Length).Where(
-                    index => unpacked[index] is null && !Directory.Exists(Path.Combine(Layers, folders[index])));
-                await Parallel.ForEachAsync(missing, parallel,
-                    async (index, stop) =>
-                    {
-                        await using var packed = await open(index, stop);
-                        var folder = Path.Combine(Incoming, $"{folders[index]}-{Guid.NewGuid():n}");
-                        unpacked[index] = new(folder, []);
-                        unpacked[index] = new(folder, Unpack(packed, folder, contents[index]));
-                    });
+                await Parallel.ForAsync(0, slots.Count, parallel,
+                    (index, stop) => StageAsync(slots[index], contents[index], () => open(index, stop), stop));
             }
 
             return image;
         }
         finally
         {
-            foreach (var left in unpacked.OfType<Part>()) FolderRemoval.Delete(left.Folder);
+            foreach (var slot in slots) _staged.Release(slot, retain: !isComplete && !isLoaded);
         }
     }
 
@@ -202,6 +215,32 @@ internal sealed class ImageStore(string data, TimeProvider time)
         return folders.MoveToImmutable();
     }
 
+    // In this order: a staged layer is moved into the store first, and forgotten then.
+    private bool IsMissing(StagedLayers.Slot slot) =>
+        slot.Content is null && !Directory.Exists(Path.Combine(Layers, slot.Layer));
+
+    private async ValueTask StageAsync(
+        StagedLayers.Slot slot, ContentDigest expected, Func<Task<Stream>> open, CancellationToken cancellationToken)
+    {
+        await slot.Gate.WaitAsync(cancellationToken);
+        var folder = Path.Combine(Incoming, $"{slot.Layer}-{Guid.NewGuid():n}");
+        try
+        {
+            if (!IsMissing(slot)) return;
+            await using var packed = await open();
+            slot.Content = new(folder, Unpack(packed, folder, expected));
+        }
+        catch
+        {
+            FolderRemoval.Delete(folder);
+            throw;
+        }
+        finally
+        {
+            slot.Gate.Release();
+        }
+    }
+
     private static IReadOnlyCollection<string> Unpack(Stream packed, string folder, ContentDigest expected)
     {
         using var content = new LayerContent(packed);
@@ -213,10 +252,11 @@ internal sealed class ImageStore(string data, TimeProvider time)
     }
 
     /// <summary>Moves new layers to their places and writes the name. False: a layer is missing.</summary>
-    private bool TryKeep(StoredImage image, Part?[] unpacked)
+    private bool TryKeep(StoredImage image, List<StagedLayers.Slot> slots)
     {
         string PlaceOf(int index) => Path.Combine(Layers, image.Layers[index]);
         using var held = FolderLock.Take(_root);
+        var unpacked = slots.Select(slot => slot.Content).ToArray();
         var isHere = image.Layers.Select(layer => Directory.Exists(Path.Combine(Layers, layer))).ToList();
         if (Enumerable.Range(0, unpacked.Length).Any(index => !isHere[index] && unpacked[index] is null)) return false;
 
@@ -236,7 +276,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
             // An image may have one layer twice.
             if (isHere[index] || Directory.Exists(PlaceOf(index))) continue;
             Directory.Move(unpacked[index]!.Folder, PlaceOf(index));
-            unpacked[index] = null;
+            slots[index].Content = null;
         }
 
         var file = FileOf(image.Name);
@@ -246,7 +286,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
         return true;
     }
 
-    private static void AdoptFromBelow(Part part, IEnumerable<string> below)
+    private static void AdoptFromBelow(StagedLayer part, IEnumerable<string> below)
     {
         if (part.Undescribed.Count == 0) return;
         using var writer = new LayerWriter(part.Folder);
@@ -282,7 +322,4 @@ internal sealed class ImageStore(string data, TimeProvider time)
     private string FileOf(string name) =>
         Path.Combine(Names, string.Create(CultureInfo.InvariantCulture,
             $"{ContentDigest.Of(Encoding.UTF8.GetBytes(name)).Hex}.json"));
-
-    /// <summary>A layer that was unpacked and is not in its place yet.</summary>
-    private sealed record Part(string Folder, IReadOnlyCollection<string> Undescribed);
 }

@@ -1,29 +1,13 @@
-using System.IO.Compression;
 using System.Security.Cryptography;
 
 namespace ControlPlane.Agent.Layers;
 
 /// <summary>A layer's archive as it was before it was compressed. It counts into a SHA-256 what is read.</summary>
-internal sealed class LayerContent : Stream
+/// <param name="packed">See <see cref="Decompression.Open"/>.</param>
+internal sealed class LayerContent(Stream packed) : Stream
 {
-    private readonly Stream _plain;
+    private readonly Stream _plain = Decompression.Open(packed);
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-
-    /// <param name="packed">Gzip, zstd or plain: its first bytes tell, as media types are often wrong.</param>
-    public LayerContent(Stream packed)
-    {
-        var head = new byte[4];
-        var count = packed.ReadAtLeast(head, head.Length, throwOnEndOfStream: false);
-        packed.Position -= count;
-        _plain = head switch
-        {
-            [0x1f, 0x8b, ..] => new GZipStream(packed, CompressionMode.Decompress),
-            // The second form is a frame that is passed over, and may come first.
-            [0x28, 0xb5, 0x2f, 0xfd] or [>= 0x50 and <= 0x5f, 0x2a, 0x4d, 0x18] =>
-                new ZstdSharp.DecompressionStream(packed, leaveOpen: false),
-            _ => packed,
-        };
-    }
 
     public override bool CanRead => true;
 
@@ -53,7 +37,7 @@ internal sealed class LayerContent : Stream
 
     public override int Read(Span<byte> buffer)
     {
-        var count = _plain.Read(buffer);
+        var count = Decompression.Read(_plain, buffer);
         _hash.AppendData(buffer[..count]);
         return count;
     }

@@ -25,8 +25,11 @@ internal sealed record LayerEntry(LayerEntryKind Kind, string Name)
 
     public long Group { get; init; }
 
-    /// <summary>The size of the content that follows; 0 for all but files.</summary>
+    /// <summary>The size of a file, with its holes; 0 for all but files.</summary>
     public long SizeBytes { get; init; }
+
+    /// <summary>The parts of a sparse file that the content fills. Null: the content is the whole file.</summary>
+    public IReadOnlyList<SparseSegment>? Segments { get; init; }
 
     /// <summary>Time of the last change, in seconds since 1970.</summary>
     public long Seconds { get; init; }

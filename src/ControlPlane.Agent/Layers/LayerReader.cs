@@ -17,6 +17,7 @@ internal sealed class LayerReader(Stream archive)
     private const long SizeMaxBytes = 1L << 50;
 
     private const string AttributePrefix = "SCHILY.xattr.";
+    private const string SparseMapKey = "GNU.sparse.map";
 
     private readonly byte[] _block = new byte[BlockBytes];
     private readonly Dictionary<string, byte[]> _global = new(StringComparer.Ordinal);
@@ -27,7 +28,11 @@ internal sealed class LayerReader(Stream archive)
     /// <exception cref="InvalidDataException">The archive is damaged, or of a kind that is not read here.</exception>
     public LayerEntry? Next()
     {
-        Skip(_contentLeft + _padding);
+        Skip(_contentLeft);
+
+        // Some builders end a layer right after its last file, without padding.
+        if (_padding > 0 && archive.ReadByte() < 0) return null;
+        Skip(_padding - 1);
         _contentLeft = _padding = 0;
         var extended = new Dictionary<string, byte[]>(_global, StringComparer.Ordinal);
         string? longName = null, longTarget = null;
@@ -67,10 +72,11 @@ internal sealed class LayerReader(Stream archive)
 
         // GNU's own format has times where ustar has the first part of the name.
         var prefix = isUstar && _block[262] == 0 ? Text(345, 155) : "";
-        var name = TextOf(extended, "path") ?? longName ?? (prefix.Length > 0 ? $"{prefix}/" : "") + Text(0, 100);
+        var name = TextOf(extended, "GNU.sparse.name") ?? TextOf(extended, "path") ?? longName
+            ?? (prefix.Length > 0 ? $"{prefix}/" : "") + Text(0, 100);
         var kind = type switch
         {
-            '0' or '\0' or '7' => name.EndsWith('/') ? LayerEntryKind.Folder : LayerEntryKind.File,
+            '0' or '\0' or '7' or 'S' => name.EndsWith('/') ? LayerEntryKind.Folder : LayerEntryKind.File,
             '1' => LayerEntryKind.HardLink,
             '2' => LayerEntryKind.SymbolicLink,
             '3' => LayerEntryKind.CharacterDevice,
@@ -79,17 +85,12 @@ internal sealed class LayerReader(Stream archive)
             '6' => LayerEntryKind.NamedPipe,
             _ => throw new InvalidDataException($"archive: entry {name} is of type '{type}', which is not read here"),
         };
-        if (extended.Keys.Any(key => key.StartsWith("GNU.sparse.", StringComparison.Ordinal)))
-        {
-            throw new InvalidDataException($"archive: {name} is a sparse file; make the layer without --sparse");
-        }
-
         var size = NumberOf(extended, "size") ?? Number(124, 12);
         if (size is < 0 or > SizeMaxBytes) throw new InvalidDataException($"archive: {name} has {size} bytes");
         _contentLeft = kind == LayerEntryKind.File ? size : 0;
         _padding = -_contentLeft & (BlockBytes - 1);
         var (seconds, nanoseconds) = TimeOf(extended) ?? (Number(136, 12), 0);
-        return new(kind, name)
+        var entry = new LayerEntry(kind, name)
         {
             Target = TextOf(extended, "linkpath") ?? longTarget ?? Text(157, 100),
             Mode = (int)(Number(100, 8) & 0xfff),
@@ -104,7 +105,62 @@ internal sealed class LayerReader(Stream archive)
                 .Where(pair => pair.Key.StartsWith(AttributePrefix, StringComparison.Ordinal))
                 .Select(pair => KeyValuePair.Create(pair.Key[AttributePrefix.Length..], pair.Value))],
         };
+        return kind != LayerEntryKind.File ? entry
+            : type == 'S' ? ReadGnuSparse(entry) : ReadPaxSparse(entry, extended);
     }
+
+    /// <summary>GNU's own format: the map is in the header, and continues in blocks after it.</summary>
+    private LayerEntry ReadGnuSparse(LayerEntry entry)
+    {
+        const int numberBytes = 12;
+        var (size, numbers) = (Number(483, numberBytes), new List<long>());
+        for (var (at, end) = (386, 482); ; (at, end) = (0, 504))
+        {
+            for (; at < end && _block[at] != 0; at += numberBytes) numbers.Add(Number(at, numberBytes));
+            if (_block[end] == 0) return WithMap(entry, numbers, size);
+            if (numbers.Count > 2 * SparseMap.SegmentsMax) throw SparseMap.Damaged(entry.Name);
+            if (archive.ReadAtLeast(_block, BlockBytes, throwOnEndOfStream: false) < BlockBytes) throw Cut();
+        }
+    }
+
+    /// <summary>The pax formats: 0.0 and 0.1 have the map in the extended header, 1.0 before the content.</summary>
+    private LayerEntry ReadPaxSparse(LayerEntry entry, Dictionary<string, byte[]> extended)
+    {
+        if ((NumberOf(extended, "GNU.sparse.realsize") ?? NumberOf(extended, "GNU.sparse.size")) is not { } size)
+        {
+            return entry;
+        }
+
+        if (NumberOf(extended, "GNU.sparse.major") != 1)
+        {
+            var map = TextOf(extended, SparseMapKey)?.Split(',') ?? [];
+            return WithMap(entry, [.. map.Select(text => SparseMap.ParseNumber(entry.Name, text))], size);
+        }
+
+        var count = ReadMapLine(entry.Name);
+        if (count > SparseMap.SegmentsMax) throw SparseMap.Damaged(entry.Name);
+        var numbers = new List<long>();
+        while (numbers.Count < 2 * count) numbers.Add(ReadMapLine(entry.Name));
+        var padding = Math.Min(_contentLeft, (_contentLeft - entry.SizeBytes) & (BlockBytes - 1));
+        Skip(padding);
+        _contentLeft -= padding;
+        return WithMap(entry, numbers, size);
+    }
+
+    private long ReadMapLine(string name)
+    {
+        Span<byte> line = stackalloc byte[24];
+        for (var length = 0; length < line.Length && Read(line.Slice(length, 1)) == 1; length++)
+        {
+            if (line[length] == '\n') return SparseMap.ParseNumber(name, Encoding.Latin1.GetString(line[..length]));
+        }
+
+        throw SparseMap.Damaged(name);
+    }
+
+    private LayerEntry WithMap(LayerEntry entry, List<long> numbers, long size) => size is >= 0 and <= SizeMaxBytes
+        ? entry with { SizeBytes = size, Segments = SparseMap.Of(entry.Name, numbers, _contentLeft, size) }
+        : throw SparseMap.Damaged(entry.Name);
 
     private static long Owner(string name, long number) => number is >= 0 and < uint.MaxValue
         ? number : throw new InvalidDataException($"archive: {name} belongs to user or group {number}");
@@ -124,9 +180,19 @@ internal sealed class LayerReader(Stream archive)
 
     private void CheckSum()
     {
-        var sum = 0;
-        for (var i = 0; i < BlockBytes; i++) sum += i is >= 148 and < 156 ? ' ' : _block[i];
-        if (sum != Number(148, 8)) throw new InvalidDataException("archive: the checksum of a header is wrong");
+        // Some old programs add the bytes as signed numbers.
+        var (unsigned, signed) = (0, 0);
+        for (var i = 0; i < BlockBytes; i++)
+        {
+            var value = i is >= 148 and < 156 ? (byte)' ' : _block[i];
+            (unsigned, signed) = (unsigned + value, signed + (sbyte)value);
+        }
+
+        var stated = Number(148, 8);
+        if (stated != unsigned && stated != signed)
+        {
+            throw new InvalidDataException("archive: the checksum of a header is wrong");
+        }
     }
 
     private void Skip(long count)
@@ -154,7 +220,7 @@ internal sealed class LayerReader(Stream archive)
         }
 
         value = 0;
-        foreach (var digit in field.Trim((byte)' '))
+        foreach (var digit in field.Trim(" \0"u8))
         {
             if (digit == 0) break;
             if (digit is < (byte)'0' or > (byte)'7') throw new InvalidDataException("archive: a number is not octal");
@@ -173,7 +239,7 @@ internal sealed class LayerReader(Stream archive)
     }
 
     private static string? TextOf(Dictionary<string, byte[]> extended, string key) =>
-        extended.TryGetValue(key, out var value) ? Encoding.Latin1.GetString(value) : null;
+        extended.TryGetValue(key, out var value) && value.Length > 0 ? Encoding.Latin1.GetString(value) : null;
 
     private static long? NumberOf(Dictionary<string, byte[]> extended, string key) =>
         TextOf(extended, key) is not { } text ? null
@@ -196,6 +262,7 @@ internal sealed class LayerReader(Stream archive)
     /// <summary>Reads records of the form <c>length key=value\n</c>. Values may hold any byte.</summary>
     private static void ReadRecords(ReadOnlySpan<byte> data, Dictionary<string, byte[]> into)
     {
+        var sparseMap = new List<string>();
         while (data.Length > 0)
         {
             var space = data.IndexOf((byte)' ');
@@ -210,8 +277,14 @@ internal sealed class LayerReader(Stream archive)
             data = data[length..];
             var equals = record.IndexOf((byte)'=');
             if (equals <= 0) throw new InvalidDataException("archive: an extended header is damaged");
-            into[Encoding.Latin1.GetString(record[..equals])] = record[(equals + 1)..].ToArray();
+            var (key, value) = (Encoding.Latin1.GetString(record[..equals]), record[(equals + 1)..].ToArray());
+
+            // Sparse format 0.0 repeats these two keys; together they are the map of format 0.1.
+            if (key is "GNU.sparse.offset" or "GNU.sparse.numbytes") sparseMap.Add(Encoding.Latin1.GetString(value));
+            else into[key] = value;
         }
+
+        if (sparseMap.Count > 0) into[SparseMapKey] = Encoding.Latin1.GetBytes(string.Join(',', sparseMap));
     }
 
     private static InvalidDataException Cut() => new("archive: it ends in the middle of an entry");

@@ -9,17 +9,21 @@ internal sealed class LayerWriter : IDisposable
 {
     private const string WhiteoutPrefix = ".wh.";
     private const string OpaqueName = ".wh..wh..opq";
-    private const string OverlayPrefix = "trusted.";
+    private const int ErrNotPermitted = 1;
 
     private readonly SafeFileHandle _root;
     private readonly byte[] _buffer = new byte[1 << 17];
     private readonly HashSet<string> _undescribed = new(StringComparer.Ordinal);
+    private readonly bool _isRootless;
     private string? _openName;
     private SafeFileHandle? _open;
 
     /// <param name="folder">Made when it is not there.</param>
-    public LayerWriter(string folder)
+    /// <param name="isRootless">Null: <see cref="LayerPrivileges.IsRootless"/>. If so, owners and attributes that
+    /// cannot be set are skipped, and devices become empty files.</param>
+    public LayerWriter(string folder, bool? isRootless = null)
     {
+        _isRootless = isRootless ?? LayerPrivileges.IsRootless;
         Directory.CreateDirectory(folder);
         _root = Handle(FileCalls.Open(folder, FileCalls.PathOnly | FileCalls.IsFolder), folder, "open");
     }
@@ -70,7 +74,7 @@ internal sealed class LayerWriter : IDisposable
         // It may be gone by now: a later entry may have replaced it.
         using var opened = OpenFolder(folder);
         if (opened is null) return;
-        Check(FileCalls.ChangeOwner((int)opened.DangerousGetHandle(), ".", user, group), folder, "change the owner of");
+        ChangeOwner((int)opened.DangerousGetHandle(), ".", folder, user, group);
         Check(FileCalls.ChangeMode((int)opened.DangerousGetHandle(), ".", mode), folder, "change the mode of");
     }
 
@@ -92,6 +96,11 @@ internal sealed class LayerWriter : IDisposable
 
     private void Make(LayerReader archive, LayerEntry entry, string path, string folder, string name)
     {
+        if (_isRootless && entry.Kind is LayerEntryKind.CharacterDevice or LayerEntryKind.BlockDevice)
+        {
+            entry = entry with { Kind = LayerEntryKind.File };
+        }
+
         var parent = Open(folder);
         var made = Create(parent, name, entry);
         if (made == -FileCalls.ErrExists)
@@ -112,15 +121,22 @@ internal sealed class LayerWriter : IDisposable
         if (entry.Kind == LayerEntryKind.File)
         {
             using var file = new SafeFileHandle(made, ownsHandle: true);
-            long at = 0;
-            for (int count; (count = archive.Read(_buffer)) > 0; at += count)
-            {
-                RandomAccess.Write(file, _buffer.AsSpan(0, count), at);
-            }
+            foreach (var segment in entry.Segments ?? [new(0, entry.SizeBytes)]) Copy(archive, file, segment);
+            if (entry.Segments is not null) RandomAccess.SetLength(file, entry.SizeBytes);
         }
 
         // A hard link has the attributes of its target.
         if (entry.Kind != LayerEntryKind.HardLink) Describe(parent, name, path, entry);
+    }
+
+    private void Copy(LayerReader archive, SafeFileHandle file, SparseSegment segment)
+    {
+        var (at, end) = (segment.Offset, segment.Offset + segment.Length);
+        for (int count; (count = archive.Read(_buffer.AsSpan(0, (int)Math.Min(_buffer.Length, end - at)))) > 0;)
+        {
+            RandomAccess.Write(file, _buffer.AsSpan(0, count), at);
+            at += count;
+        }
     }
 
     private int Create(SafeFileHandle parent, string name, LayerEntry entry)
@@ -151,28 +167,38 @@ internal sealed class LayerWriter : IDisposable
     }
 
     // Owner first: a change of owner clears setuid bits and capabilities.
-    private static void Describe(SafeFileHandle parent, string name, string path, LayerEntry entry)
+    private void Describe(SafeFileHandle parent, string name, string path, LayerEntry entry)
     {
+        // Also for 0:0, since a file inherits the group of a setgid directory.
         var folder = (int)parent.DangerousGetHandle();
-        if (entry.User != 0 || entry.Group != 0)
-        {
-            Check(FileCalls.ChangeOwner(folder, name, entry.User, entry.Group), path, "change the owner of");
-        }
-
+        ChangeOwner(folder, name, path, entry.User, entry.Group);
         if (entry.Kind != LayerEntryKind.SymbolicLink)
         {
-            Check(FileCalls.ChangeMode(folder, name, entry.Mode), path, "change the mode of");
+            // An ordinary user could neither fill nor remove a directory that is read-only for its owner.
+            var mode = _isRootless && entry.Kind == LayerEntryKind.Folder ? entry.Mode | 0x1c0 /* 0700 */ : entry.Mode;
+            Check(FileCalls.ChangeMode(folder, name, mode), path, "change the mode of");
         }
 
         foreach (var (attribute, value) in entry.Attributes)
         {
-            // Overlayfs reads these: an archive must not speak to it.
-            if (attribute.StartsWith(OverlayPrefix, StringComparison.Ordinal)) continue;
+            // Overlayfs interprets these, so an archive must not set them.
+            if (attribute.Split('.') is ["trusted", ..] or ["user", "overlay", ..]) continue;
             var set = FileCalls.SetAttribute(folder, name, attribute, value);
-            if (set != -FileCalls.ErrNotSupported) Check(set, path, $"set {attribute} on");
+
+            // As containerd: the kernel allows user attributes on files and directories only.
+            var isTolerated = _isRootless || set == -FileCalls.ErrNotSupported
+                || set == -ErrNotPermitted && attribute.StartsWith("user.", StringComparison.Ordinal)
+                    && entry.Kind is not (LayerEntryKind.File or LayerEntryKind.Folder);
+            if (!isTolerated) Check(set, path, $"set {attribute} on");
         }
 
         _ = FileCalls.ChangeTime(folder, name, entry.Seconds, entry.Nanoseconds);
+    }
+
+    private void ChangeOwner(int folder, string name, string path, long user, long group)
+    {
+        var result = FileCalls.ChangeOwner(folder, name, user, group);
+        if (!_isRootless) Check(result, path, "change the owner of");
     }
 
     /// <summary>Hides what a lower layer has: a device 0:0 stands for one name, an attribute for all that a folder
@@ -201,7 +227,8 @@ internal sealed class LayerWriter : IDisposable
     private void MakeOpaque(string folder)
     {
         var parent = Open(folder);
-        Check(FileCalls.SetAttribute((int)parent.DangerousGetHandle(), ".", "trusted.overlay.opaque", "y"u8.ToArray()),
+        var attribute = _isRootless ? "user.overlay.opaque" : "trusted.overlay.opaque";
+        Check(FileCalls.SetAttribute((int)parent.DangerousGetHandle(), ".", attribute, "y"u8.ToArray()),
             folder, "hide the lower content of");
     }
 

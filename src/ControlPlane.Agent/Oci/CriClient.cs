@@ -14,6 +14,9 @@ internal sealed class CriClient : IImageSource, IDisposable
     // A kubelet's. The first sandbox pulls an image.
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
+    // CRI reports no progress, so a stall can only be told by the total time. containerd resumes the next pull.
+    private static readonly TimeSpan PullTimeout = TimeSpan.FromMinutes(30);
+
     private readonly string _socket;
     private readonly GrpcChannel _channel;
     private readonly ImageService.ImageServiceClient _images;
@@ -70,9 +73,26 @@ internal sealed class CriClient : IImageSource, IDisposable
         var pull = new ImagePull
         {
             Image = new() { Text = name.ToString() },
-            Login = login is null ? null : new() { User = login.User, Password = login.Password },
+            Login = login is null ? null : new()
+            {
+                // containerd looks at the tokens only when there is no user.
+                User = login.IdentityToken.Length + login.RegistryToken.Length > 0 ? "" : login.User,
+                Password = login.Password,
+                IdentityToken = login.IdentityToken,
+                RegistryToken = login.RegistryToken,
+            },
         };
-        await AskAsync(_images.PullImageAsync, pull, cancellationToken, isLong: true);
+        try
+        {
+            using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            limit.CancelAfter(PullTimeout);
+            await AskAsync(_images.PullImageAsync, pull, limit.Token, isLong: true);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw new TimeoutException($"containerd did not finish the pull in {PullTimeout.TotalMinutes} minutes");
+        }
+
         return await FindAsync(name, cancellationToken) ?? throw new IOException($"{name} was removed after its pull");
     }
 

@@ -11,4 +11,7 @@ internal interface IImageSource
 
     /// <summary>Fetches the image that the name means now.</summary>
     Task<StoredImage> PullAsync(ImageReference name, RegistryLogin? login, CancellationToken cancellationToken);
+
+    /// <summary>The progress of a running pull, for an event. Null: unknown.</summary>
+    string? ProgressOf(ImageReference name) => null;
 }

@@ -4,64 +4,133 @@ using ControlPlane.Agent.Registries;
 
 namespace ControlPlane.Agent.Pulling;
 
-/// <summary>Brings an image from its registry into the store. Several callers may want the same one: the first works,
-/// and the others find its layers.</summary>
+/// <summary>Pulls images from their registries into the store. Concurrent pulls of one name with the same credentials
+/// are one pull.</summary>
 internal sealed class ImagePuller(ImageStore store, RegistryClient registry) : IImageSource
 {
-    private readonly ConcurrentDictionary<string, SemaphoreSlim> _turns = new(StringComparer.Ordinal);
+    private const int ConfigSizeMaxBytes = 32 << 20;
+
+    // Bounds the cache to 16 MiB. Real manifests have a few kilobytes.
+    private const int CachedManifestsMax = 256;
+    private const int CachedManifestSizeMaxBytes = 64 << 10;
+
+    private readonly SharedTasks<(ImageReference, RegistryLogin?), StoredImage> _pulls = new();
+    private readonly ConcurrentDictionary<ImageReference, PullProgress> _progress = new();
+
+    // By repository and digest. Docker Hub counts each GET of a manifest, also that of a retried pull.
+    private readonly ConcurrentDictionary<ImageReference, ImageManifest> _manifests = new();
 
     public Task<StoredImage?> FindAsync(ImageReference name, CancellationToken cancellationToken) =>
-        Task.FromResult(store.Find(name) is { } known && store.IsWhole(known) ? known : null);
+        Task.FromResult(FindWhole(name));
 
-    /// <summary>Asks the registry which image the name means now, and fetches the layers that are missing.</summary>
-    /// <exception cref="RegistryException">The registry does not give it.</exception>
-    /// <exception cref="InvalidDataException">The image is damaged, or not for this machine.</exception>
-    public async Task<StoredImage> PullAsync(
+    public string? ProgressOf(ImageReference name) => _progress.GetValueOrDefault(name)?.ToString();
+
+    /// <summary>Asks the registry which image the name refers to now, and downloads the missing layers.</summary>
+    /// <exception cref="RegistryException">No endpoint of the registry serves it.</exception>
+    /// <exception cref="InvalidDataException">The image is damaged, or not for this host.</exception>
+    public Task<StoredImage> PullAsync(
+        ImageReference name, RegistryLogin? login, CancellationToken cancellationToken) =>
+        _pulls.RunAsync((name, login), stop => PullFromAnyEndpointAsync(name, login, stop), cancellationToken);
+
+    private async Task<StoredImage> PullFromAnyEndpointAsync(
         ImageReference name, RegistryLogin? login, CancellationToken cancellationToken)
     {
-        var turn = _turns.GetOrAdd(name.ToString(), _ => new(1, 1));
-        await turn.WaitAsync(cancellationToken);
+        var progress = _progress[name] = new();
         try
         {
-            var (manifest, digest) = await registry.ManifestAsync(name, name.Version, login, cancellationToken);
-            if (manifest.IsIndex)
+            var failures = new List<RegistryException>();
+            foreach (var repository in registry.Open(name, login, progress))
             {
-                var chosen = manifest.ChooseFor(ImageManifest.Architecture).Content.ToString();
-                (manifest, digest) = await registry.ManifestAsync(name, chosen, login, cancellationToken);
+                try
+                {
+                    return await PullFromAsync(repository, name, progress, cancellationToken);
+                }
+                catch (RegistryException failure)
+                {
+                    failures.Add(failure);
+                }
             }
 
-            if (store.Find(name) is { } known && known.Digest == digest.ToString() && store.IsWhole(known))
-            {
-                return known;
-            }
-
-            if (manifest.Config is not { } description)
-            {
-                throw new InvalidDataException($"{name} has a manifest of Docker's first version: push it anew");
-            }
-
-            Directory.CreateDirectory(store.Incoming);
-            Task<Stream> FetchAsync(ContentDescriptor content, CancellationToken stop) => registry.DownloadAsync(
-                name, content, Path.Combine(store.Incoming, $"{Guid.NewGuid():n}"), login, stop);
-            ImageConfig config;
-            await using (var text = await FetchAsync(description, cancellationToken))
-            {
-                var bytes = new byte[text.Length];
-                await text.ReadExactlyAsync(bytes, cancellationToken);
-                config = ImageConfig.Parse(bytes);
-            }
-
-            if (config.Layers.Count() != manifest.Layers.Length)
-            {
-                throw new InvalidDataException($"{name} is damaged: its two lists of layers differ");
-            }
-
-            return await store.AddAsync(name, digest, config, manifest.Layers.Sum(layer => layer.Size),
-                (index, stop) => FetchAsync(manifest.Layers[index], stop), cancellationToken);
+            // Rejected sorts first: if any endpoint rejected, other credentials are worth a try.
+            throw new RegistryException(string.Join("; ", failures.Select(failure => failure.Message)),
+                failures.Min(failure => failure.Failure), failures[^1]);
         }
         finally
         {
-            turn.Release();
+            _progress.TryRemove(KeyValuePair.Create(name, progress));
         }
     }
+
+    private async Task<StoredImage> PullFromAsync(
+        RepositoryClient repository, ImageReference name, PullProgress progress, CancellationToken cancellationToken)
+    {
+        async Task<(ImageManifest Manifest, ContentDigest Digest)> ReadAsync(string version, ContentDigest? expected)
+        {
+            if (expected is { } key && _manifests.TryGetValue(name with { Tag = null, Digest = key }, out var cached))
+            {
+                return (cached, key);
+            }
+
+            var bytes = await repository.GetManifestAsync(version, cancellationToken);
+            var (parsed, found) = (ImageManifest.Parse(bytes), ContentDigest.Of(bytes));
+            if (_manifests.Count >= CachedManifestsMax) _manifests.Clear();
+            if (bytes.Length <= CachedManifestSizeMaxBytes)
+            {
+                _manifests[name with { Tag = null, Digest = found }] = parsed;
+            }
+
+            return (parsed, found);
+        }
+
+        var current = await repository.ResolveAsync(cancellationToken);
+        var known = FindWhole(name);
+        if (known is not null && known.Digest == current?.ToString()) return known;
+        var (top, digest) = await ReadAsync(name.Version, current);
+        if (known is not null && known.Digest == digest.ToString()) return known;
+
+        var manifest = await top.ResolveAsync(ImagePlatform.OfHost,
+            async listed => (await ReadAsync(listed.Content.ToString(), listed.Content)).Manifest);
+        var config = await ReadConfigAsync(repository, manifest.RequireConfig(), cancellationToken);
+        if (config.Layers.Count() != manifest.Layers.Length)
+        {
+            throw new InvalidDataException($"{name} is damaged: its two lists of layers differ");
+        }
+
+        progress.Expect(store.MissingLayers(config).Sum(index => manifest.Layers[index].Size));
+        return await store.AddAsync(name, digest, config, manifest.Layers.Sum(layer => layer.Size),
+            (index, stop) => DownloadAsync(repository, manifest.Layers[index], stop), cancellationToken);
+    }
+
+    private static async Task<ImageConfig> ReadConfigAsync(
+        RepositoryClient repository, ContentDescriptor config, CancellationToken cancellationToken)
+    {
+        if (config.Size > ConfigSizeMaxBytes)
+        {
+            throw new InvalidDataException(
+                $"the image's configuration has {config.Size} bytes; at most {ConfigSizeMaxBytes} are read");
+        }
+
+        using var bytes = new MemoryStream();
+        await repository.DownloadAsync(config, bytes, cancellationToken);
+        return ImageConfig.Parse(bytes.ToArray());
+    }
+
+    private async Task<Stream> DownloadAsync(
+        RepositoryClient repository, ContentDescriptor layer, CancellationToken cancellationToken)
+    {
+        var file = store.CreateTemporaryFile();
+        try
+        {
+            await repository.DownloadAsync(layer, file, cancellationToken);
+            return file;
+        }
+        catch
+        {
+            await file.DisposeAsync();
+            throw;
+        }
+    }
+
+    private StoredImage? FindWhole(ImageReference name) =>
+        store.Find(name) is { } known && store.IsWhole(known) ? known : null;
 }

@@ -9,7 +9,8 @@ using ControlPlane.Api.Kinds.Pods;
 namespace ControlPlane.Agent.Pulling;
 
 /// <summary>Finds the image of each container, as its pull policy says. Pulls run in the background, so that a slow
-/// registry keeps no other pod waiting; reasons and events are a kubelet's.</summary>
+/// registry keeps no other pod waiting. Every failure of a pull becomes an event and a retry with back-off, with a
+/// kubelet's reasons.</summary>
 internal sealed class PodImages(IImageSource images, ISourceReader sources, IPodJournal journal, TimeProvider time)
     : IAsyncDisposable
 {
@@ -18,15 +19,22 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
     public static readonly TimeSpan BackoffMax = TimeSpan.FromMinutes(5);
 
     // A check whether a known image is current takes some milliseconds: worth waiting for.
-    private static readonly TimeSpan Patience = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan InlineWait = TimeSpan.FromMilliseconds(50);
 
     // The first reason stays this long before it becomes ImagePullBackOff.
     private static readonly TimeSpan FailureShown = TimeSpan.FromSeconds(2);
 
-    private static readonly TimeSpan LookAgainMax = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan PollIntervalMax = TimeSpan.FromSeconds(1);
+
+    // The interval doubles from here, since the events of one pod are rate-limited.
+    private static readonly TimeSpan FirstProgressAfter = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan ProgressIntervalMax = TimeSpan.FromMinutes(5);
 
     // One for each container that waits. Calls for one pod come one at a time.
     private readonly ConcurrentDictionary<ContainerKey, Attempt> _attempts = new();
+
+    // Cancelled pulls that may not have ended yet.
+    private readonly List<Task> _abandoned = [];
     private readonly CancellationTokenSource _stopping = new();
 
     /// <summary>The image to start a container from.</summary>
@@ -37,11 +45,15 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
         var specification = pod.Spec.ContainerAt(container);
         var text = specification.Image ?? "";
         var key = new ContainerKey(pod.Metadata.Uid, container);
-        if (!_attempts.TryGetValue(key, out var attempt))
+        if (_attempts.TryGetValue(key, out var outdated) && outdated.Image != text) Abandon(key);
+        var attempt = _attempts.GetValueOrDefault(key);
+        if (attempt is null or { RetryAt: not null })
         {
+            // Also during a back-off: the image may have been loaded, or pulled for another pod.
             var name = Parse(pod, container, text, advice);
             if (specification.ImagePullPolicy != "Always" && await images.FindAsync(name, _stopping.Token) is { } known)
             {
+                Abandon(key);
                 journal.Tell(pod, container, "Normal", "Pulled",
                     $"Container image \"{text}\" already present on machine");
                 return known;
@@ -54,29 +66,26 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
                 throw new ImageMissingException("ErrImageNeverPull", missing, BackoffBase);
             }
 
-            attempt = _attempts[key] = Begin(pod, container, name, null);
-        }
-        else if (attempt.RetryAt is { } retryAt)
-        {
-            if (time.GetUtcNow() < retryAt) throw BackOff(pod, container, text, attempt, retryAt);
-            attempt = _attempts[key] = Begin(pod, container, Parse(pod, container, text, advice), attempt);
+            if (attempt?.RetryAt is { } at && time.GetUtcNow() < at) throw BackOff(pod, container, attempt, at);
+            Abandon(key);
+            attempt = _attempts[key] = Begin(pod, container, text, name, attempt);
         }
 
-        await Task.WhenAny(attempt.Pull, Task.Delay(Patience, time));
-        if (!attempt.Pull.IsCompleted) throw StillPulling(attempt);
+        await Task.WhenAny(attempt.Pull, Task.Delay(InlineWait, time));
+        if (!attempt.Pull.IsCompleted) throw StillPulling(pod, container, attempt);
         try
         {
             var image = await attempt.Pull;
-            _attempts.TryRemove(key, out _);
+            Abandon(key);
             var seconds = (time.GetUtcNow() - attempt.BeganAt).TotalSeconds;
             journal.Tell(pod, container, "Normal", "Pulled", string.Create(CultureInfo.InvariantCulture,
                 $"Successfully pulled image \"{text}\" in {seconds:0.###}s. Image size: {image.SizeBytes} bytes."));
             return image;
         }
-        catch (Exception refused) when (refused is RegistryException or InvalidDataException or IOException
-            or HttpRequestException or UnauthorizedAccessException or SourceUnavailableException)
+        catch (Exception failure) when (!_stopping.IsCancellationRequested)
         {
-            attempt.Failure = Advised(refused.Message, advice);
+            // Any exception, also an unforeseen one of a decoder: otherwise the pod would wait without a retry.
+            attempt.Failure = Advised(failure.Message, advice);
             attempt.RetryAt = time.GetUtcNow() + attempt.Backoff;
             var message = $"Failed to pull image \"{text}\": {attempt.Failure}";
             journal.Tell(pod, container, "Warning", "Failed", message);
@@ -85,21 +94,29 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
         }
     }
 
-    /// <summary>The pod is gone.</summary>
+    /// <summary>The pod is gone: cancels the pulls that no other pod waits for.</summary>
     public void Forget(Pod pod)
     {
-        foreach (var key in _attempts.Keys.Where(key => key.Uid == pod.Metadata.Uid)) _attempts.TryRemove(key, out _);
+        foreach (var key in _attempts.Keys.Where(key => key.Uid == pod.Metadata.Uid)) Abandon(key);
     }
 
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
-        foreach (var attempt in _attempts.Values)
-        {
-            await ((Task)attempt.Pull).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-
+        foreach (var key in _attempts.Keys) Abandon(key);
+        await Task.WhenAll(_abandoned);
         _stopping.Dispose();
+    }
+
+    private void Abandon(ContainerKey key)
+    {
+        if (!_attempts.TryRemove(key, out var attempt)) return;
+        var ending = attempt.CancelAsync();
+        lock (_abandoned)
+        {
+            _abandoned.RemoveAll(task => task.IsCompleted);
+            _abandoned.Add(ending);
+        }
     }
 
     private static string Advised(string failure, string advice) =>
@@ -121,39 +138,73 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
         }
     }
 
-    private Attempt Begin(Pod pod, int container, ImageReference name, Attempt? last)
+    private Attempt Begin(Pod pod, int container, string text, ImageReference name, Attempt? last)
     {
-        journal.Tell(pod, container, "Normal", "Pulling",
-            $"Pulling image \"{pod.Spec.ContainerAt(container).Image}\"");
-        var backoff = last is null ? BackoffBase : last.Backoff * 2 < BackoffMax ? last.Backoff * 2 : BackoffMax;
-        return new(Task.Run(() => PullAsync(pod, container, name)), time.GetUtcNow(), backoff, last?.Failure);
+        journal.Tell(pod, container, "Normal", "Pulling", $"Pulling image \"{text}\"");
+        return new(cancellation => PullAsync(pod, container, name, cancellation))
+        {
+            Image = text,
+            Name = name,
+            BeganAt = time.GetUtcNow(),
+            Backoff = last is null ? BackoffBase : Min(last.Backoff * 2, BackoffMax),
+            FailureBefore = last?.Failure,
+        };
     }
 
-    private async Task<StoredImage> PullAsync(Pod pod, int container, ImageReference name)
+    private async Task<StoredImage> PullAsync(
+        Pod pod, int container, ImageReference name, CancellationToken cancellationToken)
     {
-        RegistryLogin? login = null;
-        foreach (var secret in pod.Spec.ImagePullSecrets)
+        var logins = (await ReadKeyringAsync(pod, container, cancellationToken)).Lookup(name);
+        if (logins.Count == 0) return await images.PullAsync(name, null, cancellationToken);
+        var failures = new List<Exception>();
+        foreach (var login in logins)
         {
-            var data = await sources.ReadAsync(pod, new(SourceKind.Secret, secret.Name), _stopping.Token);
-            if (data is null)
+            try
             {
-                journal.Tell(pod, container, "Warning", "FailedToRetrieveImagePullSecret",
-                    $"Unable to retrieve some image pull secrets ({secret.Name}); attempting to pull the image may not "
-                        + "succeed.");
+                return await images.PullAsync(name, login, cancellationToken);
             }
-            else if (login is null && data.Entries.TryGetValue(".dockerconfigjson", out var config))
+            catch (Exception failure) when (
+                failure is RegistryException { Failure: RegistryFailure.Rejected } or IOException)
             {
-                login = RegistryLogin.Find(config, name.Registry);
+                // containerd's errors are IOExceptions, and do not say whether credentials were the cause.
+                failures.Add(failure);
             }
         }
 
-        return await images.PullAsync(name, login, _stopping.Token);
+        throw new RegistryException(string.Join("; ", failures.Select(failure => failure.Message).Distinct()));
     }
 
-    private ImageMissingException BackOff(
-        Pod pod, int container, string text, Attempt attempt, DateTimeOffset retryAt)
+    private async Task<DockerKeyring> ReadKeyringAsync(Pod pod, int container, CancellationToken cancellationToken)
     {
-        var message = $"Back-off pulling image \"{text}\"";
+        var keyring = new DockerKeyring();
+        var unusable = new List<string>();
+        foreach (var secret in pod.Spec.ImagePullSecrets.Where(secret => !string.IsNullOrEmpty(secret.Name)))
+        {
+            try
+            {
+                var data = await sources.ReadAsync(pod, new(SourceKind.Secret, secret.Name), cancellationToken);
+                if (data is null) unusable.Add(secret.Name);
+                else keyring.Add(data.Entries);
+            }
+            catch (Exception failure) when (failure is InvalidDataException or SourceUnavailableException)
+            {
+                unusable.Add($"{secret.Name}: {failure.Message}");
+            }
+        }
+
+        if (unusable.Count > 0)
+        {
+            journal.Tell(pod, container, "Warning", "FailedToRetrieveImagePullSecret",
+                $"Unable to retrieve some image pull secrets ({string.Join(", ", unusable)}); attempting to pull the "
+                    + "image may not succeed.");
+        }
+
+        return keyring;
+    }
+
+    private ImageMissingException BackOff(Pod pod, int container, Attempt attempt, DateTimeOffset retryAt)
+    {
+        var message = $"Back-off pulling image \"{attempt.Image}\"";
         if (!attempt.IsBackoffTold)
         {
             journal.Tell(pod, container, "Normal", "BackOff", message);
@@ -164,36 +215,66 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
         return new("ImagePullBackOff", $"{message}: {attempt.Failure}", retryAt - time.GetUtcNow());
     }
 
-    // A long pull is looked at less often: the later by a quarter at most.
-    private ImageMissingException StillPulling(Attempt attempt)
+    private ImageMissingException StillPulling(Pod pod, int container, Attempt attempt)
     {
-        var later = (time.GetUtcNow() - attempt.BeganAt) / 4;
-        var pause = later < Patience ? Patience : later < LookAgainMax ? later : LookAgainMax;
+        var elapsed = time.GetUtcNow() - attempt.BeganAt;
+        if (elapsed >= attempt.ReportAfter)
+        {
+            attempt.ReportAfter = elapsed + Min(elapsed, ProgressIntervalMax);
+            var progress = images.ProgressOf(attempt.Name) is { } known ? $": {known}" : "";
+            journal.Tell(pod, container, "Normal", "Pulling",
+                $"Still pulling image \"{attempt.Image}\" after {(long)elapsed.TotalSeconds}s{progress}");
+        }
+
+        // A long pull is polled less often: its end is noticed late by a quarter of its duration at most.
+        var pause = elapsed / 4 < InlineWait ? InlineWait : Min(elapsed / 4, PollIntervalMax);
         return attempt.FailureBefore is { } failure ? new("ImagePullBackOff", failure, pause)
             : new("ContainerCreating", "", pause);
     }
 
+    private static TimeSpan Min(TimeSpan first, TimeSpan second) => first < second ? first : second;
+
     private readonly record struct ContainerKey(string Uid, int Container);
 
     /// <summary>One pull for one container, and what is known of those before.</summary>
-    private sealed class Attempt(
-        Task<StoredImage> pull, DateTimeOffset beganAt, TimeSpan backoff, string? failureBefore)
+    private sealed class Attempt
     {
-        public Task<StoredImage> Pull => pull;
+        private readonly CancellationTokenSource _cancellation = new();
 
-        public DateTimeOffset BeganAt => beganAt;
+        public Attempt(Func<CancellationToken, Task<StoredImage>> pull) =>
+            Pull = Task.Run(() => pull(_cancellation.Token));
+
+        public Task<StoredImage> Pull { get; }
+
+        /// <summary>As the pod spells it.</summary>
+        public required string Image { get; init; }
+
+        public required ImageReference Name { get; init; }
+
+        public required DateTimeOffset BeganAt { get; init; }
 
         /// <summary>The pause after this pull, should it fail.</summary>
-        public TimeSpan Backoff => backoff;
+        public required TimeSpan Backoff { get; init; }
 
-        public string? FailureBefore => failureBefore;
+        public required string? FailureBefore { get; init; }
 
         public string? Failure { get; set; }
 
         /// <summary>Null: the pull has not failed.</summary>
         public DateTimeOffset? RetryAt { get; set; }
 
+        /// <summary>When the next progress event is due, counted from <see cref="BeganAt"/>.</summary>
+        public TimeSpan ReportAfter { get; set; } = FirstProgressAfter;
+
         public bool IsBackoffTold { get; set; }
+
+        /// <summary>Completes when the pull has ended.</summary>
+        public async Task CancelAsync()
+        {
+            await _cancellation.CancelAsync();
+            await ((Task)Pull).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            _cancellation.Dispose();
+        }
     }
 }
 

@@ -4,47 +4,78 @@ using ControlPlane.Agent.Images;
 
 namespace ControlPlane.Agent.Registries;
 
-/// <summary>The addresses at which registries are asked: each at its own name over HTTPS, unless a setting gives a
-/// mirror or plain HTTP.</summary>
+/// <summary>The endpoints for pulls: each registry at its own name over HTTPS, unless <c>--registries</c> lists
+/// mirrors or plain HTTP for it.</summary>
 public sealed class RegistryAddresses
 {
     /// <summary>No mirrors.</summary>
-    public static readonly RegistryAddresses Usual = new(ImmutableDictionary<string, Uri>.Empty);
+    public static readonly RegistryAddresses Usual = new([]);
 
-    private readonly ImmutableDictionary<string, Uri> _given;
+    private const string Upstream = "upstream";
 
-    private RegistryAddresses(ImmutableDictionary<string, Uri> given) => _given = given;
+    private readonly ImmutableArray<(string Registry, Uri Url)> _configured;
 
-    /// <summary>Reads <c>docker.io=https://mirror.example,registry.lan:5000=http://registry.lan:5000</c>.</summary>
+    private RegistryAddresses(ImmutableArray<(string, Uri)> configured) => _configured = configured;
+
+    /// <summary>Reads <c>docker.io=https://mirror.example,docker.io=upstream,r.lan:5000=http://r.lan:5000</c>. The
+    /// entries of one registry are tried in order; <c>upstream</c> is the registry itself.</summary>
     /// <exception cref="FormatException">The message names the part that is wrong.</exception>
     public static RegistryAddresses Parse(string text)
     {
-        var given = ImmutableDictionary.CreateBuilder<string, Uri>(StringComparer.Ordinal);
+        var configured = ImmutableArray.CreateBuilder<(string, Uri)>();
         foreach (var part in text.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
         {
             if (part.Split('=', 2) is not [{ Length: > 0 } registry, var address]
-                || !Uri.TryCreate(address, UriKind.Absolute, out var url) || url.Scheme is not ("http" or "https"))
+                || !Uri.TryCreate(address == Upstream ? DefaultOf(registry) : address, UriKind.Absolute, out var url)
+                || url.Scheme is not ("http" or "https"))
             {
                 throw new FormatException($"\"{part}\" is not REGISTRY=URL, such as docker.io=https://mirror.example");
             }
 
-            given[registry] = url;
+            if (url.Query.Length > 0 || url.UserInfo.Length > 0)
+            {
+                throw new FormatException($"the URL for {registry} has a query or credentials, which are not used: "
+                    + "remove them, and put credentials in a secret that imagePullSecrets names");
+            }
+
+            configured.Add((ImageReference.NormalizeRegistry(registry), url));
         }
 
-        return new(given.ToImmutable());
+        return new(configured.ToImmutable());
     }
 
-    /// <summary>The address to ask for images of a registry.</summary>
-    public Uri Of(string registry) => _given.GetValueOrDefault(registry) ?? new UriBuilder(
-        IsThisMachine(registry) ? $"http://{registry}" : $"https://{HostOf(registry)}").Uri;
-
-    private static string HostOf(string registry) =>
-        registry == ImageReference.DockerHub ? "registry-1.docker.io" : registry;
-
-    // Nothing can listen on the way, and few give such a registry a certificate.
-    private static bool IsThisMachine(string registry)
+    /// <summary>The endpoints to try for a registry, in order. Never empty.</summary>
+    internal IEnumerable<RegistryEndpoint> Of(string registry)
     {
-        var host = new Uri($"http://{registry}").DnsSafeHost;
-        return host == "localhost" || IPAddress.TryParse(host, out var address) && IPAddress.IsLoopback(address);
+        var own = new Uri(DefaultOf(registry));
+        return _configured.Where(entry => entry.Registry == registry).Select(entry => entry.Url).DefaultIfEmpty(own)
+            .Select(url => new RegistryEndpoint(ApiRootOf(url), IsMirror: url.Authority != own.Authority));
     }
+
+    // Harbor's proxy projects go after /v2, Artifactory's repositories before it.
+    private static Uri ApiRootOf(Uri url)
+    {
+        var path = url.AbsolutePath.TrimEnd('/') + "/";
+        return new(url.GetLeftPart(UriPartial.Authority)
+            + (path.Contains("/v2/", StringComparison.Ordinal) ? path : $"{path}v2/"));
+    }
+
+    // Loopback traffic cannot be intercepted, and few give such a registry a certificate.
+    private static string DefaultOf(string registry) =>
+        registry == ImageReference.DockerHub ? "https://registry-1.docker.io"
+            : IsLoopback(registry) ? $"http://{registry}" : $"https://{registry}";
+
+    private static bool IsLoopback(string registry) =>
+        Uri.TryCreate($"http://{registry}", UriKind.Absolute, out var url) && (url.DnsSafeHost == "localhost"
+            || IPAddress.TryParse(url.DnsSafeHost, out var address) && IPAddress.IsLoopback(address));
+}
+
+/// <param name="ApiRoot">Ends with a slash; the repository's name follows.</param>
+/// <param name="IsMirror">It serves another registry's images, and is told which by the <c>ns</c> parameter.</param>
+internal sealed record RegistryEndpoint(Uri ApiRoot, bool IsMirror)
+{
+    /// <summary>The part of the path after <c>/v2/</c>, which belongs to the repository's name in a token's
+    /// scope.</summary>
+    public string RepositoryPrefix =>
+        ApiRoot.AbsolutePath[(ApiRoot.AbsolutePath.IndexOf("/v2/", StringComparison.Ordinal) + "/v2/".Length)..];
 }

@@ -16,7 +16,7 @@ internal static class ImageCommand
     {
         var data = new Option<string?>("--data")
         {
-            Description = "The agent's folder (default: that of `agent` or `dev` in this folder).",
+            Description = "The --data of `agent` or `dev` (default: theirs in the current directory).",
             HelpName = "DIR",
         };
         var command = new Command("image", "Look after the images of this machine's agent.")
@@ -30,7 +30,8 @@ internal static class ImageCommand
     {
         var archive = new Argument<string>("archive")
         {
-            Description = "An archive that `docker save` wrote, or an OCI layout: an archive or a folder.",
+            Description = "An archive that `docker save` wrote, or an OCI layout as an archive or a directory. "
+                + "Archives may be compressed; - is standard input.",
         };
         var name = new Option<string?>("--name")
         {
@@ -41,18 +42,20 @@ internal static class ImageCommand
             """
             docker save web:1 -o web.tar
             sudo controlplane image load web.tar       # pods with image web:1 start from it
+            docker save web:1 | gzip | ssh node sudo controlplane image load --data /var/lib/controlplane -
             """) { archive, name, data };
         load.SetAction(async (parsed, stop) =>
         {
             var path = parsed.GetValue(archive)!;
-            if (!Path.Exists(path)) throw new CommandException($"{path} does not exist");
+            if (path != "-" && !Path.Exists(path)) throw new CommandException($"{path} does not exist");
             try
             {
                 var given = parsed.GetValue(name) is { } text ? ImageReference.Parse(text) : null;
-                foreach (var image in await ShelfOf(parsed.GetValue(data)).LoadAsync(path, given, stop))
-                {
-                    terminal.Out.WriteLine($"{image.Name} loaded");
-                }
+                var shelf = ShelfOf(terminal, parsed.GetValue(data));
+                var loaded = path == "-"
+                    ? await shelf.LoadAsync(Console.OpenStandardInput(), "standard input", given, stop)
+                    : await shelf.LoadAsync(path, given, stop);
+                foreach (var image in loaded) terminal.Out.WriteLine($"{image.Name} loaded");
             }
             catch (FormatException wrong)
             {
@@ -62,6 +65,10 @@ internal static class ImageCommand
             {
                 throw new CommandException(
                     $"{path} cannot be read ({damaged.Message}); write it anew with: docker save NAME:TAG -o FILE");
+            }
+            catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+            {
+                throw new CommandException($"{path} cannot be loaded: {failure.Message}");
             }
 
             return ExitCode.Done;
@@ -74,7 +81,7 @@ internal static class ImageCommand
         var list = new Command("list", "Show the images of this machine.") { data };
         list.SetAction(parsed =>
         {
-            var images = ShelfOf(parsed.GetValue(data)).List();
+            var images = ShelfOf(terminal, parsed.GetValue(data)).List();
             if (images.Count == 0) terminal.Error.WriteLine("no images");
             else
             {
@@ -96,7 +103,7 @@ internal static class ImageCommand
         var prune = new Command("prune", "Remove the images that no pod of this machine uses.") { data };
         prune.SetAction(parsed =>
         {
-            var removed = ShelfOf(parsed.GetValue(data)).Prune();
+            var removed = ShelfOf(terminal, parsed.GetValue(data)).Prune();
             foreach (var name in removed) terminal.Out.WriteLine($"{name} removed");
             if (removed.Count == 0) terminal.Error.WriteLine("every image is in use");
             return ExitCode.Done;
@@ -104,15 +111,47 @@ internal static class ImageCommand
         return prune;
     }
 
-    private static ImageShelf ShelfOf(string? data)
+    private static ImageShelf ShelfOf(Terminal terminal, string? data)
     {
-        var folder = data ?? UsualFolders.FirstOrDefault(Directory.Exists)
+        var directory = data ?? UsualFolders.FirstOrDefault(Directory.Exists)
             ?? throw new UsageException("no agent has worked in this folder: give its folder with --data DIR");
-        if (!Environment.IsPrivilegedProcess)
+        try
         {
-            throw new CommandException("images belong to root, as the agent that runs them: use sudo");
+            directory = FindAgentDirectory(terminal, directory);
+        }
+        catch (UnauthorizedAccessException)
+        {
+            throw new CommandException($"{directory} belongs to the user that runs the agent: use sudo");
         }
 
-        return new(folder, TimeProvider.System);
+        var shelf = new ImageShelf(directory, TimeProvider.System);
+        return shelf.OtherOwner() switch
+        {
+            null => shelf,
+            0 => throw new CommandException("images belong to root, as the agent that runs them: use sudo"),
+            var user => throw new CommandException(
+                $"the agent of {directory} runs as user {user}: run this command as that user too"),
+        };
+    }
+
+    /// <summary>The agent of <c>dev --data DIR</c> uses <c>DIR/agent</c>.</summary>
+    private static string FindAgentDirectory(Terminal terminal, string data)
+    {
+        bool Has(string name) => Path.Exists(Path.Combine(data, name));
+        var isEmpty = !Directory.Exists(data) || !Directory.EnumerateFileSystemEntries(data).Any();
+        if (Has("agent-id")) return data;
+        var ofDev = Path.Combine(data, "agent");
+        if (Directory.Exists(ofDev)) return FindAgentDirectory(terminal, ofDev);
+
+        // Images may be loaded before the agent's first start.
+        if (!isEmpty && !Has("images") && !Has("kubeconfig") || File.Exists(data))
+        {
+            throw new CommandException(
+                $"{data} is not the data directory of an agent: give the --data of `agent` or `dev`");
+        }
+
+        terminal.Error.WriteLine($"warning: no agent has run in {data} yet. `agent --data {data}` will use its images; "
+            + "`dev --data DIR` uses those in DIR/agent");
+        return data;
     }
 }

@@ -120,7 +120,8 @@ public sealed class StrangerTests : IDisposable
 
         var refusal = await CallStrangeServerAsync(port =>
             new RegistryClient(http, RegistryAddresses.Parse($"r.lan=https://127.0.0.1:{port}"), TimeProvider.System)
-                .ManifestAsync(ImageReference.Parse("r.lan/web:1"), "1", null, CancellationToken.None));
+                .Open(ImageReference.Parse("r.lan/web:1"), null, new())[0]
+                .GetManifestAsync("1", CancellationToken.None));
 
         Assert.Contains("certificate is invalid", Assert.IsType<RegistryException>(refusal).Message);
         Assert.Contains("must trust the registry's authority", refusal.Message);

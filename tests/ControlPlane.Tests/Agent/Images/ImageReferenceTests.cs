@@ -42,17 +42,18 @@ public sealed class ImageReferenceTests
             Assert.Throws<FormatException>(() => ImageReference.Parse(text)).Message);
 
     [Fact]
-    public void The_image_of_this_machine_is_chosen_and_attestations_are_none()
+    public async Task The_image_of_this_machine_is_chosen_and_attestations_are_none()
     {
         var index = ImageManifest.Parse("""
             {"manifests":[{"digest":"a","platform":{"os":"unknown","architecture":"unknown"}},
             {"digest":"b","platform":{"os":"linux","architecture":"arm64","variant":"v8"}},
             {"digest":"c","platform":{"os":"linux","architecture":"amd64"}}]}
             """u8);
-        Assert.Equal("c", index.ChooseFor("amd64").Digest);
-        Assert.Equal("b", index.ChooseFor("arm64").Digest);
+        Assert.Equal("c", index.CandidatesFor(new("linux", "amd64")).Single().Digest);
+        Assert.Equal("b", index.CandidatesFor(new("linux", "arm64")).Single().Digest);
         Assert.Equal("no image for linux/s390x; there are images for linux/arm64/v8, linux/amd64",
-            Assert.Throws<InvalidDataException>(() => index.ChooseFor("s390x")).Message);
+            (await Assert.ThrowsAsync<InvalidDataException>(
+                () => index.ResolveAsync(new("linux", "s390x"), _ => Task.FromResult(index)))).Message);
     }
 
     // https://kubernetes.io/docs/tasks/inject-data-application/define-command-argument-container

@@ -145,6 +145,68 @@ public sealed class LayerTests : IDisposable
         FolderRemoval.Delete(Path.Combine(_folder, "victim"));
     }
 
+    [Theory]
+    [InlineData("--format=gnu")]
+    [InlineData("--sparse-version=0.0")]
+    [InlineData("--sparse-version=0.1")]
+    [InlineData("--sparse-version=1.0")]
+    public void A_sparse_file_of_GNU_tar_is_unpacked(string format)
+    {
+        var (source, archive) = (Path.Combine(_folder, "holes"), Path.Combine(_folder, "layer.tar"));
+        using (var file = File.OpenHandle(source, FileMode.Create, FileAccess.Write))
+        {
+            // More segments than one header holds, and a hole at the end.
+            for (var part = 1; part <= 30; part++) RandomAccess.Write(file, [(byte)part], part * 16_384);
+            RandomAccess.SetLength(file, 1 << 20);
+        }
+
+        File.WriteAllText(Path.Combine(_folder, "after"), "next");
+        Run("tar", "-cSf", archive, "--hole-detection=raw", "--format=pax", format, "-C", _folder, "holes", "after");
+        Assert.InRange(new FileInfo(archive).Length, 1, 1 << 18);
+        using (var writer = new LayerWriter(Path.Combine(_folder, "layer")))
+        {
+            writer.Write(new LayerReader(new MemoryStream(File.ReadAllBytes(archive))));
+        }
+
+        Assert.Equal(File.ReadAllBytes(source), File.ReadAllBytes(Path.Combine(_folder, "layer", "holes")));
+        Assert.Equal("next", File.ReadAllText(Path.Combine(_folder, "layer", "after")));
+    }
+
+    [Fact]
+    public void Numbers_that_end_in_a_space_and_a_last_file_without_padding_are_read()
+    {
+        var archive = Layer(new UstarTarEntry(TarEntryType.RegularFile, "a") { DataStream = new MemoryStream([7]) });
+
+        // As bsdtar writes the mode. The checksum is a plain sum, so it is recomputed.
+        "000640 \0"u8.CopyTo(archive.AsSpan(100));
+        "        "u8.CopyTo(archive.AsSpan(148));
+        Encoding.ASCII.GetBytes($"{Convert.ToString(archive[..512].Sum(value => value), 8)}\0").CopyTo(archive, 148);
+        var reader = new LayerReader(new MemoryStream(archive[..513]));
+        Assert.Equal(0x1a0, reader.Next()!.Mode);
+        Assert.Null(reader.Next());
+    }
+
+    [Fact]
+    public void A_file_of_root_does_not_inherit_the_group_of_a_setgid_directory()
+    {
+        Assert.SkipWhen(LayerPrivileges.IsRootless, "changing owners needs root");
+        var directory = Folder("staff", 0x5fd);
+        directory.Gid = 50;
+        Unpack(directory, Text("staff/file", ""), new PaxTarEntry(TarEntryType.SymbolicLink, "link",
+            new Dictionary<string, string> { ["SCHILY.xattr.user.note"] = "not allowed on links" }) { LinkName = "x" });
+        Assert.Equal("0:0\n", Run("stat", "-c", "%u:%g", $"{_folder}/layer/staff/file"));
+    }
+
+    [Fact]
+    public void Without_root_devices_become_files_and_directories_stay_writable()
+    {
+        using var writer = new LayerWriter(Path.Combine(_folder, "layer"), isRootless: true);
+        writer.Write(new LayerReader(new MemoryStream(Layer(Folder("dev", 0x16d),
+            new PaxTarEntry(TarEntryType.CharacterDevice, "dev/null") { DeviceMajor = 1, DeviceMinor = 3, Uid = 7 }))));
+        Assert.Equal("755\n", Run("stat", "-c", "%a", $"{_folder}/layer/dev"));
+        Assert.Equal("regular empty file\n", Run("stat", "-c", "%F", $"{_folder}/layer/dev/null"));
+    }
+
     private void Unpack(params ReadOnlySpan<TarEntry> entries)
     {
         using var writer = new LayerWriter(Path.Combine(_folder, "layer"));

@@ -50,10 +50,10 @@ public sealed class ImagePullerTests : IDisposable
         _registry.Add("team/web:other", image);
         var listed = Descriptor(image.Manifest);
         listed["platform"] = new JsonObject { ["os"] = "linux", ["architecture"] = ImageManifest.Architecture };
-        _registry.Add("team/web/manifests/1", Encoding.UTF8.GetBytes(
-            new JsonObject { ["manifests"] = new JsonArray(listed) }.ToJsonString()));
+        var index = ScriptedRegistry.IndexOf(listed);
+        _registry.Add("team/web/manifests/1", index);
         var stored = await _puller.PullAsync(Name, null, default);
-        Assert.Equal($"registry.example/team/web@{image.Digest}", stored.Id);
+        Assert.Equal($"registry.example/team/web@{ContentDigest.Of(index)}", stored.Id);
         Assert.Equal("top", File.ReadAllText(Path.Combine(_store.Layers, stored.Layers[1], "tmp", "own")));
 
         // The upper layer does not describe /tmp: every user may go on writing there.
@@ -126,12 +126,10 @@ public sealed class ImagePullerTests : IDisposable
         Assert.Contains("name a secret in imagePullSecrets", anonymous.Message);
         var wrong = await Assert.ThrowsAsync<RegistryException>(
             () => _puller.PullAsync(Name, new("user", "guess"), default));
-        Assert.Contains("refuses user user", wrong.Message);
+        Assert.Contains("rejects user user", wrong.Message);
 
-        var secret = """{"auths":{"https://registry.example/v1/":{"auth":"dXNlcjpzZWNyZXQ="},"other":{}}}"""u8;
-        Assert.Null(RegistryLogin.Find(secret, "docker.io"));
         _registry.Requests.Clear();
-        await _puller.PullAsync(Name, RegistryLogin.Find(secret, "registry.example"), default);
+        await _puller.PullAsync(Name, new("user", "secret"), default);
         Assert.Single(_registry.Requests, request => request.StartsWith("/token ", StringComparison.Ordinal));
     }
 
@@ -174,11 +172,14 @@ public sealed class ImagePullerTests : IDisposable
     }
 
     [Theory]
-    [InlineData("docker.io", "https://registry-1.docker.io/")]
-    [InlineData("registry.example", "https://registry.example/")]
-    [InlineData("localhost:5000", "http://localhost:5000/")]
-    [InlineData("127.0.0.1:5000", "http://127.0.0.1:5000/")]
-    [InlineData("mirrored.example", "http://near:81/")]
-    public void A_registry_is_asked_at_its_own_name_unless_a_setting_says_otherwise(string registry, string address) =>
-        Assert.Equal(address, RegistryAddresses.Parse("mirrored.example=http://near:81").Of(registry).AbsoluteUri);
+    [InlineData("docker.io", "https://registry-1.docker.io/v2/")]
+    [InlineData("registry.example", "https://registry.example/v2/")]
+    [InlineData("localhost:5000", "http://localhost:5000/v2/")]
+    [InlineData("127.0.0.1:5000", "http://127.0.0.1:5000/v2/")]
+    [InlineData("a.example", "http://near:81/v2/")]
+    [InlineData("b.example", "http://near/api/docker/v2/ https://b.example/v2/")]
+    public void A_registry_is_asked_at_its_own_name_unless_a_setting_says_otherwise(string registry, string urls) =>
+        Assert.Equal(urls, string.Join(' ', RegistryAddresses
+            .Parse("a.example=http://near:81,b.example=http://near/api/docker,b.example=upstream")
+            .Of(registry).Select(endpoint => endpoint.ApiRoot)));
 }

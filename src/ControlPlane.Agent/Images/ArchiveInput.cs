@@ -1,0 +1,98 @@
+using System.ComponentModel;
+using System.Diagnostics;
+using ControlPlane.Agent.Layers;
+
+namespace ControlPlane.Agent.Images;
+
+/// <summary>Turns what <c>docker load</c> accepts into a seekable tar file: a pipe is copied, and gzip, zstd, xz and
+/// bzip2 are decompressed.</summary>
+internal static class ArchiveInput
+{
+    /// <param name="input">The result owns it.</param>
+    /// <exception cref="InvalidDataException">It cannot be decompressed.</exception>
+    public static async Task<FileStream> OpenAsync(Stream input, ImageStore store, CancellationToken cancellationToken)
+    {
+        if (input is not FileStream { CanSeek: true } file)
+        {
+            await using (input) file = await SpoolAsync(input, store, cancellationToken);
+        }
+
+        // .NET has neither format. Docker also runs the xz program.
+        var program = Decompression.Peek(file) switch
+        {
+            [0xfd, 0x37, 0x7a, 0x58, 0x5a, 0] => "xz",
+            [0x42, 0x5a, 0x68, >= 0x31 and <= 0x39, 0x31 or 0x17, _] => "bzip2",
+            _ => null,
+        };
+        var plain = Decompression.Open(file);
+        if (plain == file && program is null) return file;
+        await using (plain)
+        {
+            return program is null ? await SpoolAsync(plain, store, cancellationToken)
+                : await DecompressWithAsync(program, file, store, cancellationToken);
+        }
+    }
+
+    private static async Task<FileStream> SpoolAsync(Stream from, ImageStore store, CancellationToken cancellationToken)
+    {
+        var file = store.CreateTemporaryFile();
+        try
+        {
+            var buffer = new byte[1 << 17];
+            while (Decompression.Read(from, buffer) is var count and > 0)
+            {
+                await file.WriteAsync(buffer.AsMemory(0, count), cancellationToken);
+            }
+
+            file.Position = 0;
+            return file;
+        }
+        catch
+        {
+            await file.DisposeAsync();
+            throw;
+        }
+    }
+
+    private static async Task<FileStream> DecompressWithAsync(
+        string program, FileStream packed, ImageStore store, CancellationToken cancellationToken)
+    {
+        using var process = Start(program);
+        var errors = process.StandardError.ReadToEndAsync(cancellationToken);
+        var feeding = Task.Run(async () =>
+        {
+            await using var input = process.StandardInput.BaseStream;
+            await packed.CopyToAsync(input, cancellationToken);
+        }, cancellationToken);
+        try
+        {
+            var file = await SpoolAsync(process.StandardOutput.BaseStream, store, cancellationToken);
+            await process.WaitForExitAsync(CancellationToken.None);
+            if (process.ExitCode == 0) return file;
+            await file.DisposeAsync();
+            throw new InvalidDataException((await errors).Trim());
+        }
+        finally
+        {
+            process.Kill();
+            await feeding.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private static Process Start(string program)
+    {
+        try
+        {
+            return Process.Start(new ProcessStartInfo(program, ["--decompress", "--stdout"])
+            {
+                RedirectStandardInput = true,
+                RedirectStandardOutput = true,
+                RedirectStandardError = true,
+            })!;
+        }
+        catch (Win32Exception missing)
+        {
+            throw new InvalidDataException($"it is compressed with {program}, which is not installed", missing);
+        }
+    }
+}

@@ -1,0 +1,146 @@
+using System.Net;
+using System.Security.Cryptography;
+using ControlPlane.Agent.Images;
+
+namespace ControlPlane.Agent.Registries;
+
+/// <summary>Reads manifests and blobs of one repository, by the OCI distribution specification. Transient failures are
+/// retried; every member throws <see cref="RegistryException"/> when it gives up.</summary>
+internal sealed class RepositoryClient(RegistryTransport transport, RepositorySession session, ImageReference image,
+    PullProgress progress, TimeProvider time)
+{
+    // An attempt that brings new bytes does not count.
+    private const int AttemptsMax = 5;
+
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(500);
+
+    // A registry that asks for a longer pause fails the pull, so that the pod shows why it waits.
+    private static readonly TimeSpan RetryAfterMax = TimeSpan.FromSeconds(30);
+
+    /// <summary>Asks with HEAD which manifest the image's name refers to. Registries do not count that as a
+    /// pull.</summary>
+    /// <returns>Null: HEAD does not tell. <see cref="GetManifestAsync"/> does, or reports why not.</returns>
+    public async Task<ContentDigest?> ResolveAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            using var response = await RetryAsync(() => session.SendAsync(
+                HttpMethod.Head, $"manifests/{image.Version}", AcceptManifests, cancellationToken), cancellationToken);
+            return image.Digest ?? (response.Headers.TryGetValues("Docker-Content-Digest", out var values)
+                ? ContentDigest.TryParse(values.First()) : null);
+        }
+        catch (RegistryException rejected) when (rejected.Failure == RegistryFailure.Rejected)
+        {
+            // The response to HEAD has no body with the reason, and some registries reject the method.
+            return null;
+        }
+    }
+
+    /// <summary>Reads a manifest, and verifies it if it is named by a digest.</summary>
+    /// <param name="version">A tag or a digest.</param>
+    public async Task<byte[]> GetManifestAsync(string version, CancellationToken cancellationToken)
+    {
+        var bytes = await RetryAsync(async () =>
+        {
+            using var response = await session.SendAsync(
+                HttpMethod.Get, $"manifests/{version}", AcceptManifests, cancellationToken);
+            return await transport.ReadDocumentAsync(response, cancellationToken);
+        }, cancellationToken);
+        var digest = ContentDigest.Of(bytes);
+        return ContentDigest.TryParse(version) is not { } wanted || wanted == digest ? bytes
+            : throw new RegistryException($"{image.Registry} responded with {digest} when asked for {wanted}");
+    }
+
+    /// <summary>Downloads and verifies a blob, resuming after a broken connection. If the registry does not have it,
+    /// the descriptor's <c>urls</c> are tried, without credentials.</summary>
+    /// <param name="target">Empty and seekable. It is left at its start.</param>
+    public async Task DownloadAsync(ContentDescriptor blob, Stream target, CancellationToken cancellationToken)
+    {
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        var fallbacks = new Queue<Uri>(
+            blob.Urls.Select(url => Uri.TryCreate(url, UriKind.Absolute, out var valid) ? valid : null).OfType<Uri>());
+        for (Uri? source = null; ; source = fallbacks.Dequeue())
+        {
+            try
+            {
+                await RetryAsync(
+                    () => ResumeAsync(blob, source, target, hash, cancellationToken), cancellationToken, target);
+                break;
+            }
+            catch (RegistryException failure) when (fallbacks.Count > 0)
+            {
+                progress.NoteRetry(failure.Message);
+            }
+        }
+
+        var found = ContentDigest.Of(hash);
+        if (found != blob.Content) throw new RegistryException($"{blob.Digest} arrived damaged, as {found}");
+        target.Position = 0;
+    }
+
+    /// <param name="source">Null: the registry.</param>
+    /// <returns>The size of the blob.</returns>
+    private async Task<long> ResumeAsync(
+        ContentDescriptor blob, Uri? source, Stream target, IncrementalHash hash, CancellationToken cancellationToken)
+    {
+        var length = target.Length;
+        if (length == blob.Size && length > 0) return length;
+        void Prepare(HttpRequestMessage request)
+        {
+            request.Headers.TryAddWithoutValidation("Accept", "*/*");
+            if (length > 0) request.Headers.Range = new(length, null);
+        }
+
+        using var response = source is null
+            ? await session.SendAsync(HttpMethod.Get, $"blobs/{blob.Content}", Prepare, cancellationToken)
+            : await session.EnsureSuccessAsync(
+                await transport.SendAsync(HttpMethod.Get, source, null, Prepare, cancellationToken), cancellationToken);
+
+        // A server may ignore the range, or start earlier than it was asked to.
+        var skip = length - (response.StatusCode != HttpStatusCode.PartialContent ? 0
+            : Math.Min(length, response.Content.Headers.ContentRange?.From ?? length));
+        await transport.ReadAsync(response, piece =>
+        {
+            var known = (int)Math.Min(skip, piece.Length);
+            (skip, piece) = (skip - known, piece[known..]);
+            if ((length += piece.Length) > blob.Size)
+            {
+                throw new RegistryException($"{blob.Digest} is longer than the {blob.Size} bytes announced");
+            }
+
+            hash.AppendData(piece.Span);
+            progress.AddReceived(piece.Length);
+            return target.WriteAsync(piece, cancellationToken);
+        }, cancellationToken);
+        return length == blob.Size ? length : throw new RegistryException(
+            $"{image.Registry}: {blob.Digest} ended after {length} of {blob.Size} bytes", RegistryFailure.Transient);
+    }
+
+    /// <param name="download">What the attempts write to, if anything. Once it has content, the retries also wait for
+    /// a registry that is restarting.</param>
+    private async Task<T> RetryAsync<T>(
+        Func<Task<T>> attempt, CancellationToken cancellationToken, Stream? download = null)
+    {
+        for (var failures = 0; ;)
+        {
+            var before = download?.Length;
+            try
+            {
+                return await attempt();
+            }
+            catch (RegistryException failure) when (failure.Failure == RegistryFailure.Transient
+                || failure.Failure == RegistryFailure.Unreachable && before > 0)
+            {
+                failures = download?.Length > before ? 0 : failures + 1;
+                if (failures == AttemptsMax || failure.RetryAfter > RetryAfterMax) throw;
+                progress.NoteRetry(failure.Message);
+                var pause = RetryInterval * failures;
+                await Task.Delay(
+                    failure.RetryAfter > pause ? failure.RetryAfter.Value : pause, time, cancellationToken);
+            }
+        }
+    }
+
+    private static void AcceptManifests(HttpRequestMessage request) =>
+        request.Headers.TryAddWithoutValidation("Accept", ImageManifest.MediaTypes);
+}

@@ -1,0 +1,130 @@
+using System.Collections.Concurrent;
+using System.Text.Json.Nodes;
+using ControlPlane.Agent.Environments;
+using ControlPlane.Agent.Images;
+using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Pulling;
+using ControlPlane.Agent.Registries;
+using ControlPlane.Api.Kinds.PersistentVolumes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Services;
+using Microsoft.Extensions.Time.Testing;
+
+namespace ControlPlane.Tests.Agent.Pulling;
+
+/// <summary>The agent's whole pull path, over real HTTP to a mock registry. Pauses between retries
+/// pass at once; an idle timeout passes only when the test advances <see cref="Time"/>.</summary>
+internal sealed class PullRig : IAsyncDisposable
+{
+    private readonly string _data = Directory.CreateTempSubdirectory("pull-").FullName;
+    private readonly HttpMessageInvoker _http;
+
+    /// <param name="registries">The value of <c>--registries</c>.</param>
+    public PullRig(string registries = "")
+    {
+        var handler = RegistryClient.CreateHandler();
+        handler.UseProxy = false;
+        _http = new(handler);
+        Store = new(_data, Time);
+        Puller = new(Store, new(_http, RegistryAddresses.Parse(registries), Time));
+        Images = new(Puller, new SecretReader(Secrets), new Journal(Events), Time);
+    }
+
+    public PauselessTime Time { get; } = new();
+
+    public ImageStore Store { get; }
+
+    public ImagePuller Puller { get; }
+
+    public PodImages Images { get; }
+
+    /// <summary>By name: the secret's one key, and its value.</summary>
+    public Dictionary<string, (string Key, string Value)> Secrets { get; } = [];
+
+    /// <summary><c>reason: message</c>.</summary>
+    public ConcurrentQueue<string> Events { get; } = new();
+
+    public static Pod PodOf(string image, string uid = "u1", params string[] secrets) => new()
+    {
+        Metadata = new() { Name = "a", Uid = uid },
+        Spec = new()
+        {
+            Containers = [new() { Name = "main", Image = image, ImagePullPolicy = "Always" }],
+            ImagePullSecrets = [.. secrets.Select(name => new NamedReference(name))],
+        },
+    };
+
+    /// <summary>Asks as the pod's worker does, until the image is here or <paramref name="stop"/> says so.</summary>
+    /// <returns>Null: stopped.</returns>
+    public async Task<StoredImage?> PollAsync(Pod pod, Func<ImageMissingException, bool> stop)
+    {
+        using var deadline = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        using var poll = new PeriodicTimer(TimeSpan.FromMilliseconds(5));
+        do
+        {
+            try
+            {
+                return await Images.FindAsync(pod, 0);
+            }
+            catch (ImageMissingException missing)
+            {
+                if (stop(missing)) return null;
+            }
+        }
+        while (await poll.WaitForNextTickAsync(deadline.Token));
+        return null;
+    }
+
+    /// <summary>The outcome of one pull. Null: it failed.</summary>
+    public Task<StoredImage?> PullAsync(Pod pod) => PollAsync(pod, missing => missing.Reason == "ErrImagePull");
+
+    public async ValueTask DisposeAsync()
+    {
+        await Images.DisposeAsync();
+        _http.Dispose();
+        FolderRemoval.Delete(_data);
+    }
+
+    internal sealed class PauselessTime : FakeTimeProvider
+    {
+        /// <summary>The pauses that were skipped.</summary>
+        public ConcurrentQueue<TimeSpan> Pauses { get; } = new();
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            if (dueTime >= RegistryTransport.IdleTimeout) return base.CreateTimer(callback, state, dueTime, period);
+            Pauses.Enqueue(dueTime);
+            return System.CreateTimer(callback, state, TimeSpan.Zero, period);
+        }
+    }
+
+    private sealed class SecretReader(Dictionary<string, (string Key, string Value)> secrets) : ISourceReader
+    {
+        public Task<SourceData?> ReadAsync(Pod pod, SourceName name, CancellationToken cancellationToken) =>
+            Task.FromResult(secrets.TryGetValue(name.Name, out var secret)
+                ? new SourceData(
+                    new() { ["data"] = new JsonObject { [secret.Key] = secret.Value } }, SourceKind.ConfigMap)
+                : null);
+
+        public Task<IReadOnlyList<Service>> ServicesAsync(Pod pod, CancellationToken cancellationToken) =>
+            throw new NotSupportedException();
+
+        public Task<PersistentVolume?> VolumeAsync(Pod pod, string claim, CancellationToken cancellationToken) =>
+            throw new NotSupportedException();
+    }
+
+    private sealed class Journal(ConcurrentQueue<string> events) : IPodJournal
+    {
+        public void Tell(Pod pod, int container, string type, string reason, string message) =>
+            events.Enqueue($"{reason}: {message}");
+
+        public void Note(Pod pod, PodInput input) => throw new NotSupportedException();
+
+        public void Failed(Pod pod, int container, int exitCode, string lastLine) => throw new NotSupportedException();
+
+        public void Killing(Pod pod, string container) => throw new NotSupportedException();
+
+        public void ImageIgnored(Pod pod, string why) => throw new NotSupportedException();
+    }
+}
