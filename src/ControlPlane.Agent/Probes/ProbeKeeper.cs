@@ -10,6 +10,10 @@ internal interface IProber
 {
     /// <summary>Null when it is well, else what is wrong. Does not throw but for cancellation.</summary>
     Task<string?> AskAsync(Pod pod, int container, int attempt, Probe probe, CancellationToken cancellationToken);
+
+    /// <summary>Runs the command or request of a hook, without a timeout. The result is as for a probe.</summary>
+    Task<string?> RunHookAsync(
+        Pod pod, int container, int attempt, LifecycleHandler hook, CancellationToken cancellationToken);
 }
 
 /// <summary>Runs the hooks and probes of every running container: postStart, then the startup probe, then readiness and
@@ -102,8 +106,7 @@ internal sealed class ProbeKeeper(IProber prober, TimeProvider time) : IAsyncDis
             return null;
         }
 
-        var once = new Probe { Exec = hook.Exec, HttpGet = hook.HttpGet, TimeoutSeconds = int.MaxValue };
-        return await prober.AskAsync(pod, index, attempt, once, _stopping.Token);
+        return await prober.RunHookAsync(pod, index, attempt, hook, _stopping.Token);
     }
 
     private async Task<bool> StartAsync(PodActor actor, int index, int attempt, Action<PodInput> report)
@@ -117,9 +120,8 @@ internal sealed class ProbeKeeper(IProber prober, TimeProvider time) : IAsyncDis
 
         if (container.StartupProbe is not { } probe) return true;
         var counter = new ProbeCounter(probe);
-        for (var isFirst = true; await NextAsync(actor, index, attempt, probe, isFirst); isFirst = false)
+        await foreach (var trouble in ResultsAsync(actor, index, attempt, probe, endsWithStop: true))
         {
-            var trouble = await prober.AskAsync(actor.Pod, index, attempt, probe, _stopping.Token);
             switch (counter.Count(trouble is null))
             {
                 case true:
@@ -137,9 +139,8 @@ internal sealed class ProbeKeeper(IProber prober, TimeProvider time) : IAsyncDis
     {
         var counter = new ProbeCounter(probe);
         bool? told = null;
-        for (var isFirst = true; await NextAsync(actor, index, attempt, probe, isFirst); isFirst = false)
+        await foreach (var trouble in ResultsAsync(actor, index, attempt, probe, endsWithStop: false))
         {
-            var trouble = await prober.AskAsync(actor.Pod, index, attempt, probe, _stopping.Token);
             if (counter.Count(trouble is null) is not { } isReady || told == isReady) continue;
             told = isReady;
             report(new PodInput.Probed(index, attempt, HasStarted: true, isReady, isReady ? null : trouble));
@@ -149,26 +150,41 @@ internal sealed class ProbeKeeper(IProber prober, TimeProvider time) : IAsyncDis
     private async Task WatchLivenessAsync(PodActor actor, int index, int attempt, Probe probe, Action<PodInput> report)
     {
         var counter = new ProbeCounter(probe);
-        for (var isFirst = true; await NextAsync(actor, index, attempt, probe, isFirst); isFirst = false)
+        await foreach (var trouble in ResultsAsync(actor, index, attempt, probe, endsWithStop: true))
         {
-            var trouble = await prober.AskAsync(actor.Pod, index, attempt, probe, _stopping.Token);
             if (counter.Count(trouble is null) != false) continue;
             report(new PodInput.Unhealthy(index, attempt, "liveness", trouble ?? ""));
             return;
         }
     }
 
-    /// <summary>Waits for the next turn of a probe; false when the run has ended or is being ended.</summary>
-    private async Task<bool> NextAsync(PodActor actor, int index, int attempt, Probe probe, bool isFirst)
+    /// <summary>Probes one run of a container until it ends. The initial delay counts from the container's start, and
+    /// the period from the start of the last probe.</summary>
+    /// <param name="endsWithStop">Also ends when the run is asked to stop. Readiness goes on, since it decides whether
+    /// a terminating endpoint is still serving.</param>
+    private async IAsyncEnumerable<string?> ResultsAsync(
+        PodActor actor, int index, int attempt, Probe probe, bool endsWithStop)
     {
-        var due = time.GetUtcNow() + Saturating.Seconds(
-            isFirst ? probe.InitialDelaySeconds ?? 0 : Math.Max(1, probe.PeriodSeconds ?? 10));
-        while (due - time.GetUtcNow() is var wait && wait > TimeSpan.Zero)
+        var now = time.GetUtcNow();
+        var started = actor.State!.Containers[index].StartedAt is { } at && at < now ? at : now;
+        var due = Saturating.Add(started, Saturating.Seconds(probe.InitialDelaySeconds ?? 0));
+        while (true)
         {
-            await Task.Delay(Saturating.TimerWait(wait), time, _stopping.Token);
-        }
+            while (due - time.GetUtcNow() is var wait && wait > TimeSpan.Zero)
+            {
+                await Task.Delay(Saturating.TimerWait(wait), time, _stopping.Token);
+            }
 
-        return actor.State is { Stop: null } state && state.Containers[index]
-            is { Phase: ContainerPhase.Running, UnhealthyAt: null } container && container.StartCount - 1 == attempt;
+            var state = actor.State!;
+            var container = state.Containers[index];
+            if (container.Phase != ContainerPhase.Running || container.StartCount - 1 != attempt
+                || endsWithStop && (state.Stop is not null || container.UnhealthyAt is not null))
+            {
+                yield break;
+            }
+
+            due = Saturating.Add(time.GetUtcNow(), Saturating.Seconds(Math.Max(1, probe.PeriodSeconds ?? 10)));
+            yield return await prober.AskAsync(actor.Pod, index, attempt, probe, _stopping.Token);
+        }
     }
 }

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Text;
+using ControlPlane.Agent.Environments;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Probes;
@@ -9,7 +10,6 @@ using ControlPlane.Agent.Runtimes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Views;
-using ControlPlane.Client.Http;
 
 namespace ControlPlane.Agent.Processes;
 
@@ -21,34 +21,53 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
     // Its words are for an event; the rest is read and dropped.
     private const int OutputSizeMaxBytes = 4096;
 
-    private static readonly HttpClient Http = new(new SocketsHttpHandler
-    {
-        // As Kubernetes: a probe asks whether something answers, not who.
-        SslOptions = ClientTls.AcceptingAnyServer(),
-        AllowAutoRedirect = false,
-        UseProxy = false,
-        UseCookies = false,
-    });
-
     public async Task<string?> AskAsync(
         Pod pod, int container, int attempt, Probe probe, CancellationToken cancellationToken)
     {
+        var seconds = Math.Max(1, probe.TimeoutSeconds ?? 1);
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        timeout.CancelAfter(Saturating.TimerWait(Saturating.Seconds(Math.Max(1, probe.TimeoutSeconds ?? 1))));
+        timeout.CancelAfter(Saturating.TimerWait(Saturating.Seconds(seconds)));
         try
         {
-            return probe switch
+            return await DescribeFailureAsync(probe switch
             {
-                { HttpGet: { } http } => await AskHttpAsync(pod, container, http, timeout.Token),
-                { TcpSocket: { } tcp } => await AskTcpAsync(pod, container, tcp, timeout.Token),
-                { Grpc: { } grpc } => await AskGrpcAsync(pod, grpc, timeout.Token),
-                { Exec: { } exec } => await AskCommandAsync(pod, container, attempt, exec, timeout.Token),
-                _ => null,
-            };
+                { HttpGet: { } http } => AskHttpAsync(pod, container, http, timeout.Token),
+                { TcpSocket: { } tcp } => AskTcpAsync(pod, container, tcp, timeout.Token),
+                { Grpc: { } grpc } => AskGrpcAsync(pod, grpc, timeout.Token),
+                { Exec: { } exec } => AskCommandAsync(
+                    pod, container, attempt, Expand(exec, pod.Spec.ContainerAt(container)), timeout.Token),
+                _ => Task.FromResult<string?>(null),
+            });
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return "no answer in time";
+            return $"timed out after {seconds}s";
+        }
+    }
+
+    public Task<string?> RunHookAsync(
+        Pod pod, int container, int attempt, LifecycleHandler hook, CancellationToken cancellationToken) =>
+        DescribeFailureAsync(hook switch
+        {
+            { HttpGet: { } http } => CallHttpHookAsync(pod, container, http, cancellationToken),
+            { Exec: { } exec } => AskCommandAsync(pod, container, attempt, exec.Command, cancellationToken),
+            _ => Task.FromResult<string?>(null),
+        });
+
+    /// <summary>As the kubelet, which sees the literal values of <c>env</c> only: a variable with <c>valueFrom</c> is
+    /// empty.</summary>
+    internal static List<string> Expand(ExecAction exec, Container container)
+    {
+        var literals = new Dictionary<string, string>(StringComparer.Ordinal);
+        foreach (var variable in container.Env) literals[variable.Name] = variable.Value ?? "";
+        return [.. exec.Command.Select(word => VariableExpansion.Expand(word, literals))];
+    }
+
+    private static async Task<string?> DescribeFailureAsync(Task<string?> action)
+    {
+        try
+        {
+            return await action;
         }
         catch (HttpRequestException failed) when (failed.HttpRequestError == HttpRequestError.SecureConnectionError)
         {
@@ -65,16 +84,30 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
     private async Task<string?> AskHttpAsync(
         Pod pod, int container, HttpGetAction http, CancellationToken cancellationToken)
     {
-        var scheme = (http.Scheme ?? "HTTP").ToLowerInvariant();
-        var path = http.Path is { } given && given.StartsWith('/') ? given : $"/{http.Path}";
-        var port = PortOf(pod.Spec.ContainerAt(container), http.Port).ToString(CultureInfo.InvariantCulture);
-        var address = new Uri($"{scheme}://{HostOf(pod, http.Host)}:{port}{path}");
-        using var request = new HttpRequestMessage(HttpMethod.Get, address);
-        foreach (var header in http.HttpHeaders) request.Headers.TryAddWithoutValidation(header.Name, header.Value);
-        using var response = await Http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
-        var code = (int)response.StatusCode;
+        var code = await HttpProbe.GetAsync(http, HostOf(pod, http.Host),
+            PortOf(pod.Spec.ContainerAt(container), http.Port), HttpProbe.ProbeUserAgent, cancellationToken);
         return code is >= 200 and < 400
             ? null : string.Create(CultureInfo.InvariantCulture, $"HTTP probe failed with statuscode: {code}");
+    }
+
+    // As in the kubelet, any status code completes a hook, and a server without TLS is asked again by plain HTTP.
+    private async Task<string?> CallHttpHookAsync(
+        Pod pod, int container, HttpGetAction http, CancellationToken cancellationToken)
+    {
+        var (host, port) = (HostOf(pod, http.Host), PortOf(pod.Spec.ContainerAt(container), http.Port));
+        try
+        {
+            await HttpProbe.GetAsync(http, host, port, HttpProbe.HookUserAgent, cancellationToken);
+        }
+        catch (HttpRequestException failed) when (failed.HttpRequestError == HttpRequestError.SecureConnectionError)
+        {
+            var headers = http.HttpHeaders.RemoveAll(
+                header => header.Name.Equals("Authorization", StringComparison.OrdinalIgnoreCase));
+            await HttpProbe.GetAsync(http with { Scheme = "HTTP", HttpHeaders = headers }, host, port,
+                HttpProbe.HookUserAgent, cancellationToken);
+        }
+
+        return null;
     }
 
     // Both messages of gRPC's health check have one field, behind a flag and the length.
@@ -88,10 +121,11 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
         using var request = new HttpRequestMessage(
             HttpMethod.Post, $"http://{HostOf(pod, null)}:{grpc.Port}/grpc.health.v1.Health/Check");
         (request.Version, request.VersionPolicy) = (HttpVersion.Version20, HttpVersionPolicy.RequestVersionExact);
+        request.Headers.TryAddWithoutValidation("User-Agent", HttpProbe.ProbeUserAgent);
         request.Headers.TE.Add(new("trailers"));
         request.Content = new ByteArrayContent([0, .. length, .. message.ToArray()]);
         request.Content.Headers.ContentType = new("application/grpc");
-        using var response = await Http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
+        using var response = await HttpProbe.Client.SendAsync(request, cancellationToken);
         await response.Content.LoadIntoBufferAsync(OutputSizeMaxBytes, cancellationToken);
         return await response.Content.ReadAsByteArrayAsync(cancellationToken) is [0, _, _, _, _, statusField, serving]
             ? null : "the gRPC health check did not answer SERVING";
@@ -107,7 +141,7 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
     }
 
     private async Task<string?> AskCommandAsync(
-        Pod pod, int container, int attempt, ExecAction exec, CancellationToken cancellationToken)
+        Pod pod, int container, int attempt, IReadOnlyList<string> command, CancellationToken cancellationToken)
     {
         // A command that came too early would see the machine's files in the place of the volumes.
         while (entry.IsMounting(pod, container, attempt))
@@ -115,7 +149,7 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
             await Task.Delay(TimeSpan.FromMilliseconds(10), time, cancellationToken);
         }
 
-        using var program = entry.Start(pod, container, attempt, exec.Command, hasTerminal: false);
+        using var program = entry.Start(pod, container, attempt, command, hasTerminal: false);
         await using var stopping = cancellationToken.Register(program.Kill);
         program.Input?.Dispose();
         var output = ReadAsync(program.Output);
