@@ -10,6 +10,7 @@ using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Probes;
 using ControlPlane.Agent.Processes;
 using ControlPlane.Agent.Pulling;
+using ControlPlane.Agent.Registries;
 using ControlPlane.Agent.Running;
 using ControlPlane.Agent.Runtimes;
 using ControlPlane.Agent.Simulation;
@@ -17,9 +18,9 @@ using ControlPlane.Agent.Streams;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Agent.Volumes;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
-using ControlPlane.Client.Http;
 using ControlPlane.Client.Informers;
 using Microsoft.Extensions.Logging;
 
@@ -76,7 +77,8 @@ public sealed class AgentHost : IAsyncDisposable
         var network = isSimulated ? null
             : new MachineNetwork(options.DataDirectory, IPAddress.Parse(address), _nodes[0].Name, _journal,
                 options.Time);
-        var sources = new ApiSourceReader(options.Client);
+        var sources = new CachingSourceReader(new ApiSourceReader(options.Client),
+            pod => Path.Combine(PodDirectory.Root(options.DataDirectory), pod.Metadata.Uid, "sources"), options.Time);
         _machine = network is null ? null : RuntimeOf(options, network, sources);
         _runtime = (IContainerRuntime?)_machine
             ?? new SimulatedRuntime(_deadlines, options.Time, options.SimulatedRunTime);
@@ -85,12 +87,19 @@ public sealed class AgentHost : IAsyncDisposable
             _deadlines, options.Time, _runtime.Scheme, address, _runtime.AddressOf,
             Math.Clamp(_nodes.Length, PodReports.CountMax, 16 * PodReports.CountMax), options.Logger, options.Chance);
         _probes = _machine is null ? null : new(new ProcessProber(_machine.Entry, options.Time), options.Time);
-        _runner = new(_runtime, _status, _journal, _deadlines, options.Time, options.Logger, _probes);
+        var admitter = isSimulated ? null : new PodAdmitter(options.Client, _nodes[0].Name);
+        _runner = new(_runtime, _status, _journal, _deadlines, options.Time, options.Logger, _probes, admitter);
+        void Learn(Node node)
+        {
+            network?.Learn(node);
+            admitter?.Learn(node);
+        }
+
         NodePressure Pressure() =>
             _machine is null ? default : NodePressure.Of(options.DataDirectory) with { Limits = _machine.Limits };
         _keeper = new(options.Client, options.Time,
             new(AgentId(options.DataDirectory), options.NodeGracePeriod, options.NodeStatusInterval,
-                options.Logger, options.Chance), _nodes, Pressure, node => network?.Learn(node));
+                options.Logger, options.Chance), _nodes, Pressure, Learn);
 
         // One watch for all: a simulated agent of ten thousand nodes takes every bound pod and picks its own.
         var ours = _nodes.Length == 1 ? $"spec.nodeName={_nodes[0].Name}" : "spec.nodeName!=";
@@ -206,6 +215,7 @@ public sealed class AgentHost : IAsyncDisposable
         }
 
         _streams.Start();
+        if (_networkWatch is not null) await _networkWatch.ReadRangesAsync(_stopping.Token);
         await WatchAsync();
     }
 
@@ -284,13 +294,7 @@ public sealed class AgentHost : IAsyncDisposable
     {
         var store = new ImageStore(options.DataDirectory, options.Time);
         store.Tidy();
-
-        // Without limit as a whole: a layer takes as long as it takes.
-        var http = new HttpMessageInvoker(new SocketsHttpHandler
-        {
-            ConnectTimeout = TimeSpan.FromSeconds(15),
-            SslOptions = ClientTls.TrustingMachineRoots(),
-        });
+        var http = new HttpMessageInvoker(RegistryClient.CreateHandler());
         var puller = new ImagePuller(store, new(http, options.Registries, options.Time));
         var use = options.Runtime switch
         {

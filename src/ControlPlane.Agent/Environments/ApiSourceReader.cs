@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
@@ -14,8 +13,6 @@ namespace ControlPlane.Agent.Environments;
 /// <summary>Asks the API at every start, as a restarted container must see the present content.</summary>
 internal sealed class ApiSourceReader(IResourceClient client) : ISourceReader
 {
-    private readonly ConcurrentDictionary<string, IReadOnlyList<Service>> _services = [];
-
     public async Task<IReadOnlyList<Service>> ServicesAsync(Pod pod, CancellationToken cancellationToken)
     {
         if (pod.Spec.EnableServiceLinks == false) return [];
@@ -23,12 +20,12 @@ internal sealed class ApiSourceReader(IResourceClient client) : ISourceReader
         try
         {
             var found = await client.ListAsync(Service.Resource, new(home), cancellationToken);
-            return _services[home] = [.. found.Items.Select(item => item.As<Service>())];
+            return [.. found.Items.Select(item => item.As<Service>())];
         }
         catch (Exception exception) when (exception is ApiException or HttpRequestException or IOException)
         {
-            // A container must start without the API: the variables are a convenience.
-            return _services.GetValueOrDefault(home) ?? [];
+            throw new SourceUnavailableException(
+                $"the services of namespace {home} could not be read: {exception.Message}", exception);
         }
     }
 

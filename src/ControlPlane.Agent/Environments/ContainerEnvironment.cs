@@ -1,4 +1,3 @@
-using System.Globalization;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Quantities;
@@ -18,26 +17,16 @@ internal static class ContainerEnvironment
     /// <param name="ofImage">Variables of the image, <c>NAME=value</c>; all others win over them.</param>
     /// <exception cref="ConfigurationMissingException">Something that is not optional is absent; the message names
     /// it.</exception>
-    public static Dictionary<string, string> Make(
+    public static ContainerVariables Make(
         Pod pod, Container container, HostFacts node, IReadOnlyDictionary<SourceName, SourceData?> sources,
         IEnumerable<Service> services, IEnumerable<string>? ofImage = null)
     {
-        var environment = new Dictionary<string, string>(StringComparer.Ordinal)
-        {
-            ["PATH"] = DefaultPath,
-            ["HOSTNAME"] = pod.Metadata.Name,
-        };
-        foreach (var variable in ofImage ?? [])
-        {
-            if (variable.Split('=', 2) is [{ Length: > 0 } name, var value]) environment[name] = value;
-        }
-
+        var environment = new Dictionary<string, string>(StringComparer.Ordinal);
         foreach (var (name, value) in ServiceVariables.Of(services)) environment[name] = value;
         // The address by which the agent reaches the API: it answers every program of the machine.
         if (node.ApiHost is { } host && node.ApiPort is { } port)
         {
-            environment["KUBERNETES_SERVICE_HOST"] = host;
-            environment["KUBERNETES_SERVICE_PORT"] = port.ToString(CultureInfo.InvariantCulture);
+            foreach (var (name, value) in ServiceVariables.OfApi(host, port)) environment[name] = value;
         }
 
         // NVIDIA's libraries and container tools show a program only these.
@@ -67,7 +56,15 @@ internal static class ContainerEnvironment
             }
         }
 
-        return environment;
+        var all = new ContainerVariables(environment);
+        all.TryAdd("HOSTNAME", PodHostname.Of(pod));
+        foreach (var variable in (ofImage ?? []).Reverse())
+        {
+            if (variable.Split('=', 2) is [{ Length: > 0 } name, var value]) all.TryAdd(name, value);
+        }
+
+        all.TryAdd("PATH", DefaultPath);
+        return all;
     }
 
     /// <summary>Every ConfigMap and Secret that <see cref="Make"/> will want.</summary>

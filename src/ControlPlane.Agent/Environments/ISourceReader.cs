@@ -11,8 +11,8 @@ internal interface ISourceReader
     /// <exception cref="SourceUnavailableException">The API did not answer, or refused.</exception>
     Task<SourceData?> ReadAsync(Pod pod, SourceName name, CancellationToken cancellationToken);
 
-    /// <summary>The services that the pod's environment names. While the API is away, those of the last
-    /// answer.</summary>
+    /// <summary>The services that the pod's environment names.</summary>
+    /// <exception cref="SourceUnavailableException">The API did not answer, or refused.</exception>
     Task<IReadOnlyList<Service>> ServicesAsync(Pod pod, CancellationToken cancellationToken);
 
     /// <summary>The volume of a claim that the pod uses. Null: the claim has none yet.</summary>

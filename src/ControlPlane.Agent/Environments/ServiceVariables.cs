@@ -12,6 +12,10 @@ internal static class ServiceVariables
         services.Where(HasVariables)
             .SelectMany(service => Of(NameOf(service.Metadata.Name), service.Spec.ClusterIP!, service.Spec));
 
+    /// <summary><c>KUBERNETES_SERVICE_HOST</c>, <c>KUBERNETES_PORT</c> and the rest, which every pod gets.</summary>
+    public static IEnumerable<KeyValuePair<string, string>> OfApi(string host, int port) =>
+        Of("KUBERNETES", host.Trim('[', ']'), new() { Ports = [new() { Name = "https", Port = port }] });
+
     // The API itself has variables of its own.
     private static bool HasVariables(Service service) =>
         service.Metadata is not { Namespace: "default", Name: "kubernetes" }

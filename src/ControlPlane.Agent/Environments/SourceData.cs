@@ -41,6 +41,13 @@ internal sealed class SourceData
     /// <summary>In key order.</summary>
     public IReadOnlyDictionary<string, byte[]> Entries => _entries;
 
+    /// <summary>A document from which the constructor reads the same content, whatever the kind.</summary>
+    public JsonObject ToDocument() => new()
+    {
+        ["binaryData"] = new JsonObject(
+            _entries.Select(entry => KeyValuePair.Create(entry.Key, (JsonNode?)Convert.ToBase64String(entry.Value)))),
+    };
+
     public IEnumerable<KeyValuePair<string, string>> AsText() =>
         _entries.Select(entry => KeyValuePair.Create(entry.Key, Encoding.UTF8.GetString(entry.Value)));
 

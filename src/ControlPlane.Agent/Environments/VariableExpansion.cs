@@ -9,6 +9,7 @@ internal static class VariableExpansion
     public static string Expand(string text, IReadOnlyDictionary<string, string> variables)
     {
         if (!text.Contains('$')) return text;
+        if (variables is ContainerVariables environment) variables = environment.Declared;
         var result = new StringBuilder(text.Length);
         for (var i = 0; i < text.Length; i++)
         {

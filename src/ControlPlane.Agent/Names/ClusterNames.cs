@@ -9,14 +9,23 @@ namespace ControlPlane.Agent.Names;
 /// Immutable.</summary>
 internal sealed class ClusterNames
 {
-    private readonly Dictionary<string, List<NameRecord>> _records = [];
+    /// <summary>The record that negative responses carry.</summary>
+    public static readonly (string Zone, NameRecord Soa) Authority =
+        (ClusterNetwork.Domain, NameRecord.StartOfAuthority(ClusterNetwork.Domain));
+
+    // Sets, since an address may be listed in two slices (RFC 2181, section 5).
+    private readonly Dictionary<string, HashSet<NameRecord>> _records = [];
 
     public ClusterNames(IEnumerable<Service> services, IEnumerable<EndpointSlice> slices)
     {
+        Add(Authority.Zone, Authority.Soa);
+        Add($"dns-version.{ClusterNetwork.Domain}", NameRecord.Text("1.1.0"));
+        Declare($"pod.{ClusterNetwork.Domain}");
         var byService = slices.ToLookup(slice => (slice.Metadata.Namespace, slice.ServiceName));
         foreach (var service in services)
         {
             var name = $"{service.Metadata.Name}.{service.Metadata.Namespace}.svc.{ClusterNetwork.Domain}";
+            Declare(name[(name.IndexOf('.') + 1)..]);
             if (service.Spec is { Type: "ExternalName", ExternalName: { } other })
             {
                 Add(name, NameRecord.Alias(other.TrimEnd('.')));
@@ -39,9 +48,11 @@ internal sealed class ClusterNames
         name == ClusterNetwork.Domain || name.EndsWith($".{ClusterNetwork.Domain}", StringComparison.Ordinal);
 
     /// <summary>The records of all types for a name in lower case. Null: there is no such name.</summary>
-    public IReadOnlyList<NameRecord>? Find(string name)
+    public IReadOnlyCollection<NameRecord>? Find(string name)
     {
         if (_records.TryGetValue(name, out var records)) return records;
+
+        if (name.Split('.', 2) is [_, $"pod.{ClusterNetwork.Domain}"]) return [];
 
         // 10-244-0-7.shop.pod.cluster.local
         return name.Split('.', 3) is [var host, _, $"pod.{ClusterNetwork.Domain}"]
@@ -77,9 +88,14 @@ internal sealed class ClusterNames
         if (name is { Length: > 0 }) Add($"_{name}._{(protocol ?? "TCP").ToLowerInvariant()}.{service}", record);
     }
 
-    private void Add(string name, NameRecord record)
+    private void Add(string name, NameRecord record) => Declare(name).Add(record);
+
+    /// <summary>Makes a name and those above it exist. NXDOMAIN for one of them would deny all names below it (RFC
+    /// 8020).</summary>
+    private HashSet<NameRecord> Declare(string name)
     {
-        if (_records.TryGetValue(name, out var records)) records.Add(record);
-        else _records[name] = [record];
+        if (_records.TryGetValue(name, out var records)) return records;
+        if (name[(name.IndexOf('.') + 1)..] is var parent && IsInside(parent)) Declare(parent);
+        return _records[name] = [];
     }
 }

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Security.Cryptography;
 using System.Text;
 
 namespace ControlPlane.Agent.Names;
@@ -7,27 +8,124 @@ namespace ControlPlane.Agent.Names;
 internal enum NameOutcome
 {
     Found = 0,
+    FormatError = 1,
     ServerFailure = 2,
     NoSuchName = 3,
+    NotImplemented = 4,
+    Refused = 5,
+    BadVersion = 16,
 }
 
-/// <summary>A DNS message with one question (RFC 1035, section 4).</summary>
+/// <summary>A DNS query (RFC 1035, section 4).</summary>
 /// <param name="Name">In lower case, without a dot at its end.</param>
-/// <param name="Head">Header and question as they came. The answer begins with them.</param>
+/// <param name="Head">Header and question as they came. The response begins with them.</param>
 internal sealed record NameQuestion(string Name, RecordType Type, byte[] Head)
 {
-    private const int HeaderBytes = 12, TypeAndClassBytes = 4, LabelBytesMax = 63, NameBytesMax = 255;
+    public const int HeaderBytes = 12;
+
+    /// <summary>The largest UDP message that is sent or received.</summary>
+    public const int DatagramSizeMaxBytes = 4096;
+
+    private const int TypeAndClassBytes = 4, LabelBytesMax = 63, NameBytesMax = 255;
     private const int IsAnswer = 0x80, Operation = 0x78, IsAuthoritative = 4, IsTruncated = 2, WantsRecursion = 1;
     private const int OffersRecursion = 0x80;
+    private const byte InternetClass = 1, AnyClass = 255;
+
+    // What every client accepts in one datagram.
+    private const int PlainSizeMaxBytes = 512;
 
     // Pods come and go; a client that remembers an address for long talks to a pod that has ended.
     private const byte TimeToLiveSeconds = 5;
 
-    /// <returns>Null: the bytes are no question.</returns>
+    /// <summary>The response code for a query that is not served. Null: it is.</summary>
+    public NameOutcome? Rejection { get; init; }
+
+    /// <summary>The UDP payload size in the query's OPT record (RFC 6891). Null: it has none.</summary>
+    public int? EdnsSizeBytes { get; init; }
+
+    /// <summary>The largest response that the client accepts over UDP.</summary>
+    public int DatagramSizeBytes => Math.Clamp(EdnsSizeBytes ?? 0, PlainSizeMaxBytes, DatagramSizeMaxBytes);
+
+    /// <returns>Null: the bytes are too short for a header, or are a response. They get none.</returns>
     public static NameQuestion? Read(ReadOnlySpan<byte> message)
     {
-        if (message.Length <= HeaderBytes || (message[2] & (IsAnswer | Operation)) != 0
-            || BinaryPrimitives.ReadUInt16BigEndian(message[4..]) != 1) return null;
+        if (message.Length < HeaderBytes || (message[2] & IsAnswer) != 0) return null;
+        var question = ReadQuestion(message) ?? new("", 0, message[..HeaderBytes].ToArray())
+        {
+            Rejection = NameOutcome.FormatError,
+        };
+
+        // OPT: the root name, its type, the payload size in place of the class, and the version within the TTL.
+        if (question.Head.Length > HeaderBytes && message[6..HeaderBytes] is [0, 0, 0, 0, 0, > 0]
+            && message[question.Head.Length..] is [0, 0, (byte)RecordType.Opt, var high, var low, _, var version, ..])
+        {
+            question = question with
+            {
+                EdnsSizeBytes = high << 8 | low,
+                Rejection = version == 0 ? question.Rejection : NameOutcome.BadVersion,
+            };
+        }
+
+        return (message[2] & Operation) == 0 ? question : question with { Rejection = NameOutcome.NotImplemented };
+    }
+
+    /// <summary>A recursive query with a random ID.</summary>
+    public static byte[] NewQuery(string name, RecordType type) =>
+    [
+        .. RandomNumberGenerator.GetBytes(2), WantsRecursion, 0, 0, 1, 0, 0, 0, 0, 0, 0,
+        .. NameRecord.Encode(name), (byte)((int)type >> 8), (byte)type, 0, InternetClass,
+    ];
+
+    /// <summary>Writes the response.</summary>
+    /// <param name="records">Those after an alias belong to the name that it points to.</param>
+    /// <param name="sizeMaxBytes">A longer response is truncated and says so; the client then retries by TCP.</param>
+    /// <param name="authority">The zone's SOA record, for a negative response (RFC 2308).</param>
+    public byte[] Answer(NameOutcome outcome, IEnumerable<NameRecord> records, int sizeMaxBytes,
+        (string Zone, NameRecord Soa)? authority = null)
+    {
+        List<byte> bytes = [.. Head];
+        var flags = IsAnswer | Head[2] & (Operation | WantsRecursion)
+            | (outcome is NameOutcome.Found or NameOutcome.NoSuchName ? IsAuthoritative : 0);
+        byte[] opt = EdnsSizeBytes is null ? []
+            : [0, 0, (byte)RecordType.Opt, DatagramSizeMaxBytes >> 8, 0, (byte)((int)outcome >> 4), 0, 0, 0, 0, 0];
+        bool TryAppend(byte[] owner, NameRecord record)
+        {
+            byte[] encoded =
+            [
+                .. owner, (byte)((int)record.Type >> 8), (byte)record.Type, 0, InternetClass, 0, 0, 0,
+                TimeToLiveSeconds, (byte)(record.Data.Length >> 8), (byte)record.Data.Length, .. record.Data,
+            ];
+            if (bytes.Count + encoded.Length + opt.Length > sizeMaxBytes) flags |= IsTruncated;
+            else bytes.AddRange(encoded);
+            return (flags & IsTruncated) == 0;
+        }
+
+        // A pointer to the name in the question.
+        byte[] name = [0xc0, HeaderBytes];
+        var count = 0;
+        foreach (var record in records)
+        {
+            if (!TryAppend(name, record)) break;
+            count++;
+            if (record.Type == RecordType.Cname) name = record.Data;
+        }
+
+        var hasSoa = (flags & IsTruncated) == 0 && authority is var (zone, soa)
+            && TryAppend(NameRecord.Encode(zone), soa);
+        byte[] answer = [.. bytes, .. opt];
+        (answer[2], answer[3]) = ((byte)flags, (byte)(OffersRecursion | (int)outcome & 15));
+        ReadOnlySpan<int> counts = [Head.Length > HeaderBytes ? 1 : 0, count, hasSoa ? 1 : 0, opt.Length > 0 ? 1 : 0];
+        for (var section = 0; section < counts.Length; section++)
+        {
+            BinaryPrimitives.WriteUInt16BigEndian(answer.AsSpan(4 + 2 * section), (ushort)counts[section]);
+        }
+
+        return answer;
+    }
+
+    private static NameQuestion? ReadQuestion(ReadOnlySpan<byte> message)
+    {
+        if (message.Length == HeaderBytes || BinaryPrimitives.ReadUInt16BigEndian(message[4..]) != 1) return null;
         var labels = new List<string>();
         var at = HeaderBytes;
         for (int length; (length = message[at++]) != 0; at += length)
@@ -42,42 +140,11 @@ internal sealed record NameQuestion(string Name, RecordType Type, byte[] Head)
 
         if (at + TypeAndClassBytes > message.Length) return null;
         var type = (RecordType)BinaryPrimitives.ReadUInt16BigEndian(message[at..]);
-        return new(string.Join('.', labels), type, message[..(at + TypeAndClassBytes)].ToArray());
-    }
-
-    /// <summary>Writes the answer.</summary>
-    /// <param name="records">Those after an alias belong to the name that it points to.</param>
-    /// <param name="sizeMaxBytes">A longer answer is cut and says so; the client then asks again by TCP.</param>
-    public byte[] Answer(NameOutcome outcome, IEnumerable<NameRecord> records, int sizeMaxBytes)
-    {
-        List<byte> bytes = [.. Head];
-        var (flags, count) = (IsAnswer | IsAuthoritative | Head[2] & WantsRecursion, 0);
-
-        // A pointer to the name in the question.
-        byte[] owner = [0xc0, HeaderBytes];
-        foreach (var (type, data, _) in records)
+        var isServed = message.Slice(at + 2, 2) is [0, InternetClass or AnyClass]
+            && type is not (RecordType.Axfr or RecordType.Ixfr);
+        return new(string.Join('.', labels), type, message[..(at + TypeAndClassBytes)].ToArray())
         {
-            const byte internet = 1;
-            byte[] record =
-            [
-                .. owner, 0, (byte)type, 0, internet, 0, 0, 0, TimeToLiveSeconds,
-                (byte)(data.Length >> 8), (byte)data.Length, .. data,
-            ];
-            if (bytes.Count + record.Length > sizeMaxBytes)
-            {
-                flags |= IsTruncated;
-                break;
-            }
-
-            bytes.AddRange(record);
-            count++;
-            if (type == RecordType.Cname) owner = data;
-        }
-
-        var answer = bytes.ToArray();
-        (answer[2], answer[3]) = ((byte)flags, (byte)(OffersRecursion | (int)outcome));
-        answer.AsSpan(6..HeaderBytes).Clear();
-        BinaryPrimitives.WriteUInt16BigEndian(answer.AsSpan(6), (ushort)count);
-        return answer;
+            Rejection = isServed ? null : NameOutcome.Refused,
+        };
     }
 }

@@ -4,14 +4,23 @@ using System.Text;
 
 namespace ControlPlane.Agent.Names;
 
-/// <summary>The types of DNS records that names of the cluster have.</summary>
+/// <summary>The types of DNS records and queries that the agent knows by name.</summary>
 internal enum RecordType
 {
     A = 1,
+    Ns = 2,
     Cname = 5,
+    Soa = 6,
     Ptr = 12,
+    Mx = 15,
+    Txt = 16,
     Aaaa = 28,
     Srv = 33,
+    Dname = 39,
+    Opt = 41,
+    Ixfr = 251,
+    Axfr = 252,
+    Any = 255,
 }
 
 /// <summary>One DNS record without its name.</summary>
@@ -30,6 +39,27 @@ internal sealed record NameRecord(RecordType Type, byte[] Data, string? Target =
     /// <summary>A port at a name. All such records have the same priority and weight (RFC 2782).</summary>
     public static NameRecord Port(int port, string target) =>
         new(RecordType.Srv, [0, 0, 0, 1, (byte)(port >> 8), (byte)port, .. Encode(target)], target);
+
+    /// <param name="text">At most 255 ASCII characters.</param>
+    public static NameRecord Text(string text) =>
+        new(RecordType.Txt, [(byte)text.Length, .. Encoding.ASCII.GetBytes(text)]);
+
+    /// <summary>The start of a zone, with the names that CoreDNS uses. The numbers are serial, refresh, retry, expire,
+    /// and the seconds for which a negative response may be cached.</summary>
+    public static NameRecord StartOfAuthority(string zone) => new(RecordType.Soa,
+    [
+        .. Encode($"ns.dns.{zone}"), .. Encode($"hostmaster.{zone}"),
+        .. new[] { 1, 7200, 1800, 86_400, 5 }.Select(IPAddress.HostToNetworkOrder).SelectMany(BitConverter.GetBytes),
+    ]);
+
+    public bool Equals(NameRecord? other) => Type == other?.Type && Data.AsSpan().SequenceEqual(other.Data);
+
+    public override int GetHashCode()
+    {
+        var hash = new HashCode();
+        hash.AddBytes(Data);
+        return hash.ToHashCode();
+    }
 
     /// <summary>A name as it stands in a message: each label after its length, then a zero.</summary>
     public static byte[] Encode(string name) =>

@@ -9,12 +9,6 @@ internal sealed class NameResolver(Func<IEnumerable<IPEndPoint>> outside, TimePr
 {
     public const int Port = 53;
 
-    /// <summary>The most that resolvers send in one datagram.</summary>
-    public const int DatagramSizeMaxBytes = 4096;
-
-    // The most that every client takes in one datagram.
-    private const int PlainSizeMaxBytes = 512;
-
     // Services of type ExternalName may point at each other in a circle.
     private const int AliasesMax = 8;
 
@@ -38,19 +32,18 @@ internal sealed class NameResolver(Func<IEnumerable<IPEndPoint>> outside, TimePr
     public async Task<byte[]?> AnswerAsync(byte[] message, bool isTcp, CancellationToken cancellationToken)
     {
         if (NameQuestion.Read(message) is not { } question) return null;
-        var sizeMaxBytes = isTcp ? ushort.MaxValue : PlainSizeMaxBytes;
+        var sizeMaxBytes = isTcp ? ushort.MaxValue : question.DatagramSizeBytes;
+        if (question.Rejection is { } rejection) return question.Answer(rejection, [], sizeMaxBytes);
         var isInside = ClusterNames.IsInside(question.Name);
 
         // The first pod of a machine may ask before the agent has listed the services.
         if (isInside && _names is null) await Task.WhenAny(_known.Task, Task.Delay(Patience, time, cancellationToken));
         var names = _names;
-        if (names?.Find(question.Name) is { } records)
+        if (names is not null && (isInside || names.Find(question.Name) is not null))
         {
-            var found = await FollowAsync(names, records, question.Type, cancellationToken);
-            return question.Answer(NameOutcome.Found, found, sizeMaxBytes);
+            return await AnswerFromAsync(names, question, sizeMaxBytes, cancellationToken);
         }
 
-        if (isInside && names is not null) return question.Answer(NameOutcome.NoSuchName, [], sizeMaxBytes);
         foreach (var server in isInside ? [] : outside())
         {
             if (await PassOnAsync(server, message, isTcp, cancellationToken) is { } answer) return answer;
@@ -59,33 +52,50 @@ internal sealed class NameResolver(Func<IEnumerable<IPEndPoint>> outside, TimePr
         return question.Answer(NameOutcome.ServerFailure, [], sizeMaxBytes);
     }
 
-    // C libraries do not follow an alias themselves.
-    private static async Task<List<NameRecord>> FollowAsync(
-        ClusterNames names, IReadOnlyList<NameRecord> records, RecordType type, CancellationToken cancellationToken)
+    private async Task<byte[]> AnswerFromAsync(
+        ClusterNames names, NameQuestion question, int sizeMaxBytes, CancellationToken cancellationToken)
     {
-        var aliases = new List<NameRecord>();
-        while (type != RecordType.Cname && aliases.Count < AliasesMax
-            && records is [{ Type: RecordType.Cname, Target: { } target } alias])
+        // Stub resolvers do not follow an alias themselves.
+        var (records, aliases) = (names.Find(question.Name), new List<NameRecord>());
+        while (question.Type is not (RecordType.Cname or RecordType.Any) && aliases.Count < AliasesMax
+            && records?.FirstOrDefault() is { Type: RecordType.Cname, Target: { } target } alias)
         {
             aliases.Add(alias);
-            records = ClusterNames.IsInside(target)
-                ? names.Find(target) ?? [] : await LookUpAsync(target, cancellationToken);
+            if (!ClusterNames.IsInside(target))
+            {
+                var upstream = await LookUpAsync(target, question.Type, cancellationToken);
+                return question.Answer(upstream?.Outcome ?? NameOutcome.ServerFailure,
+                    [.. aliases, .. upstream?.Records ?? []], sizeMaxBytes);
+            }
+
+            records = names.Find(target);
         }
 
-        // Most clients take the first address.
-        return [.. aliases, .. records.Where(record => record.Type == type).Shuffle()];
+        // Shuffled, since most clients take the first address.
+        var found = (records ?? []).Where(record => record.Type == question.Type || question.Type == RecordType.Any)
+            .Shuffle().ToList();
+        return question.Answer(records is null ? NameOutcome.NoSuchName : NameOutcome.Found, [.. aliases, .. found],
+            sizeMaxBytes, found.Count == 0 && ClusterNames.IsInside(question.Name) ? ClusterNames.Authority : null);
     }
 
-    private static async Task<NameRecord[]> LookUpAsync(string name, CancellationToken cancellationToken)
+    /// <returns>Null: no upstream server gave a usable response.</returns>
+    private async Task<DnsResponse?> LookUpAsync(string name, RecordType type, CancellationToken cancellationToken)
     {
-        try
+        var query = NameQuestion.NewQuery(name, type);
+        async Task<DnsResponse?> AskAsync(IPEndPoint server, bool isTcp) =>
+            await PassOnAsync(server, query, isTcp, cancellationToken) is { } bytes
+                ? DnsResponse.Read(bytes, query) : null;
+        foreach (var server in outside())
         {
-            return [.. (await Dns.GetHostAddressesAsync(name, cancellationToken)).Select(NameRecord.Address)];
+            var response = await AskAsync(server, isTcp: false);
+            if (response is { IsTruncated: true }) response = await AskAsync(server, isTcp: true);
+            if (response is { IsTruncated: false, Outcome: NameOutcome.Found or NameOutcome.NoSuchName })
+            {
+                return response;
+            }
         }
-        catch (Exception unknown) when (unknown is SocketException or ArgumentException)
-        {
-            return [];
-        }
+
+        return null;
     }
 
     /// <returns>Null: the server did not answer.</returns>
@@ -107,7 +117,7 @@ internal sealed class NameResolver(Func<IEnumerable<IPEndPoint>> outside, TimePr
             }
 
             await socket.SendAsync(message, either.Token);
-            var answer = new byte[DatagramSizeMaxBytes];
+            var answer = new byte[NameQuestion.DatagramSizeMaxBytes];
             return answer[..await socket.ReceiveAsync(answer, either.Token)];
         }
         catch (Exception silence) when (silence is SocketException or IOException or OperationCanceledException)

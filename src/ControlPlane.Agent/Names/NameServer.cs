@@ -63,7 +63,7 @@ internal sealed class NameServer : IAsyncDisposable
 
     private async Task TakeDatagramAsync()
     {
-        var buffer = new byte[NameResolver.DatagramSizeMaxBytes];
+        var buffer = new byte[NameQuestion.DatagramSizeMaxBytes];
         var came = await _datagrams.ReceiveFromAsync(buffer, Udp, _stopping.Token);
         // A client without an answer asks again.
         _seats.TryServe(async () =>

@@ -23,7 +23,7 @@ internal static class LegacyFirewall
     private const int Drop = -1, Accept = -2;
 
     /// <summary>The openings whose chain drops by policy, and that no rule provides.</summary>
-    public static List<FirewallOpening> Missing(IEnumerable<FirewallOpening> openings, IPNetwork pods)
+    public static List<FirewallOpening> Missing(IEnumerable<FirewallOpening> openings)
     {
         try
         {
@@ -36,7 +36,7 @@ internal static class LegacyFirewall
             info.AsSpan(SizeAt).CopyTo(answer.AsSpan(NameBytes));
             socket.GetRawSocketOption(0, GetEntries, answer);
             var entries = answer[EntriesAt..];
-            return [.. openings.Where(opening => IsMissing(opening, pods, info, entries))];
+            return [.. openings.Where(opening => IsMissing(opening, info, entries))];
         }
         catch (Exception refusal) when (refusal is SocketException or IOException or UnauthorizedAccessException)
         {
@@ -45,7 +45,7 @@ internal static class LegacyFirewall
         }
     }
 
-    private static bool IsMissing(FirewallOpening opening, IPNetwork pods, byte[] info, byte[] entries)
+    private static bool IsMissing(FirewallOpening opening, byte[] info, byte[] entries)
     {
         int Offset(int listAt, int hook) => BitConverter.ToInt32(info, listAt + hook * sizeof(int));
         int? VerdictOf(int entry) => entry + BitConverter.ToUInt16(entries, entry + TargetOffsetAt) is var target
@@ -58,7 +58,7 @@ internal static class LegacyFirewall
             // Chains of users follow the built-in ones; "ufw allow" puts its rules there.
             var isOnTheWay = at >= Offset(FirstRulesAt, hook) && at < policy || at > Offset(PoliciesAt, Output);
             var address = new IPAddress(entries.AsSpan(at + (opening.IsFromPods ? SourceAt : DestinationAt), 4));
-            if (isOnTheWay && address.Equals(pods.BaseAddress) && VerdictOf(at) == Accept) return false;
+            if (isOnTheWay && address.Equals(opening.Pods.BaseAddress) && VerdictOf(at) == Accept) return false;
         }
 
         return true;

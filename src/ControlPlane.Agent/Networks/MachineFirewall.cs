@@ -11,17 +11,21 @@ internal sealed class MachineFirewall
 {
     private const string Table = "filter";
 
-    private static readonly IPNetwork ClusterPods = IPNetwork.Parse(ClusterNetwork.Pods);
-
-    private static readonly FirewallOpening[] Openings =
-        [new("FORWARD", IsFromPods: true), new("FORWARD", IsFromPods: false), new("INPUT", IsFromPods: true)];
-
     private readonly Lock _lock = new();
     private bool _isOpen;
     private bool _isClosed;
 
     /// <summary>Sentences that say which commands an administrator must type. Null: none.</summary>
     public string? Limit { get; private set; }
+
+    /// <summary>The cluster's pod ranges. A change takes effect with the next <see cref="Open"/>.</summary>
+    public IReadOnlyList<IPNetwork> ClusterPods { get; set; } = [IPNetwork.Parse(ClusterNetwork.Pods)];
+
+    private IEnumerable<FirewallOpening> Openings => ClusterPods.SelectMany(pods => (FirewallOpening[])
+    [
+        new("FORWARD", IsFromPods: true, pods), new("FORWARD", IsFromPods: false, pods),
+        new("INPUT", IsFromPods: true, pods),
+    ]);
 
     /// <summary>Adds the rules that are needed and missing. A chain whose policy accepts gets none.</summary>
     /// <param name="isAgain">False: only the first call does anything.</param>
@@ -32,7 +36,7 @@ internal sealed class MachineFirewall
             if (_isClosed || _isOpen && !isAgain) return;
             _isOpen = true;
             var commands = AddMissing().Select(opening => opening.Command("iptables"))
-                .Concat(LegacyFirewall.Missing(Openings, ClusterPods).Select(one => one.Command("iptables-legacy")))
+                .Concat(LegacyFirewall.Missing(Openings).Select(one => one.Command("iptables-legacy")))
                 .ToList();
             Limit = commands.Count == 0 ? null : "The firewall of this machine drops the packets of pods, and the "
                 + $"agent cannot change it. Type as root: {string.Join("; ", commands)}";
@@ -67,7 +71,7 @@ internal sealed class MachineFirewall
     }
 
     /// <returns>Those that the kernel refused.</returns>
-    private static List<FirewallOpening> AddMissing()
+    private List<FirewallOpening> AddMissing()
     {
         List<FirewallOpening> missing = [];
         try
@@ -84,8 +88,8 @@ internal sealed class MachineFirewall
             {
                 batch.AddRule(opening.Chain, rule =>
                 {
-                    if (opening.IsFromPods) rule.RequireSource(ClusterPods);
-                    else rule.RequireDestination(ClusterPods);
+                    if (opening.IsFromPods) rule.RequireSource(opening.Pods);
+                    else rule.RequireDestination(opening.Pods);
                     rule.Count();
                     rule.Accept();
                 }, opening.Comment);

@@ -27,6 +27,9 @@ internal sealed class MachineNetwork(
     private readonly NodeTunnel _tunnel = new(machine);
     private readonly NameResolver _names = new(NameResolver.ServersOfMachine, time);
     private readonly Lock _starting = new();
+    private readonly NetworkCache _cache = new(data);
+    private volatile ClusterRanges _cluster = new NetworkCache(data).Ranges;
+    private bool _isRestored;
     private NameServer? _nameServer;
     private string? _limit;
     private readonly string _rangeFile = Path.Combine(data, "pod-range");
@@ -39,6 +42,8 @@ internal sealed class MachineNetwork(
 
     /// <summary>The addresses for this node's pods. Null: the API has given none.</summary>
     public IPNetwork? Range => _range;
+
+    public ClusterRanges Cluster => _cluster;
 
     /// <summary>Sentences about what this machine lacks for networks. Null: nothing so far.</summary>
     public string? Limit =>
@@ -54,13 +59,28 @@ internal sealed class MachineNetwork(
         // First the rules: a connection that begins before them never reaches its service.
         if (_range is { } range) _rules.Set("services", range, ServiceForwards.Of(services, slices, name));
         _names.Set(new(services, slices));
+        _cache.Save(services, slices);
     }
 
     /// <summary>Lets packets reach the pods of other machines.</summary>
     /// <exception cref="NetlinkException">The kernel refused.</exception>
-    public void SetNodes(IEnumerable<Node> nodes)
+    public void SetNodes(IReadOnlyList<Node> nodes)
     {
-        if (_range is { } range) _tunnel.Set(range, NodeTunnel.PeersOf(nodes, machine, range));
+        _cache.Save(nodes);
+        if (_range is { } range) _tunnel.Set(range, NodeTunnel.PeersOf(nodes, machine, range, _cluster));
+    }
+
+    /// <summary>The API has told the cluster's address ranges.</summary>
+    /// <exception cref="NetlinkException">The kernel refused.</exception>
+    public void SetCluster(ClusterRanges cluster)
+    {
+        lock (_starting)
+        {
+            if (cluster == _cluster) return;
+            _cache.Save(cluster);
+            _cluster = cluster;
+            ApplyClusterPods();
+        }
     }
 
     /// <summary>The API has told the node of this machine.</summary>
@@ -114,6 +134,7 @@ internal sealed class MachineNetwork(
     public IPAddress? NameServerFor(Pod pod, PodNetwork? network)
     {
         if (!WantsNamesOnMachine(pod) || _range is not { } range) return network?.NameServer;
+        Restore(range);
         TurnOnForwarding();
         _rules.Set("names", range, ServeNames(range));
         _used.TrySetResult();
@@ -131,11 +152,11 @@ internal sealed class MachineNetwork(
         if (_range is not { } range || node.ApiPort is not { } port || !IPAddress.TryParse(node.ApiHost, out var host)
             || !IPAddress.IsLoopback(host)) return node;
         const int usualPort = 443;
-        var address = IPAddress.Parse(ClusterNetwork.ApiAddress);
+        var address = IPAddress.Parse(_cluster.ApiAddress);
         try
         {
             _rules.Set("api", range, [new(address, Networks.Forward.Tcp, usualPort, [new(host, port)])]);
-            return node with { ApiHost = ClusterNetwork.ApiAddress, ApiPort = usualPort };
+            return node with { ApiHost = address.ToString(), ApiPort = usualPort };
         }
         catch (NetlinkException)
         {
@@ -149,6 +170,7 @@ internal sealed class MachineNetwork(
     public void Resume(Pod pod, PodNetwork? network)
     {
         if (_range is not { } range || network is null && !WantsNamesOnMachine(pod)) return;
+        Restore(range);
         _rules.Recall("names", range, ServeNames(range));
         _rules.Recall(
             pod.Metadata.Uid, range, network is null ? [] : [.. Networks.Forward.ToPod(pod, network.Address)]);
@@ -174,6 +196,40 @@ internal sealed class MachineNetwork(
     {
         await _rules.DisposeAsync();
         if (_nameServer is not null) await _nameServer.DisposeAsync();
+    }
+
+    /// <summary>Begins with what the last agent knew, so that pods have DNS, services and routes before any server has
+    /// responded. Only the first call does anything; it precedes <see cref="WhenUsed"/>, and so all live
+    /// data.</summary>
+    private void Restore(IPNetwork range)
+    {
+        lock (_starting)
+        {
+            if (_isRestored) return;
+            _isRestored = true;
+            ApplyClusterPods();
+            try
+            {
+                if (_cache is { Services: { } services, Slices: { } slices })
+                {
+                    _names.Set(new(services, slices));
+                    _rules.Recall("services", range, ServiceForwards.Of(services, slices, name));
+                }
+
+                if (_cache.Nodes is { } nodes) SetNodes(nodes);
+            }
+            catch (NetlinkException)
+            {
+                // The same happens with live data, and is logged then.
+            }
+        }
+    }
+
+    private void ApplyClusterPods()
+    {
+        var pods = ImmutableArray.CreateRange(_cluster.Pods, range => IPNetwork.Parse(range.ToString()));
+        _firewall.ClusterPods = pods;
+        _rules.SetClusterPods(pods);
     }
 
     /// <summary>Starts the name server, unless it runs.</summary>
@@ -205,6 +261,7 @@ internal sealed class MachineNetwork(
     {
         try
         {
+            Restore(range);
             TurnOnForwarding();
 
             // First the rule that guards what listens on loopback, then the way there.

@@ -1,5 +1,8 @@
+using System.Text.Json.Nodes;
 using System.Threading.Channels;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
@@ -19,17 +22,72 @@ internal sealed class NetworkWatch(
     // Pods are cut off this long after a firewall was turned on. A look is a few questions to the kernel.
     private static readonly TimeSpan FirewallInterval = TimeSpan.FromSeconds(5);
 
+    private static readonly TimeSpan RangesTimeout = TimeSpan.FromSeconds(5);
+
+    // The podCIDRs outside the cluster's ranges, as of the last time those were read.
+    private HashSet<string?> _foreignRanges = [];
+
+    /// <summary>Reads the cluster's address ranges. Call before the first pod of the API starts.</summary>
+    /// <returns>False: no server responded, and the last known ranges stay.</returns>
+    public async Task<bool> ReadRangesAsync(CancellationToken cancellationToken)
+    {
+        using var timeout = new CancellationTokenSource(RangesTimeout, time);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
+        try
+        {
+            var map = await client.GetAsync(
+                new(ConfigMap.Resource, ClusterRanges.ConfigMapNamespace, ClusterRanges.ConfigMapName), either.Token);
+            network.SetCluster(ClusterRanges.Read(map.ToDocument()["data"] as JsonObject));
+            return true;
+        }
+        catch (ApiException absent) when (absent.Status.Code is 404 or 403)
+        {
+            // The cluster has the default ranges. A server of an earlier release denies the request.
+            return true;
+        }
+        catch (Exception failure) when (failure is ApiException or HttpRequestException or IOException
+            or FormatException or OperationCanceledException)
+        {
+            if (!cancellationToken.IsCancellationRequested)
+            {
+                logger.LogWarning("cannot read the cluster's address ranges: {Reason}", failure.Message);
+            }
+
+            return false;
+        }
+    }
+
     /// <summary>Runs until the token is cancelled.</summary>
     public Task RunAsync(CancellationToken cancellationToken)
     {
         var services = Inform(Service.Resource, ListQuery.All);
         var slices = Inform(EndpointSlice.Resource, ListQuery.All);
         var nodes = Inform(Node.Resource, new(LabelSelector: $"{Node.SimulatedLabel}!=true"));
-        void SetServices() => network.SetServices(All<Service>(services), All<EndpointSlice>(slices));
+        Task SetServicesAsync()
+        {
+            network.SetServices(All<Service>(services), All<EndpointSlice>(slices));
+            return Task.CompletedTask;
+        }
+
         return Task.WhenAll(
             KeepFirewallOpenAsync(cancellationToken),
-            FollowAsync([services, slices], SetServices, "services", cancellationToken),
-            FollowAsync([nodes], () => network.SetNodes(All<Node>(nodes)), "pods of other nodes", cancellationToken));
+            FollowAsync([services, slices], SetServicesAsync, "services", cancellationToken),
+            FollowAsync([nodes], () => SetNodesAsync(All<Node>(nodes), cancellationToken), "pods of other nodes",
+                cancellationToken));
+    }
+
+    // A range that was added to the cluster matters only once a node has a part of it.
+    private async Task SetNodesAsync(List<Node> nodes, CancellationToken cancellationToken)
+    {
+        var foreign = nodes.Select(node => node.Spec.PodCIDR)
+            .Where(text => text is not null && !network.Cluster.IsNodeRange(text)).ToHashSet();
+        while (!foreign.IsSubsetOf(_foreignRanges) && !await ReadRangesAsync(cancellationToken))
+        {
+            await Task.Delay(RangesTimeout, time, cancellationToken);
+        }
+
+        _foreignRanges = foreign;
+        network.SetNodes(nodes);
     }
 
     private static List<T> All<T>(Informer informer) where T : class, IResource<T> =>
@@ -38,7 +96,8 @@ internal sealed class NetworkWatch(
     private Informer Inform(ResourceDescriptor resource, ListQuery query) =>
         new(client, resource, query, indexes: [], time: time, chance: chance);
 
-    private async Task FollowAsync(Informer[] informers, Action apply, string goal, CancellationToken cancellationToken)
+    private async Task FollowAsync(
+        Informer[] informers, Func<Task> apply, string goal, CancellationToken cancellationToken)
     {
         // One signal is enough: a look takes in everything.
         var changes = Channel.CreateBounded<bool>(
@@ -53,7 +112,7 @@ internal sealed class NetworkWatch(
             do
             {
                 changes.Reader.TryRead(out _);
-                Apply(apply, goal);
+                await ApplyAsync(apply, goal);
                 await Task.Delay(GatherTime, time, cancellationToken);
             }
             while (await changes.Reader.WaitToReadAsync(cancellationToken));
@@ -84,11 +143,11 @@ internal sealed class NetworkWatch(
         }
     }
 
-    private void Apply(Action apply, string goal)
+    private async Task ApplyAsync(Func<Task> apply, string goal)
     {
         try
         {
-            apply();
+            await apply();
         }
         catch (NetlinkException refusal)
         {

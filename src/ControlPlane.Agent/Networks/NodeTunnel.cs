@@ -17,8 +17,6 @@ internal sealed class NodeTunnel(IPAddress machine)
     // Ethernet, IP, UDP and VXLAN around each packet.
     private const int HeaderBytes = 50;
 
-    private static readonly IPNetwork ClusterPods = IPNetwork.Parse(ClusterNetwork.Pods);
-
     private readonly Lock _lock = new();
     private Dictionary<IPNetwork, IPAddress> _peers = [];
     private bool _isClosed;
@@ -38,14 +36,15 @@ internal sealed class NodeTunnel(IPAddress machine)
     /// <summary>The ranges of pods on other machines, each with the address of its machine.</summary>
     /// <remarks>Agents write their own nodes. So a range counts only when the servers could have given it out, and for
     /// the oldest node that names it: a node cannot draw the packets of others.</remarks>
-    public static Dictionary<IPNetwork, IPAddress> PeersOf(IEnumerable<Node> nodes, IPAddress machine, IPNetwork own)
+    public static Dictionary<IPNetwork, IPAddress> PeersOf(
+        IEnumerable<Node> nodes, IPAddress machine, IPNetwork own, ClusterRanges cluster)
     {
         var peers = new Dictionary<IPNetwork, IPAddress>();
         foreach (var node in nodes.OrderBy(node => node.Metadata.CreationTimestamp))
         {
             var told = node.Status.Addresses.FirstOrDefault(address => address.Type == "InternalIP")?.Address;
             if (IPNetwork.TryParse(node.Spec.PodCIDR, out var range) && range != own
-                && range.PrefixLength == ClusterNetwork.NodePrefixLength && ClusterPods.Contains(range.BaseAddress)
+                && cluster.IsNodeRange(node.Spec.PodCIDR)
                 && IPAddress.TryParse(told, out var address) && address.AddressFamily == AddressFamily.InterNetwork
                 && !address.Equals(machine) && !IPAddress.IsLoopback(address))
             {

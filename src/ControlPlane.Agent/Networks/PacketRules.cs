@@ -14,9 +14,9 @@ namespace ControlPlane.Agent.Networks;
 internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDisposable
 {
     private const string ByAddress = "addresses", ByPort = "ports", ToThemselves = "themselves";
+    private const string Rejecting = "no-endpoints";
     private const string TablePrefix = "controlplane-";
 
-    private static readonly IPNetwork ClusterPods = IPNetwork.Parse(ClusterNetwork.Pods);
     private static readonly IPNetwork Loopback = new(IPAddress.Parse("127.0.0.0"), 8);
 
     private readonly string _table = TableOf(data);
@@ -24,6 +24,11 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
     private readonly Lock _lock = new();
     private readonly Dictionary<string, ImmutableArray<Forward>> _forwards = [];
     private IPNetwork? _written;
+    private ImmutableArray<IPNetwork> _clusterPods = [IPNetwork.Parse(ClusterNetwork.Pods)];
+
+    // What this process has last written to the kernel. Null: nothing yet, so the table may be outdated or gone.
+    private List<Forward>? _applied;
+    private bool _canReject = true;
     private bool _isClosed;
     private bool _hasFilter;
     private RelayedPorts? _relays;
@@ -47,7 +52,7 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
         lock (_lock)
         {
             var before = _forwards.GetValueOrDefault(owner, []);
-            if (_isClosed || _written == range && IsSame(before, forwards)) return;
+            if (_isClosed || _applied is not null && _written == range && IsSame(before, forwards)) return;
             if (forwards.IsEmpty) _forwards.Remove(owner);
             else _forwards[owner] = forwards;
             _written = null;
@@ -56,16 +61,27 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
         }
     }
 
-    /// <summary>Notes what an earlier agent of this folder has set. Its rules stay until something changes: they serve
-    /// while the API is away.</summary>
+    /// <summary>Notes what an earlier agent of this folder has set. Its rules stay until the first <see cref="Set"/>:
+    /// they serve while the API is away.</summary>
     public void Recall(string owner, IPNetwork range, ImmutableArray<Forward> forwards)
     {
         lock (_lock)
         {
             if (!forwards.IsEmpty) _forwards[owner] = forwards;
             _written ??= range;
-            // Relays have ended with the agent that had them.
-            if (File.Exists(_relayNote)) Write(range);
+            // Relays have ended with the agent that had them, and a table written since then lacks this owner.
+            if (File.Exists(_relayNote) || _applied is not null && !forwards.IsEmpty) Write(range);
+        }
+    }
+
+    /// <summary>Sets the ranges of all pods of the cluster. Traffic to them is not masqueraded.</summary>
+    /// <exception cref="NetlinkException">The kernel refused.</exception>
+    public void SetClusterPods(ImmutableArray<IPNetwork> ranges)
+    {
+        lock (_lock)
+        {
+            _clusterPods = ranges;
+            if (!_isClosed && _applied is not null && _written is { } range) Write(range);
         }
     }
 
@@ -97,9 +113,12 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
 
     private void Write(IPNetwork range)
     {
+        // Of two with one port the first counts, as with programs.
+        List<Forward> forwards = [.. _forwards.Values.SelectMany(own => own)
+            .DistinctBy(forward => (forward.Address, forward.Protocol, forward.Port))];
         try
         {
-            if (_relays is null) WriteTable(range);
+            if (_relays is null) WriteTableWithFallback(range, forwards);
         }
         catch (NetlinkException refusal) when (refusal.IsLasting && !_hasFilter)
         {
@@ -109,15 +128,43 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
 
         _hasFilter = _relays is null;
         if (_hasFilter) File.Delete(_relayNote);
-        _relays?.Set(range, _forwards.Values.SelectMany(forwards => forwards));
+        _relays?.Set(forwards);
+        var before = _applied ?? [];
+        _applied = forwards;
+        try
+        {
+            if (_hasFilter) UdpFlows.DeleteStale(before, forwards);
+        }
+        catch (NetlinkException refusal) when (refusal.IsLasting)
+        {
+            // The kernel has no ctnetlink. Stale flows then end when their clients pause.
+        }
     }
 
-    private void WriteTable(IPNetwork range)
+    private void WriteTableWithFallback(IPNetwork range, List<Forward> forwards)
+    {
+        try
+        {
+            WriteTable(range, forwards);
+        }
+        catch (NetlinkException refusal) when (refusal.IsAbsent && _canReject && forwards.Any(IsRejecting))
+        {
+            // The kernel has no nft_reject module.
+            _canReject = false;
+            WriteTable(range, forwards);
+        }
+    }
+
+    private bool IsRejecting(Forward forward) =>
+        _canReject && forward is { Targets.IsEmpty: true, DropsPackets: false };
+
+    private void WriteTable(IPNetwork range, List<Forward> forwards)
     {
         using var socket = NetlinkSocket.ForRules();
         var batch = RuleBatch.Replacing(socket, _table);
         batch.AddTable();
-        AddForwards(batch, [.. _forwards.Values.SelectMany(forwards => forwards)]);
+        AddForwards(batch, [.. forwards.Where(forward => !IsRejecting(forward))]);
+        AddRejections(batch, [.. forwards.Where(IsRejecting)]);
 
         // Pods may not reach what listens on this machine's loopback only.
         const int beforeAllOthers = -300;
@@ -146,7 +193,7 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
         batch.AddRule("senders", rule =>
         {
             rule.RequireForwarded();
-            rule.RequireSource(ClusterPods, isIn: false);
+            foreach (var pods in _clusterPods) rule.RequireSource(pods, isIn: false);
             rule.RequireDestination(range, isIn: false);
             rule.Masquerade();
         });
@@ -163,7 +210,7 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
         batch.AddRule("senders", rule =>
         {
             rule.RequireSource(range);
-            rule.RequireDestination(ClusterPods, isIn: false);
+            foreach (var pods in _clusterPods) rule.RequireDestination(pods, isIn: false);
             rule.Masquerade();
         });
         batch.Commit();
@@ -171,27 +218,17 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
 
     private static void AddForwards(RuleBatch batch, IReadOnlyList<Forward> forwards)
     {
-        var byAddress = new Dictionary<string, (byte[], string)>();
-        var byPort = new Dictionary<string, (byte[], string)>();
+        static string ChainOf(Forward forward) => string.Create(CultureInfo.InvariantCulture,
+            $"to-{forward.Address?.ToString() ?? "machine"}-{forward.Protocol}-{forward.Port}");
         foreach (var forward in forwards)
         {
-            var name = string.Create(CultureInfo.InvariantCulture,
-                $"to-{forward.Address?.ToString() ?? "machine"}-{forward.Protocol}-{forward.Port}");
-
-            // Of two with one port the first counts, as with programs.
-            byte[] port = [forward.Protocol, 0, 0, 0, (byte)(forward.Port >> 8), (byte)forward.Port, 0, 0];
-            if (!(forward.Address is { } address
-                ? byAddress.TryAdd(name, ([.. address.GetAddressBytes(), .. port], name))
-                : byPort.TryAdd(name, (port, name)))) continue;
+            var name = ChainOf(forward);
             batch.AddChain(name);
             if (forward is { IsSticky: true, Targets.Length: > 1 }) AddStickyTargets(batch, name, forward);
             else AddTargets(batch, name, forward.Targets);
         }
 
-        const int port3 = RuleExpressions.ProtocolType << RuleExpressions.TypeBits | RuleExpressions.PortType;
-        const int address3 = RuleExpressions.AddressType << 2 * RuleExpressions.TypeBits | port3;
-        batch.AddMap(ByAddress, address3, 12, byAddress.Values);
-        batch.AddMap(ByPort, port3, 8, byPort.Values);
+        AddMaps(batch, "", forwards, ChainOf);
         const int forDestinations = -100;
         foreach (var (chain, hook) in (ReadOnlySpan<(string, PacketHook)>)
             [("arriving", PacketHook.Arrival), ("own", PacketHook.OwnPacket)])
@@ -200,6 +237,43 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
             batch.AddRule(chain, rule => rule.FollowDestination(ByAddress));
             batch.AddRule(chain, rule => rule.FollowPort(ByPort));
         }
+    }
+
+    // In filter chains, since kernels before 5.11 cannot reject before routing.
+    private static void AddRejections(RuleBatch batch, IReadOnlyList<Forward> forwards)
+    {
+        if (forwards.Count == 0) return;
+        batch.AddChain(Rejecting);
+        batch.AddRule(Rejecting, rule => rule.ResetTcp());
+        batch.AddRule(Rejecting, rule => rule.Reject());
+        AddMaps(batch, $"{Rejecting}-", forwards, _ => Rejecting);
+        const int beforeFirewalls = -10;
+        foreach (var hook in (ReadOnlySpan<PacketHook>)[PacketHook.Input, PacketHook.Forward, PacketHook.OwnPacket])
+        {
+            var chain = $"{Rejecting}-{hook.ToString().ToLowerInvariant()}";
+            batch.AddChain(chain, "filter", hook, beforeFirewalls);
+            batch.AddRule(chain, rule =>
+            {
+                rule.RequireNewConnection();
+                if (hook == PacketHook.Input) rule.FollowPort($"{Rejecting}-{ByPort}");
+                else rule.FollowDestination($"{Rejecting}-{ByAddress}");
+            });
+        }
+    }
+
+    /// <summary>Adds the two verdict maps: by address, protocol and port, and by protocol and port alone.</summary>
+    private static void AddMaps(
+        RuleBatch batch, string prefix, IReadOnlyList<Forward> forwards, Func<Forward, string> chainOf)
+    {
+        const int port3 = RuleExpressions.ProtocolType << RuleExpressions.TypeBits | RuleExpressions.PortType;
+        const int address3 = RuleExpressions.AddressType << 2 * RuleExpressions.TypeBits | port3;
+        var elements = forwards.ToLookup(forward => forward.Address is not null, forward => ((byte[])
+        [
+            .. forward.Address?.GetAddressBytes() ?? [], forward.Protocol, 0, 0, 0,
+            (byte)(forward.Port >> 8), (byte)forward.Port, 0, 0,
+        ], chainOf(forward)));
+        batch.AddMap(prefix + ByAddress, address3, 12, [.. elements[true]]);
+        batch.AddMap(prefix + ByPort, port3, 8, [.. elements[false]]);
     }
 
     /// <summary>Each rule takes its part of what the ones before it left over.</summary>
@@ -244,6 +318,8 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
 
     private static bool IsSame(ImmutableArray<Forward> left, ImmutableArray<Forward> right) =>
         left.Length == right.Length && left.Zip(right).All(pair =>
-            pair.First with { Targets = default } == pair.Second with { Targets = default }
-                && pair.First.Targets.SequenceEqual(pair.Second.Targets));
+            pair.First with { Targets = default, Draining = default }
+                == pair.Second with { Targets = default, Draining = default }
+                && pair.First.Targets.SequenceEqual(pair.Second.Targets)
+                && pair.First.Draining.SequenceEqual(pair.Second.Draining));
 }

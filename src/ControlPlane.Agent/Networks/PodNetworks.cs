@@ -33,9 +33,8 @@ internal sealed class PodNetworks
     /// <summary>The network that was made in a folder. Null: none, or the machine was started anew since.</summary>
     public static PodNetwork? Find(string folder)
     {
-        var address = Path.Combine(folder, AddressFile);
         var file = Path.Combine(folder, NetworkFile);
-        if (!File.Exists(address) || !IPAddress.TryParse(File.ReadAllText(address), out var known)) return null;
+        if (AddressIn(folder) is not { } known) return null;
         var network = FileCalls.Open(file, Native.OpenReadOnly);
         if (network < 0) return null;
         var isNetwork = NetworkCalls.IsNetwork(network);
@@ -44,12 +43,14 @@ internal sealed class PodNetworks
     }
 
     /// <summary>Makes a network.</summary>
-    /// <param name="folder">The pod's own, absolute. What lies in it of an earlier network is removed.</param>
+    /// <param name="folder">The pod's own, absolute. An earlier network in it is removed, and its address is kept
+    /// if possible: after a reboot the cached endpoints of services still name it.</param>
     /// <param name="range">The addresses of this node. The first and the last are left out. Those that the machine
     /// knows a way to are taken, by whatever they were given.</param>
     /// <exception cref="IOException">The kernel refused, or all addresses are taken.</exception>
     public PodNetwork Make(string folder, IPNetwork range)
     {
+        var former = AddressIn(folder);
         Remove(folder);
         Directory.CreateDirectory(folder);
         var file = Path.Combine(folder, NetworkFile);
@@ -77,7 +78,7 @@ internal sealed class PodNetworks
             // The sender of the machine's packets to the pod. A machine that is offline has no other address.
             machine.AddAddress(link, range.BaseAddress);
             machine.Send();
-            var address = TakeAddress(machine, link, range);
+            var address = TakeAddress(machine, link, range, former);
             machine.AddNeighbour(link, address, linkAddress);
             machine.Send();
             inside.SetUp(RouteMessages.LoopbackLink);
@@ -136,6 +137,10 @@ internal sealed class PodNetworks
     public static string LinkOf(string folder) =>
         $"cp{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(folder)))[..12]}";
 
+    private static IPAddress? AddressIn(string folder) =>
+        Path.Combine(folder, AddressFile) is var file && File.Exists(file)
+            && IPAddress.TryParse(File.ReadAllText(file), out var address) ? address : null;
+
     /// <summary>Gives the calling thread an empty network, and the network a file.</summary>
     /// <returns>A socket in it.</returns>
     private static NetlinkSocket MakeEmpty(string file)
@@ -147,14 +152,16 @@ internal sealed class PodNetworks
 
     /// <summary>Takes the next free address. The kernel refuses a second way to one address, and so no two agents of
     /// this machine take the same.</summary>
-    private IPAddress TakeAddress(NetlinkSocket machine, int link, IPNetwork range)
+    /// <param name="former">Tried first.</param>
+    private IPAddress TakeAddress(NetlinkSocket machine, int link, IPNetwork range, IPAddress? former)
     {
         var first = ToNumber(range.BaseAddress);
         var count = (uint)((1L << 32 - range.PrefixLength) - 2);
-        for (var tried = 0u; tried < count; tried++)
+        for (var tried = 0u; tried <= count; tried++)
         {
             // One after the other: an address that was just given back is still in the memory of others.
-            var address = ToAddress(first + 1 + Interlocked.Increment(ref _last) % count);
+            var address = tried == 0 && former is not null && range.Contains(former) ? former
+                : ToAddress(first + 1 + Interlocked.Increment(ref _last) % count);
             machine.AddRoute(address, link, isOnlyNew: true);
             try
             {

@@ -17,7 +17,7 @@ internal sealed class PortRelay : IAsyncDisposable
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(10);
 
     private readonly Socket _listener;
-    private readonly ConcurrentDictionary<EndPoint, (Socket ToTarget, CancellationTokenSource Silence)> _senders = [];
+    private readonly ConcurrentDictionary<EndPoint, Flow> _senders = [];
     private readonly SocketSeats _seats;
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _serving;
@@ -46,7 +46,8 @@ internal sealed class PortRelay : IAsyncDisposable
         _serving = Task.Run(() => _seats.RepeatAsync(isTcp ? TakeConnectionAsync : TakeDatagramAsync));
     }
 
-    /// <summary>May be replaced by one with other targets; clients that are there keep theirs.</summary>
+    /// <summary>May be replaced by one with other targets. Connections keep theirs; a UDP client moves when its target
+    /// is gone.</summary>
     public Forward Forward { get; set; }
 
     /// <summary>Frees the port before it returns, and completes when all clients are gone.</summary>
@@ -88,22 +89,25 @@ internal sealed class PortRelay : IAsyncDisposable
     {
         _datagram ??= new byte[DatagramSizeMaxBytes];
         var came = await _listener.ReceiveFromAsync(_datagram, _listener.LocalEndPoint!, _stopping.Token);
-        if (!_senders.TryGetValue(came.RemoteEndPoint, out var sender))
+        if (!_senders.TryGetValue(came.RemoteEndPoint, out var sender)
+            || !Forward.Targets.Contains(sender.Target) && !Forward.Draining.Contains(sender.Target))
         {
+            // A flow that is replaced here ends by its own timeout.
             if (ChooseTarget(came.RemoteEndPoint) is not { } target || _seats.FreeCount == 0) return;
             var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
             socket.Connect(target);
             _senders[came.RemoteEndPoint] = sender =
-                (socket, CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token));
-            _seats.TryServe(() => AnswerAsync(came.RemoteEndPoint, sender.ToTarget, sender.Silence));
+                new(target, socket, CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token));
+            _seats.TryServe(() => AnswerAsync(came.RemoteEndPoint, sender));
         }
 
         sender.Silence.CancelAfter(SilenceMax);
         await sender.ToTarget.SendAsync(_datagram.AsMemory(0, came.ReceivedBytes), _stopping.Token);
     }
 
-    private async Task AnswerAsync(EndPoint sender, Socket target, CancellationTokenSource silence)
+    private async Task AnswerAsync(EndPoint sender, Flow flow)
     {
+        var (_, target, silence) = flow;
         try
         {
             while (true)
@@ -117,7 +121,7 @@ internal sealed class PortRelay : IAsyncDisposable
         }
         finally
         {
-            _senders.TryRemove(sender, out _);
+            _senders.TryRemove(KeyValuePair.Create(sender, flow));
             target.Dispose();
             silence.Dispose();
         }
@@ -129,4 +133,6 @@ internal sealed class PortRelay : IAsyncDisposable
         { IsSticky: true } sticky => sticky.TargetFor(((IPEndPoint)client).Address.GetAddressBytes()[^1]),
         { Targets: var targets } => targets[Random.Shared.Next(targets.Length)],
     };
+
+    private sealed record Flow(IPEndPoint Target, Socket ToTarget, CancellationTokenSource Silence);
 }

@@ -1,6 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using ControlPlane.Api.Kinds.Nodes;
 
 namespace ControlPlane.Agent.Networks;
 
@@ -9,19 +8,18 @@ namespace ControlPlane.Agent.Networks;
 internal sealed class RelayedPorts(TimeProvider time) : IAsyncDisposable
 {
     private readonly Dictionary<(IPAddress? Address, byte Protocol, int Port), PortRelay> _relays = [];
-    private IPNetwork[] _routed = [];
+    private HashSet<IPAddress> _routed = [];
     private Task _closing = Task.CompletedTask;
 
     /// <summary>A sentence about a port that could not be taken. Null: all were.</summary>
     public string? Trouble { get; private set; }
 
     /// <summary>Serves exactly these, but for SCTP.</summary>
-    /// <param name="range">The pods of this node. They ask its first address for names.</param>
     /// <exception cref="NetlinkException">The kernel refused the routes.</exception>
-    public void Set(IPNetwork range, IEnumerable<Forward> forwards)
+    public void Set(IReadOnlyList<Forward> forwards)
     {
-        _routed = [IPNetwork.Parse(ClusterNetwork.Services), new(range.BaseAddress, 32)];
-        Route(isWanted: true);
+        Route([.. forwards.Where(forward => !forward.IsHostPort)
+            .Select(forward => forward.Address).OfType<IPAddress>()]);
         var wanted = forwards.Where(forward => forward.Protocol != Forward.Sctp)
             .ToLookup(forward => (forward.Address, forward.Protocol, forward.Port));
         Close([.. _relays.Keys.Where(key => !wanted.Contains(key))]);
@@ -43,7 +41,7 @@ internal sealed class RelayedPorts(TimeProvider time) : IAsyncDisposable
     }
 
     /// <summary>Gives the addresses back.</summary>
-    public void Clear() => Route(isWanted: false);
+    public void Clear() => Route([]);
 
     public async ValueTask DisposeAsync()
     {
@@ -59,10 +57,14 @@ internal sealed class RelayedPorts(TimeProvider time) : IAsyncDisposable
         }
     }
 
-    private void Route(bool isWanted)
+    /// <summary>Makes exactly these addresses local.</summary>
+    private void Route(HashSet<IPAddress> addresses)
     {
+        if (addresses.SetEquals(_routed)) return;
         using var socket = NetlinkSocket.ForRoutes();
-        foreach (var range in _routed) socket.SetOwnRange(range, isWanted);
+        foreach (var address in addresses.Except(_routed)) socket.SetOwnRange(new(address, 32), isOwn: true);
+        foreach (var address in _routed.Except(addresses)) socket.SetOwnRange(new(address, 32), isOwn: false);
+        _routed = addresses;
         socket.Send();
     }
 }

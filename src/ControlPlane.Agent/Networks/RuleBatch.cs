@@ -129,6 +129,8 @@ internal sealed class RuleBatch
 internal enum PacketHook
 {
     Arrival = 0,
+    Input = 1,
+    Forward = 2,
     OwnPacket = 3,
     Departure = 4,
 }

@@ -72,6 +72,32 @@ internal static class RuleExpressions
         rule.Compare(new byte[AddressBytes], isEqual: false);
     }
 
+    /// <summary>Only packets that begin a connection.</summary>
+    public static void RequireNewConnection(this NetlinkMessage rule)
+    {
+        const uint state = 0;
+        const byte isNew = 8;
+        rule.Add("ct", data => data.BigEndian(1, Whole).BigEndian(2, state));
+        rule.Mask([isNew, 0, 0, 0]);
+        rule.Compare(new byte[AddressBytes], isEqual: false);
+    }
+
+    /// <summary>Rejects TCP with a reset, which unlike ICMP is not rate-limited.</summary>
+    public static void ResetTcp(this NetlinkMessage rule)
+    {
+        const uint reset = 1;
+        rule.LoadFact(Whole, Protocol);
+        rule.Compare([Forward.Tcp]);
+        rule.Add("reject", data => data.BigEndian(1, reset));
+    }
+
+    /// <summary>Rejects with ICMP port unreachable.</summary>
+    public static void Reject(this NetlinkMessage rule)
+    {
+        const byte unreachable = 0, port = 3;
+        rule.Add("reject", data => data.BigEndian(1, unreachable).Put(2, port));
+    }
+
     /// <summary>Only one packet in so many, by chance.</summary>
     public static void RequireChance(this NetlinkMessage rule, int oneIn)
     {

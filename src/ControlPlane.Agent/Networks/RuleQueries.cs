@@ -21,7 +21,7 @@ internal static class RuleQueries
         try
         {
             return Ask(socket, $"read chain {chain}", GetChain, 0, RuleBatch.Message().Text(1, table).Text(3, chain))
-                .Any(found => Attribute(found, policy) is [0, 0, 0, 0]);
+                .Any(found => NetlinkAttributes.OfNetfilter(found, policy) is [0, 0, 0, 0]);
         }
         catch (NetlinkException refusal) when (refusal.IsAbsent)
         {
@@ -33,7 +33,7 @@ internal static class RuleQueries
     public static List<(ulong Handle, byte[] Bytes)> Rules(NetlinkSocket socket, string table, string chain) =>
     [
         .. Ask(socket, $"list the rules of {chain}", GetRule, All, RuleBatch.Message().Text(1, table).Text(2, chain))
-            .Select(rule => (BinaryPrimitives.ReadUInt64BigEndian(Attribute(rule, 3)), rule)),
+            .Select(rule => (BinaryPrimitives.ReadUInt64BigEndian(NetlinkAttributes.OfNetfilter(rule, 3)), rule)),
     ];
 
     private static List<byte[]> Ask(NetlinkSocket socket, string purpose, int type, int flags, NetlinkMessage content)
@@ -43,19 +43,5 @@ internal static class RuleQueries
     }
 
     private static string TextOf(byte[] message, int type) =>
-        Encoding.UTF8.GetString(Attribute(message, type)).TrimEnd('\0');
-
-    /// <returns>Empty when the message has none of that type.</returns>
-    private static ReadOnlySpan<byte> Attribute(byte[] message, int type)
-    {
-        const int fixedBytes = 4, headerBytes = 4;
-        for (var rest = message.AsSpan(fixedBytes); rest.Length >= headerBytes;)
-        {
-            var length = BinaryPrimitives.ReadUInt16LittleEndian(rest);
-            if (BinaryPrimitives.ReadUInt16LittleEndian(rest[2..]) == type) return rest[headerBytes..length];
-            rest = rest[Math.Min(rest.Length, length + 3 & ~3)..];
-        }
-
-        return [];
-    }
+        Encoding.UTF8.GetString(NetlinkAttributes.OfNetfilter(message, type)).TrimEnd('\0');
 }

@@ -6,7 +6,7 @@ using ControlPlane.Api.Kinds.Services;
 namespace ControlPlane.Agent.Networks;
 
 /// <summary>Turns services into rules for packets: from the address and the port of each to the pods that are ready
-/// behind it. Pure.</summary>
+/// behind it, or else to those that are terminating and still serving. Pure.</summary>
 internal static class ServiceForwards
 {
     /// <param name="node">The name of this node: a traffic policy <c>Local</c> leads to its pods only.</param>
@@ -23,11 +23,20 @@ internal static class ServiceForwards
             foreach (var port in service.Spec.Ports)
             {
                 var protocol = Forward.ProtocolOf(port.Protocol);
-                Forward From(IPAddress? entry, int number, string? policy) =>
-                    new(entry, protocol, number, TargetsOf(behind, port, policy == "Local" ? node : null))
+                Forward From(IPAddress? entry, int number, string? policy)
+                {
+                    var only = policy == "Local" ? node : null;
+                    var ready = TargetsOf(behind, port, only, IsReady);
+                    var draining = TargetsOf(behind, port, only, IsDraining);
+                    return new(entry, protocol, number, ready.IsEmpty ? draining : ready)
                     {
                         IsSticky = service.Spec.SessionAffinity == "ClientIP",
+                        Draining = protocol == Forward.Udp && !ready.IsEmpty ? draining : [],
+                        DropsPackets = only is not null && ready.IsEmpty && draining.IsEmpty
+                            && !TargetsOf(behind, port, null, one => IsReady(one) || IsDraining(one)).IsEmpty,
                     };
+                }
+
                 forwards.Add(From(address, port.Port, service.Spec.InternalTrafficPolicy));
                 if (port.NodePort is > 0 and var own) forwards.Add(From(null, own, service.Spec.ExternalTrafficPolicy));
             }
@@ -36,12 +45,18 @@ internal static class ServiceForwards
         return forwards.ToImmutable();
     }
 
+    private static bool IsReady(SliceEndpoint endpoint) => endpoint.Conditions?.Ready != false;
+
+    private static bool IsDraining(SliceEndpoint endpoint) =>
+        endpoint.Conditions is { Ready: false, Serving: not false, Terminating: true };
+
     // In a fixed order, so that rules are replaced only when they change.
-    private static ImmutableArray<IPEndPoint> TargetsOf(List<EndpointSlice> slices, ServicePort port, string? node) =>
+    private static ImmutableArray<IPEndPoint> TargetsOf(
+        List<EndpointSlice> slices, ServicePort port, string? node, Func<SliceEndpoint, bool> isUsable) =>
     [
         .. slices.SelectMany(slice => slice.Ports
             .Where(own => (own.Name ?? "") == (port.Name ?? "") && own.Port is > 0)
-            .SelectMany(own => slice.Endpoints.Where(endpoint => endpoint.Conditions?.Ready != false)
+            .SelectMany(own => slice.Endpoints.Where(isUsable)
                 .Where(endpoint => node is null || endpoint.NodeName == node)
                 .SelectMany(endpoint => endpoint.Addresses.Take(1))
                 .Select(text => IPAddress.TryParse(text, out var address) && IsIpv4(address)

@@ -42,7 +42,9 @@ internal static class MachineFacts
     {
         var addresses = NetworkInterface.GetAllNetworkInterfaces()
             .Where(network => network.OperationalStatus == OperationalStatus.Up
-                && network.NetworkInterfaceType != NetworkInterfaceType.Loopback)
+                && network.NetworkInterfaceType != NetworkInterfaceType.Loopback
+                // The tunnel and the pods' links have an address of the node's podCIDR.
+                && network.Name is not ("controlplane0" or ['c', 'p', _, _, _, _, _, _, _, _, _, _, _, _]))
             .SelectMany(network => network.GetIPProperties().UnicastAddresses)
             .Select(address => address.Address)
             .Where(address => address.AddressFamily == AddressFamily.InterNetwork && !IPAddress.IsLoopback(address)

@@ -318,8 +318,9 @@ internal sealed class NodeKeeper : IAsyncDisposable
         var now = _time.GetUtcNow();
         var pressure = _pressure();
         var patch = NodeDocument.StatusPatch(kept.Identity, pressure, now, isTransition ? now : null);
-        await _client.PatchAsync(
+        var node = await _client.PatchAsync(
             KeyOf(kept), "status", PatchKind.StrategicMerge, Bytes(patch), WriteQuery.Default, cancellationToken);
+        if (!kept.Identity.IsSimulated) _seen(node.As<Node>());
         (kept.StatusWrittenAt, kept.Pressure) = (now, pressure);
     }
 

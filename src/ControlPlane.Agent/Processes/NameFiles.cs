@@ -1,9 +1,9 @@
 using System.Collections.Immutable;
 using System.Net;
+using ControlPlane.Agent.Environments;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Names;
 using ControlPlane.Agent.Networks;
-using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Processes;
@@ -12,13 +12,13 @@ namespace ControlPlane.Agent.Processes;
 internal static class NameFiles
 {
     private const string Hosts = "/etc/hosts";
-    private const int HostNameLengthMax = 63;
 
-    public static string HostNameOf(Pod pod)
-    {
-        var name = pod.Spec.Hostname is { Length: > 0 } given ? given : pod.Metadata.Name;
-        return name.Length > HostNameLengthMax ? name[..HostNameLengthMax].TrimEnd('-', '.') : name;
-    }
+    // Byte for byte a kubelet's: scripts cut it at tabs, and look for the heading.
+    private const string ManagedHosts = "# Kubernetes-managed hosts file.\n127.0.0.1\tlocalhost\n"
+        + "::1\tlocalhost ip6-localhost ip6-loopback\nfe00::0\tip6-localnet\nfe00::0\tip6-mcastprefix\n"
+        + "fe00::1\tip6-allnodes\nfe00::2\tip6-allrouters\n";
+
+    public static string HostNameOf(Pod pod) => PodHostname.Of(pod);
 
     /// <summary>The volumes of a container, and the files in whose place it has none.</summary>
     public static List<BindMount> AddTo(
@@ -46,18 +46,24 @@ internal static class NameFiles
         }
 
         Directory.CreateDirectory(folder);
-        var names = pod.Spec.Subdomain is { Length: > 0 } service
-            ? $"{name}.{service}.{pod.Metadata.Namespace}.svc.{ClusterNetwork.Domain} {name}" : name;
-        var hosts = network is null
-            ? $"{(File.Exists(Hosts) ? File.ReadAllText(Hosts).TrimEnd() : "")}\n127.0.1.1 {names}\n"
-            : $"127.0.0.1 localhost\n::1 localhost ip6-localhost\n{network.Address} {names}\n";
-        var aliases = pod.Spec.HostAliases.Select(alias => $"{alias.Ip} {string.Join(' ', alias.Hostnames ?? [])}\n");
         var machine = network is null ? ResolverFile.OfMachine() : ResolverFile.OfMachineWithoutLoopback();
         return
         [
-            Made(Hosts, hosts + string.Concat(aliases)),
+            Made(Hosts, HostsOf(pod, network?.Address)),
             Made("/etc/hostname", $"{name}\n"),
             Made("/etc/resolv.conf", machine.For(pod, nameServer).ToString()),
         ];
+    }
+
+    /// <param name="address">Null: the pod shares the host's network.</param>
+    internal static string HostsOf(Pod pod, IPAddress? address)
+    {
+        var names = $"{PodHostname.QualifiedOf(pod)}\t{PodHostname.ShortOf(pod)}".TrimStart('\t');
+        var hosts = address is not null ? $"{ManagedHosts}{address}\t{names}\n"
+            : "# Kubernetes-managed hosts file (host network).\n"
+                + (File.Exists(Hosts) ? $"{File.ReadAllText(Hosts).TrimEnd()}\n" : "")
+                + (pod.Spec.HostNetwork == true ? "" : $"127.0.1.1\t{names}\n");
+        var aliases = pod.Spec.HostAliases.Select(alias => $"{alias.Ip}\t{string.Join('\t', alias.Hostnames ?? [])}\n");
+        return aliases.Any() ? $"{hosts}\n# Entries added by HostAliases.\n{string.Concat(aliases)}" : hosts;
     }
 }

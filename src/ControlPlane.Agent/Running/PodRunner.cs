@@ -30,14 +30,18 @@ internal sealed class PodRunner : IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly ProbeKeeper? _probes;
+    private readonly PodAdmitter? _admitter;
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task[] _workers;
     private volatile PodState? _lastReady;
 
     /// <param name="probes">Null: no probes, and what runs counts as ready.</param>
+    /// <param name="admitter">Null: every pod is admitted.</param>
     public PodRunner(IContainerRuntime runtime, StatusWriter status,
-        IPodJournal journal, Deadlines deadlines, TimeProvider time, ILogger logger, ProbeKeeper? probes)
+        IPodJournal journal, Deadlines deadlines, TimeProvider time, ILogger logger, ProbeKeeper? probes,
+        PodAdmitter? admitter = null)
     {
+        _admitter = admitter;
         _probes = probes;
         _logger = logger;
         _runtime = runtime;
@@ -72,6 +76,7 @@ internal sealed class PodRunner : IAsyncDisposable
     public void ObserveGone(string uid)
     {
         if (Find(uid) is not { } actor) return;
+        _admitter?.Release(uid);
         actor.Tell(new PodInput.Stop(StopCause.Gone, PodMachine.GraceOf(actor.Pod)));
         Enqueue(actor);
     }
@@ -150,9 +155,13 @@ internal sealed class PodRunner : IAsyncDisposable
             catch (Exception exception)
                 when (exception is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
             {
-                // A full disk, above all. One pod's trouble must not stop the others, nor be forgotten.
-                _logger.LogError(exception, "pod {Namespace}/{Name} is tried again in {Seconds} s",
-                    actor.Pod.Metadata.Namespace, actor.Pod.Metadata.Name, TroubleRetryInterval.TotalSeconds);
+                // A full disk, above all, which needs no stack trace. One pod's failure must not stop the others.
+                var (pod, seconds) = (actor.Pod, TroubleRetryInterval.TotalSeconds);
+                _logger.LogError(exception is IOException or HttpRequestException ? null : exception,
+                    "pod {Namespace}/{Name} is tried again in {Seconds} s: {Reason}",
+                    pod.Metadata.Namespace, pod.Metadata.Name, seconds, exception.Message);
+                _journal.Tell(pod, 0, "Warning", "FailedSync",
+                    $"Error syncing pod, retrying in {seconds}s: {exception.Message}");
                 _deadlines.Add(_time.GetUtcNow() + TroubleRetryInterval, () => Enqueue(actor));
             }
         }
@@ -162,7 +171,7 @@ internal sealed class PodRunner : IAsyncDisposable
     private async Task TurnAsync(PodActor actor, CancellationToken cancellationToken)
     {
         var pod = actor.Pod;
-        var state = actor.Unsaved ?? actor.State ?? Begin(actor, pod);
+        var state = actor.Unsaved ?? actor.State ?? await BeginAsync(actor, pod, cancellationToken);
         while (actor.TryTake(out var input)) state = Fold(pod, state, input!);
         state = ObserveDeletion(actor, pod, state);
 
@@ -207,6 +216,7 @@ internal sealed class PodRunner : IAsyncDisposable
         if (state is { IsOver: true, Stop.Cause: StopCause.Gone })
         {
             _actors.Remove(actor.Uid);
+            _admitter?.Release(actor.Uid);
             _runtime.Forget(pod);
         }
     }
@@ -240,17 +250,21 @@ internal sealed class PodRunner : IAsyncDisposable
         }
     }
 
-    private PodState Begin(PodActor actor, Pod pod)
+    private async ValueTask<PodState> BeginAsync(PodActor actor, Pod pod, CancellationToken cancellationToken)
     {
         if (_runtime.Recall(pod, news => Report(actor, news)) is { } known)
         {
             actor.IsImageNoticed = true;
+            _admitter?.Adopt(actor);
             return known;
         }
 
         actor.IsForeign = pod.IsFinished;
         var state = PodMachine.Accept(pod, _time.GetUtcNow());
-        return actor.IsForeign ? state with { Stop = new(StopCause.Deleted, _time.GetUtcNow(), TimeSpan.Zero) } : state;
+        if (actor.IsForeign) return state with { Stop = new(StopCause.Deleted, _time.GetUtcNow(), TimeSpan.Zero) };
+        return _admitter is not null && !pod.Metadata.IsBeingDeleted
+            && await _admitter.AdmitAsync(actor, cancellationToken) is { } rejection
+            ? Fold(pod, state, new PodInput.Rejected(rejection)) : state;
     }
 
     private PodState Fold(Pod pod, PodState state, PodInput input)

@@ -1,6 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
@@ -46,6 +47,10 @@ internal sealed class NodeRestriction(IReplicatedStore store, ValueCheck values)
                         key.Resource, key.Name, $"the volume is no folder of {scope}, the node of this agent");
                 }
 
+                break;
+            case "configmaps"
+                when key is { Namespace: ClusterRanges.ConfigMapNamespace, Name: ClusterRanges.ConfigMapName }:
+                // Every agent needs the cluster's address ranges.
                 break;
             case "secrets" or "configmaps" or "persistentvolumeclaims":
                 if (pod.Length == 0)

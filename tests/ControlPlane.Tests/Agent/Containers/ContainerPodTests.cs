@@ -325,7 +325,8 @@ public sealed class ContainerPodTests : IAsyncLifetime
         {
             agent.Api.AddPod($"p{i}", ImagePod($"echo {i} > /written; cat /written; sleep 1000", main =>
             {
-                main["resources"] = Given.Parse("{'limits':{'memory':'64Mi','cpu':'1'}}");
+                main["resources"] =
+                    Given.Parse("{'limits':{'memory':'64Mi','cpu':'1'},'requests':{'memory':'1Mi','cpu':'1m'}}");
                 main["ports"] = new JsonArray(Given.Parse($"{{'containerPort':80,'hostPort':{firstPort + i}}}"));
             }));
         }

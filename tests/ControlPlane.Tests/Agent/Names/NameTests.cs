@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 using System.Text.Json;
 using ControlPlane.Agent.Names;
 using ControlPlane.Api.Kinds.Pods;
@@ -16,12 +17,15 @@ public sealed class NameTests
         [
             ServiceOf("web", "'clusterIP':'10.96.0.7','ports':[{'name':'http','port':80}]"),
             ServiceOf("db", "'clusterIP':'None'"),
+            ServiceOf("mail", "'type':'ExternalName','externalName':'mail.example.test'"),
             ServiceOf("loop", "'type':'ExternalName','externalName':'loop.shop.svc.cluster.local'"),
         ],
         [
             Read<EndpointSlice>("{'metadata':{'namespace':'shop','labels':{'kubernetes.io/service-name':'db'}},"
                 + "'ports':[{'name':'sql','port':5432}],'endpoints':[{'addresses':['10.244.0.2'],'hostname':'db-0'},"
                 + "{'addresses':['10.244.0.3'],'hostname':'db-1','conditions':{'ready':false}}]}"),
+            Read<EndpointSlice>("{'metadata':{'namespace':'shop','labels':{'kubernetes.io/service-name':'db'}},"
+                + "'endpoints':[{'addresses':['10.244.0.2'],'hostname':'db-0'}]}"),
         ]);
 
     [Theory]
@@ -34,6 +38,14 @@ public sealed class NameTests
     [InlineData("7.0.96.10.in-addr.arpa", "Ptr", "Found 1", "03776562")]
     [InlineData("10-244-0-9.shop.pod.cluster.local", "A", "Found 1", "0af40009")]
     [InlineData("loop.shop.svc.cluster.local", "A", "Found 8", "")]
+    [InlineData("shop.svc.cluster.local", "A", "Found 0", "0a686f73746d6173746572")]
+    [InlineData("_tcp.web.shop.svc.cluster.local", "Srv", "Found 0", "")]
+    [InlineData("other.svc.cluster.local", "A", "NoSuchName 0", "0a686f73746d6173746572")]
+    [InlineData("cluster.local", "Soa", "Found 1", "0a686f73746d6173746572")]
+    [InlineData("dns-version.cluster.local", "Txt", "Found 1", "05312e312e30")]
+    [InlineData("web.shop.svc.cluster.local", "Any", "Found 2", "0a600007")]
+    [InlineData("cluster.local", "Axfr", "Refused 0", "")]
+    [InlineData("mail.shop.svc.cluster.local", "A", "ServerFailure 1", "")]
     [InlineData("example.org", "A", "ServerFailure 0", "")]
     public async Task Names_are_answered_as_in_Kubernetes(string name, string type, string outcome, string hexInAnswer)
     {
@@ -49,11 +61,69 @@ public sealed class NameTests
     public async Task Another_name_is_passed_on_to_the_next_server_that_answers(bool isTcp)
     {
         await using var outside = new NameServer(Resolver(), 0, 0, TimeProvider.System);
+
+        // Refuses both protocols: it never listens, and its UDP side is connected elsewhere.
+        using var refusing =
+            new Socket(AddressFamily.InterNetwork, isTcp ? SocketType.Stream : SocketType.Dgram, default);
+        refusing.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        if (!isTcp) refusing.Connect(outside.Udp);
         var resolver = new NameResolver(
-            () => [new(IPAddress.Broadcast, 1), isTcp ? outside.Tcp : outside.Udp], new FakeTimeProvider());
+            () => [(IPEndPoint)refusing.LocalEndPoint!, isTcp ? outside.Tcp : outside.Udp], new FakeTimeProvider());
         var question = Question("7.0.96.10.in-addr.arpa", RecordType.Ptr);
         Assert.Equal(await Resolver().AnswerAsync(question, isTcp, default),
             await resolver.AnswerAsync(question, isTcp, default).WaitAsync(TimeSpan.FromSeconds(60)));
+    }
+
+    [Theory]
+    [InlineData(2, 0x11, NameOutcome.NotImplemented)]
+    [InlineData(5, 2, NameOutcome.FormatError)]
+    [InlineData(18, 3, NameOutcome.Refused)]
+    public async Task Other_opcodes_counts_and_classes_get_an_error(int at, byte value, object outcome)
+    {
+        var question = Question("a", RecordType.Txt);
+        question[at] = value;
+        var answer = (await Resolver().AnswerAsync(question, isTcp: false, default))!;
+        Assert.Equal((outcome, question[2] | 0x80), ((NameOutcome)(answer[3] & 15), answer[2]));
+    }
+
+    [Fact]
+    public void With_EDNS_a_long_answer_fits_one_datagram_and_has_an_OPT_record()
+    {
+        byte[] opt = [0, 0, 41, 16, 0, 0, 0, 0, 0, 0, 0];
+        byte[] query = [.. Question("a", RecordType.A), .. opt];
+        query[11] = 1;
+        var question = NameQuestion.Read(query)!;
+        var answer = question.Answer(
+            NameOutcome.Found, Enumerable.Repeat(NameRecord.Address(IPAddress.Any), 60), question.DatagramSizeBytes);
+        Assert.Equal((0, 60, 1), (answer[2] & 2, answer[7], answer[11]));
+        Assert.Equal(opt, answer[^opt.Length..]);
+        query[^5] = 1;
+        Assert.Equal(NameOutcome.BadVersion, NameQuestion.Read(query)!.Rejection);
+    }
+
+    [Fact]
+    public async Task An_ExternalName_is_followed_upstream_for_any_type()
+    {
+        using var upstream = new UdpClient(new IPEndPoint(IPAddress.Loopback, 0));
+        var resolver = new NameResolver(() => [(IPEndPoint)upstream.Client.LocalEndPoint!], new FakeTimeProvider());
+        resolver.Set(Names);
+        var answering = resolver.AnswerAsync(Question("mail.shop.svc.cluster.local", RecordType.Mx), false, default);
+        var query = await upstream.ReceiveAsync();
+
+        // Preference 10, and "mx" followed by a pointer to "example.test" in the question.
+        byte[] response = [.. query.Buffer, 0xc0, 12, 0, 15, 0, 1, 0, 0, 0, 60, 0, 7, 0, 10, 2, 109, 120, 0xc0, 17];
+        (response[2], response[7]) = (0x81, 1);
+        await upstream.SendAsync(response, query.RemoteEndPoint);
+        var answer = (await answering)!;
+        Assert.Equal(2, answer[7]);
+        Assert.EndsWith(
+            $"000A{Convert.ToHexString(NameRecord.Encode("mx.example.test"))}", Convert.ToHexString(answer));
+
+        Gen.Select(Gen.Int[0, response.Length], Gen.Int[0, response.Length - 1], Gen.Byte).Sample((length, at, value) =>
+        {
+            byte[] changed = [.. response[..at], value, .. response[(at + 1)..]];
+            return (DnsResponse.Read(changed[..length], query.Buffer)?.Records.Count ?? 0) <= 1;
+        }, iter: 5_000);
     }
 
     [Fact]

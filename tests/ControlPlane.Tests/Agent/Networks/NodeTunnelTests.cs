@@ -16,7 +16,10 @@ public sealed class NodeTunnelTests
             Spec = new() { PodCIDR = range },
             Status = new() { Addresses = [new("InternalIP", $"10.0.0.{age}")] },
         });
-        var peers = NodeTunnel.PeersOf(nodes, IPAddress.Parse("10.0.0.9"), IPNetwork.Parse("10.244.9.0/24"));
+        var peers = NodeTunnel.PeersOf(
+            nodes, IPAddress.Parse("10.0.0.9"), IPNetwork.Parse("10.244.9.0/24"), ClusterRanges.Default);
         Assert.Equal("[10.244.1.0/24, 10.0.0.1]", string.Concat(peers));
+        Assert.Equal(2, NodeTunnel.PeersOf(nodes, IPAddress.Parse("10.0.0.9"), IPNetwork.Parse("10.244.9.0/24"),
+            ClusterRanges.Default.With("10.244.0.0/16,192.168.0.0/20", null, null)).Count);
     }
 }

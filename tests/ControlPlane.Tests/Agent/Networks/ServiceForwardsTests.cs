@@ -52,6 +52,32 @@ public sealed class ServiceForwardsTests
             Texts([service with { Spec = spec }], slice));
     }
 
+    // | n1's pod | n2's pod | policy | targets, or what happens without any |; r ready, t terminating and serving
+    [Theory]
+    [InlineData("tr", "Cluster", "10.244.0.2")]
+    [InlineData("t-", "Cluster", "10.244.0.1")]
+    [InlineData("tr", "Local", "10.244.0.1")]
+    [InlineData("-r", "Local", "drop")]
+    [InlineData("--", "Local", "reject")]
+    [InlineData("--", "Cluster", "reject")]
+    public void Terminating_pods_serve_when_no_ready_one_is_left(string states, string policy, string expected)
+    {
+        var service = Named("web", "10.96.0.7", new ServicePort { Port = 80 });
+        var slice = Slice("web", ("", 80)) with
+        {
+            Endpoints = [.. states.Select((state, i) => new SliceEndpoint
+            {
+                Addresses = [$"10.244.0.{i + 1}"],
+                NodeName = $"n{i + 1}",
+                Conditions = new(Ready: state == 'r', Serving: state != '-', Terminating: state != 'r'),
+            })],
+        };
+        var forward = ServiceForwards.Of(
+            [service with { Spec = service.Spec with { InternalTrafficPolicy = policy } }], [slice], "n1").Single();
+        Assert.Equal(expected, !forward.Targets.IsEmpty ? $"{forward.Targets.Single().Address}"
+            : forward.DropsPackets ? "drop" : "reject");
+    }
+
     [Fact]
     public void Sticky_clients_are_spread_and_move_only_when_their_pod_goes()
     {
