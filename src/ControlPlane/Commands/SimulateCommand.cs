@@ -33,11 +33,10 @@ internal static class SimulateCommand
             HelpName = "FIRST-LAST",
             DefaultValueFactory = _ => "42-51",
         };
-        var team = new Option<string>("--team-column")
+        var team = new Option<string?>("--team-column")
         {
-            Description = "Column of the trace that says whose pod it is",
+            Description = "Column of the trace that says whose pod it is (default: qos, if there is one)",
             HelpName = "NAME",
-            DefaultValueFactory = _ => "qos",
         };
         var policy = new Option<string>("--policy")
         {
@@ -87,7 +86,7 @@ internal static class SimulateCommand
             if (parsed.GetResult(compare) is not null)
             {
                 Compare(terminal, parsed.GetValue(compare) ?? Both, parsed.GetValue(nodes)!, parsed.GetValue(pods)!,
-                    parsed.GetValue(team)!, parsed.GetValue(picture), isJson);
+                    parsed.GetValue(team), parsed.GetValue(picture), isJson);
                 return ExitCode.Done;
             }
 
@@ -103,7 +102,7 @@ internal static class SimulateCommand
                 throw new UsageException($"--load: {loadPercent} is not a number of percent from 1 to {LoadMax}");
             }
 
-            var trace = Trace.Read(parsed.GetValue(nodes)!, parsed.GetValue(pods)!, parsed.GetValue(team)!);
+            var trace = Trace.Read(parsed.GetValue(nodes)!, parsed.GetValue(pods)!, parsed.GetValue(team));
             if (loadPercent is { } percent)
             {
                 if (windowMax > 0) throw new UsageException("--window: pods that come and go do not wait (--load)");
@@ -124,7 +123,7 @@ internal static class SimulateCommand
     private static void Print(Terminal terminal, JsonObject? document, object text) =>
         terminal.Out.WriteLine(document?.ToJsonString(new() { WriteIndented = true }) ?? text.ToString());
 
-    private static void Compare(Terminal terminal, string which, string nodesPath, string podsPath, string teamColumn,
+    private static void Compare(Terminal terminal, string which, string nodesPath, string podsPath, string? teamColumn,
         string? picturePath, bool isJson)
     {
         var nodes = Trace.Read(nodesPath, podsPath, teamColumn).Nodes;

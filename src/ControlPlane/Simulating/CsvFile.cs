@@ -1,68 +1,71 @@
-using System.Globalization;
+using System.Text;
+using ControlPlane.Client.Yaml;
 
 namespace ControlPlane.Simulating;
 
-/// <summary>A file of comma-separated values below a line of headings. Values have no quotes.</summary>
+/// <summary>Reads a table as spreadsheets, R and pandas export it: in any usual encoding, with commas, semicolons, tabs
+/// or bars, and with titles above the header, comments and empty rows.</summary>
 internal static class CsvFile
 {
-    /// <summary>Reads all lines but the headings; empty ones are left out.</summary>
+    private const string Delimiters = ",;\t|";
+    private const int TitleRowsMax = 30;
+
+    /// <summary>Reads the rows below the header. Column names match in any case, and with spaces for
+    /// underscores.</summary>
     /// <param name="required">Columns that must be there.</param>
-    /// <exception cref="CommandException">There is no such file, a column is missing, or there are no
-    /// lines.</exception>
-    public static List<CsvLine> Read(string path, params ReadOnlySpan<string> required)
+    /// <exception cref="CommandException">There is no such file, a column is missing, a row is malformed, or there are
+    /// no rows.</exception>
+    public static List<CsvLine> Read(string path, params string[] required)
     {
         if (!File.Exists(path)) throw new CommandException($"the file \"{path}\" does not exist");
+        var bytes = File.ReadAllBytes(path);
+        if (bytes is [(byte)'P', (byte)'K', 3, 4, ..] or [0x1F, 0x8B, ..])
+        {
+            throw new CommandException($"{path} is a workbook or a compressed file; export or unpack it as CSV");
+        }
+
+        // Excel's plain "CSV" is in the system's code page.
+        if (!TextEncodings.TryDecode(bytes, out var text)) text = Encoding.Latin1.GetString(bytes);
+        text = text.Replace("\r\n", "\n").Replace('\r', '\n').Replace("\uFEFF", "").TrimEnd('\u001A');
+        var (delimiter, headerLine, header) = FindHeader(path, text, required);
+        var columns = header.Index().ToLookup(column => ColumnName(column.Item), column => column.Index);
         var lines = new List<CsvLine>();
-        Dictionary<string, int>? columns = null;
-        var number = 0;
-        foreach (var text in File.ReadLines(path))
+        foreach (var (line, cells) in CsvRecords.Split(text, delimiter).Where(record => record.Line > headerLine))
         {
-            number++;
-            if (string.IsNullOrWhiteSpace(text)) continue;
-            var cells = text.Split(',', StringSplitOptions.TrimEntries);
-            if (columns is not null)
+            if (cells is null) throw new CommandException($"{path}:{line}: a quote is never closed; close it");
+            if (IsEmpty(cells) || cells.SequenceEqual(header)) continue;
+            if (cells[0].StartsWith('#') && cells.Count(cell => cell.Length > 0) < required.Length) continue;
+            if (!IsEmpty(cells.Skip(header.Length)))
             {
-                lines.Add(new(path, number, columns, cells));
-                continue;
+                throw new CommandException($"{path}:{line}: the row has {cells.Length} values, the header has "
+                    + $"{header.Length}; put values that contain the delimiter in quotes");
             }
 
-            columns = new(StringComparer.Ordinal);
-            for (var column = 0; column < cells.Length; column++) columns.TryAdd(cells[column], column);
-            foreach (var name in required)
-            {
-                if (columns.ContainsKey(name)) continue;
-                throw new CommandException($"{path}:{number}: there is no column \"{name}\" "
-                    + $"(there are: {string.Join(", ", columns.Keys)})");
-            }
+            lines.Add(new(path, line, columns, cells, delimiter));
         }
 
-        return lines.Count > 0 ? lines
-            : throw new CommandException($"{path}: there is nothing below the headings");
+        return lines.Count > 0 ? lines : throw new CommandException($"{path}: there is nothing below the headings");
     }
-}
 
-/// <summary>One line of a <see cref="CsvFile"/>.</summary>
-internal sealed record CsvLine(string Path, int LineNumber, IReadOnlyDictionary<string, int> Columns, string[] Cells)
-{
-    /// <summary>A value as text; empty when the line or the file has none.</summary>
-    public string Text(string column) =>
-        Columns.TryGetValue(column, out var index) && index < Cells.Length ? Cells[index] : "";
+    /// <summary>The form in which column names are compared.</summary>
+    public static string ColumnName(string heading) => string.Join('_', heading.ToLowerInvariant()
+        .Split([' ', '\u00A0', '\n', '-', '.', '_'], StringSplitOptions.RemoveEmptyEntries));
 
-    /// <exception cref="CommandException">The value is not a whole number of this range.</exception>
-    public long Number(string column, long least, long most)
+    // The header is the first row with the most required columns, under any delimiter.
+    private static (char Delimiter, int Line, string[] Cells) FindHeader(string path, string text, string[] required)
     {
-        var text = Text(column);
-        if (long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var value)
-            && value >= least && value <= most)
-        {
-            return value;
-        }
+        var rows = Delimiters.SelectMany(delimiter => CsvRecords.Split(text, delimiter)
+            .Where(record => record.Cells is not null && !IsEmpty(record.Cells)).Take(TitleRowsMax)
+            .Select(record => (Delimiter: delimiter, record.Line, Cells: record.Cells!))).ToList();
+        if (rows.Count == 0) throw new CommandException($"{path}: the file is empty, or a quote is never closed");
+        var best = rows.MinBy(row => (Missing(row.Cells).Count(), row.Line, -row.Cells.Length));
+        return Missing(best.Cells).FirstOrDefault() is not { } missing ? best
+            : throw new CommandException(
+                $"{path}:{best.Line}: there is no column \"{missing}\" (there are: {string.Join(", ", best.Cells)})");
 
-        throw Wrong(column, $"is not a whole number from {least} to {most}");
+        IEnumerable<string> Missing(string[] cells) =>
+            required.ExceptBy(cells.Select(ColumnName), ColumnName, StringComparer.Ordinal);
     }
 
-    /// <summary>An error that names file, line, column and value.</summary>
-    /// <param name="problem">The rest of the sentence that begins with the value.</param>
-    public CommandException Wrong(string column, string problem) =>
-        new($"{Path}:{LineNumber}: {column}: \"{Text(column)}\" {problem}");
+    private static bool IsEmpty(IEnumerable<string> cells) => cells.All(cell => cell.Length == 0);
 }

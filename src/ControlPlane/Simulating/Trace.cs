@@ -27,18 +27,19 @@ internal sealed record Trace(IReadOnlyList<TraceNode> Nodes, IReadOnlyList<Trace
     /// <summary>The resource by which a simulation is judged.</summary>
     public string Counted => Nodes.Any(node => node.GpuCount > 0) ? "GPUs" : "the scarcer of CPU and memory";
 
-    /// <param name="teamColumn">The column of the pods that names their team.</param>
+    /// <param name="teamColumn">The column of the pods that names their team. Null: <c>qos</c>, if there is
+    /// one.</param>
     /// <exception cref="CommandException">A file is missing or wrong; names file, line, column and value.</exception>
-    public static Trace Read(string nodesPath, string podsPath, string teamColumn) => new(
-        [.. CsvFile.Read(nodesPath, "sn", "cpu_milli", "memory_mib").Select(NodeOf)],
-        [.. CsvFile.Read(podsPath, "name", "cpu_milli", "memory_mib").Select(line => PodOf(line, teamColumn))]);
+    public static Trace Read(string nodesPath, string podsPath, string? teamColumn) => new(
+        [.. ReadRows(nodesPath, "sn", "gpu", []).Select(NodeOf)],
+        [.. ReadRows(podsPath, "name", "num_gpu", [teamColumn]).Select(line => PodOf(line, teamColumn))]);
 
     /// <summary>Reads when the pods of a trace ran. Those that were not recorded to end are left out.</summary>
     /// <exception cref="CommandException">The file has no times, or wrong ones.</exception>
-    public static List<TraceRun> ReadRuns(string podsPath, string teamColumn) =>
+    public static List<TraceRun> ReadRuns(string podsPath, string? teamColumn) =>
     [
-        .. CsvFile.Read(podsPath, "name", "cpu_milli", "memory_mib", "creation_time", "deletion_time")
-            .Where(line => line.Text("deletion_time").Length > 0)
+        .. ReadRows(podsPath, "name", "num_gpu", ["creation_time", "deletion_time", teamColumn])
+            .Where(line => line.Optional("deletion_time").Length > 0)
             .Select(line =>
             {
                 var start = line.Number("creation_time", 0, long.MaxValue);
@@ -47,23 +48,47 @@ internal sealed record Trace(IReadOnlyList<TraceNode> Nodes, IReadOnlyList<Trace
             }),
     ];
 
+    private static List<CsvLine> ReadRows(string path, string nameColumn, string gpuColumn, string?[] more)
+    {
+        var rows = CsvFile.Read(path, [nameColumn, "cpu_milli", "memory_mib", .. more.OfType<string>()]);
+        var columns = rows[0].Columns;
+        if (!columns.Contains(gpuColumn) && columns.FirstOrDefault(column => column.Key.Contains("gpu")) is { } other)
+        {
+            throw new CommandException($"{path}: there is a column \"{other.Key}\" but none named \"{gpuColumn}\", so "
+                + $"no GPUs would be counted; name the column with their number \"{gpuColumn}\"");
+        }
+
+        var isLastTotal = rows.Count > 1 && (IsTotal(rows[^1]) || rows[^1].Text(nameColumn).Length == 0)
+            && IsSum("cpu_milli") && IsSum("memory_mib");
+        if (isLastTotal) rows.RemoveAt(rows.Count - 1);
+        return rows.Find(IsTotal) is not { } total ? rows
+            : throw total.Wrong(nameColumn, "looks like a row of totals; remove it or give it another name");
+
+        bool IsTotal(CsvLine row) => CsvFile.ColumnName(row.Text(nameColumn).TrimEnd(':'))
+            is "total" or "totals" or "subtotal" or "grand_total" or "sum" or "summe" or "gesamt";
+
+        bool IsSum(string column) => rows[^1].Number(column, 0, long.MaxValue)
+            == rows.SkipLast(1).Sum(row => row.Number(column, 0, CpuMilliMax));
+    }
+
     private static TraceNode NodeOf(CsvLine line) => new(
         line.Text("sn") is { Length: > 0 } name ? name : throw line.Wrong("sn", "is no name"),
         line.Number("cpu_milli", 0, CpuMilliMax),
         line.Number("memory_mib", 0, MemoryMibMax),
-        line.Text("gpu").Length == 0 ? 0 : (int)line.Number("gpu", 0, GpuSet.CountMax),
-        line.Text("model"));
+        line.Optional("gpu").Length == 0 ? 0 : (int)line.Number("gpu", 0, GpuSet.CountMax),
+        line.Optional("model"));
 
-    private static TracePod PodOf(CsvLine line, string teamColumn)
+    private static TracePod PodOf(CsvLine line, string? teamColumn)
     {
-        var gpuCount = line.Text("num_gpu").Length == 0 ? 0 : line.Number("num_gpu", 0, GpuSet.CountMax);
-        var part = gpuCount == 0 || line.Text("gpu_milli").Length == 0 ? 1000 : line.Number("gpu_milli", 1, 1000);
+        var gpuCount = line.Optional("num_gpu").Length == 0 ? 0 : line.Number("num_gpu", 0, GpuSet.CountMax);
+        var part = gpuCount == 0 || line.Optional("gpu_milli").Length == 0
+            ? 1000 : line.Number("gpu_milli", 1, 1000);
         if (gpuCount > 1 && part < 1000)
         {
             throw line.Wrong("gpu_milli", $"is a part of one GPU, but num_gpu is {gpuCount}");
         }
 
         return new(line.Number("cpu_milli", 0, CpuMilliMax), line.Number("memory_mib", 0, MemoryMibMax),
-            gpuCount * part, gpuCount == 0 ? "" : line.Text("gpu_spec"), line.Text(teamColumn));
+            gpuCount * part, gpuCount == 0 ? "" : line.Optional("gpu_spec"), line.Text(teamColumn ?? "qos"));
     }
 }

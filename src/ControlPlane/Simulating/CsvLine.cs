@@ -1,0 +1,56 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+
+namespace ControlPlane.Simulating;
+
+/// <summary>One row of a <see cref="CsvFile"/>.</summary>
+/// <param name="Columns">The indexes of each <see cref="CsvFile.ColumnName"/>.</param>
+internal sealed partial record CsvLine(
+    string Path, int LineNumber, ILookup<string, int> Columns, string[] Cells, char Delimiter)
+{
+    /// <summary>A value; empty when the row or the file has none.</summary>
+    /// <exception cref="CommandException">Two columns have the name.</exception>
+    public string Text(string column) => Columns[CsvFile.ColumnName(column)].ToList() switch
+    {
+        [] => "",
+        [var index] => Cells.ElementAtOrDefault(index) ?? "",
+        _ => throw new CommandException($"{Path}: two columns are named \"{column}\"; rename or remove one"),
+    };
+
+    /// <summary>As <see cref="Text"/>, but also empty for the words that R, pandas and SQL write for a gap.</summary>
+    public string Optional(string column) =>
+        Text(column) is var text && text.ToUpperInvariant() is "NA" or "N/A" or "#N/A" or "NAN" or "NULL" ? "" : text;
+
+    /// <summary>Accepts <c>1.0</c>, <c>1.2E+04</c>, and thousands separators where they are unambiguous.</summary>
+    /// <exception cref="CommandException">The value is not a whole number of this range.</exception>
+    public long Number(string column, long least, long most)
+    {
+        var text = Text(column);
+        if (Grouped().Match(text) is { Success: true } grouped)
+        {
+            // Only a file with commas as delimiters is known to use the comma for thousands.
+            var separator = grouped.Groups["separator"].Value;
+            if (grouped.Groups["more"].Length == 0 && (separator == "." || (separator == "," && Delimiter != ',')))
+            {
+                throw Wrong(column, "may have a decimal or a thousands separator; export numbers without separators");
+            }
+
+            text = text.Replace(separator, "", StringComparison.Ordinal);
+        }
+
+        if (Delimiter != ',') text = text.Replace(',', '.');
+        return decimal.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out var value)
+            && decimal.IsInteger(value) && value >= least && value <= most
+            ? (long)value
+            : throw Wrong(column, $"is not a whole number from {least} to {most}");
+    }
+
+    /// <summary>An error that names file, line, column and value.</summary>
+    /// <param name="problem">The rest of the sentence that begins with the value.</param>
+    public CommandException Wrong(string column, string problem) =>
+        new($"{Path}:{LineNumber}: {column}: \"{Text(column)}\" {problem}");
+
+    [GeneratedRegex(@"^[1-9][0-9]{0,2}(?<separator>[.,' \u00A0\u202F])[0-9]{3}(?<more>(\k<separator>[0-9]{3})*)"
+        + @"((?!\k<separator>)[.,]0+)?\z")]
+    private static partial Regex Grouped();
+}
