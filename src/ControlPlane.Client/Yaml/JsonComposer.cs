@@ -11,12 +11,16 @@ namespace ControlPlane.Client.Yaml;
 internal static class JsonComposer
 {
     /// <exception cref="JsonException">Not JSON; the position is in it.</exception>
-    /// <exception cref="ManifestException">JSON with a key set twice.</exception>
+    /// <exception cref="ManifestException">JSON with a comment, or with two values for one key.</exception>
     public static List<(JsonNode Root, long Line)> Compose(byte[] utf8, string file)
     {
         var documents = new List<(JsonNode, long)>();
-        var reader = new Utf8JsonReader(
-            utf8, new JsonReaderOptions { AllowMultipleValues = true, MaxDepth = DocumentReader.DepthMax });
+        var reader = new Utf8JsonReader(utf8, new JsonReaderOptions
+        {
+            AllowMultipleValues = true,
+            MaxDepth = DocumentReader.DepthMax,
+            CommentHandling = JsonCommentHandling.Allow,
+        });
         // Counted from document to document: a file may hold a million small ones.
         var counted = 0;
         long line = 1;
@@ -39,10 +43,13 @@ internal static class JsonComposer
                 var fields = new JsonObject();
                 while (reader.Read() && reader.TokenType != JsonTokenType.EndObject)
                 {
+                    var start = reader.TokenStartIndex;
+                    if (reader.TokenType == JsonTokenType.Comment) throw Comment(utf8, start, file);
                     var key = reader.GetString()!;
-                    if (fields.ContainsKey(key)) throw RepeatedKey(key, utf8, reader.TokenStartIndex, file);
                     reader.Read();
-                    fields[key] = Value(ref reader, utf8, file);
+                    var value = Value(ref reader, utf8, file);
+                    if (fields.TryAdd(key, value) || JsonNode.DeepEquals(fields[key], value)) continue;
+                    throw At(utf8, start, file, $"key \"{key}\" is set twice in one object", "keep one of the two");
                 }
 
                 return fields;
@@ -65,17 +72,20 @@ internal static class JsonComposer
                 return JsonValue.Create(true);
             case JsonTokenType.False:
                 return JsonValue.Create(false);
+            case JsonTokenType.Comment:
+                throw Comment(utf8, reader.TokenStartIndex, file);
             default:
                 return null;
         }
     }
 
-    private static ManifestException RepeatedKey(string key, byte[] utf8, long offset, string file)
+    private static ManifestException Comment(byte[] utf8, long offset, string file) =>
+        At(utf8, offset, file, "JSON has no comments", "remove this one, or write the file as YAML with #");
+
+    private static ManifestException At(byte[] utf8, long offset, string file, string problem, string remedy)
     {
         var before = utf8.AsSpan(0, (int)offset);
         var column = Encoding.UTF8.GetCharCount(before[(before.LastIndexOf((byte)'\n') + 1)..]) + 1;
-        return new(
-            file, before.Count((byte)'\n') + 1, column, $"key \"{key}\" is set twice in one object",
-            "keep one of the two");
+        return new(file, before.Count((byte)'\n') + 1, column, problem, remedy);
     }
 }

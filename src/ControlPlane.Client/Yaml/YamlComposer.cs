@@ -8,8 +8,8 @@ using YamlDotNet.Core.Events;
 
 namespace ControlPlane.Client.Yaml;
 
-/// <summary>From the events of one YAML file to JSON documents. Strict where a reader could be fooled: duplicate keys,
-/// unknown aliases, tabs as indentation and aliases that multiply are refused with their place.</summary>
+/// <summary>From the events of one YAML file to JSON documents. Strict where a reader could be fooled: two values for
+/// one key, unknown aliases, tabs as indentation and aliases that multiply are refused with their place.</summary>
 internal sealed class YamlComposer
 {
     // An honest manifest repeats a few blocks; a bomb of nine lines makes a billion nodes, and one long text with many
@@ -20,9 +20,11 @@ internal sealed class YamlComposer
     // Deeper or longer names are no field of any kind, and their children would each repeat them.
     private const int PathLengthMax = 1024;
 
+    private const char NoBreakSpace = '\u00A0';
+
     private readonly string _text;
     private readonly string _file;
-    private readonly Parser _parser;
+    private readonly IParser _parser;
     private readonly Dictionary<string, JsonNode?> _anchors = new(StringComparer.Ordinal);
     private readonly Dictionary<string, (long, long)>? _places;
     private Mark _last;
@@ -30,14 +32,16 @@ internal sealed class YamlComposer
     private long _aliasedLength;
     private int _valueCount;
 
+    /// <param name="isLibYaml">Parses with <see cref="LibYamlParser"/>.</param>
     /// <param name="places">Filled with the place of every field of the document numbered <see cref="PlacesOf"/>; null:
     /// not wanted.</param>
-    public YamlComposer(string text, string file, Dictionary<string, (long Line, long Column)>? places = null)
+    public YamlComposer(
+        string text, string file, bool isLibYaml, Dictionary<string, (long Line, long Column)>? places = null)
     {
         _text = text;
         _file = file;
         _places = places;
-        _parser = new(new StringReader(text));
+        _parser = NewParser(text, isLibYaml);
     }
 
     /// <summary>Which document's places are wanted, from 0, empty ones not counted.</summary>
@@ -57,9 +61,13 @@ internal sealed class YamlComposer
             if (root is not null) documents.Add((root, first.Start.Line));
         }
 
-        RefuseTabs(long.MaxValue);
+        // libyaml rejects tabs as indentation itself.
+        if (_parser is not LibYamlParser) RefuseTabs(long.MaxValue);
         return documents;
     }
+
+    private static IParser NewParser(string text, bool isLibYaml) =>
+        isLibYaml ? new LibYamlParser(text) : new Parser(new StringReader(text));
 
     private ParsingEvent Next()
     {
@@ -76,6 +84,7 @@ internal sealed class YamlComposer
             // The parser may blame the start of the mapping for a tab far below.
             var isTab = broken.Message.Contains("tab", StringComparison.Ordinal);
             RefuseTabs(isTab ? long.MaxValue : broken.Start.Line + 1, isTab);
+            RejectNoBreakSpace(broken.Start.Line - 1, broken.End.Line);
             throw new ManifestException(
                 _file, broken.Start.Line, broken.Start.Column, $"not valid YAML: {Lower(broken.Message)}",
                 RemedyFor(broken.Message), broken);
@@ -139,14 +148,13 @@ internal sealed class YamlComposer
             }
 
             var key = Key(next);
-            if (!lines.TryAdd(key, next.Start.Line))
-            {
-                throw Refuse(next.Start, $"key \"{key}\" is already set on line {lines[key]}", "keep one of the two");
-            }
-
+            lines.TryAdd(key, next.Start.Line);
             var inner = path is null ? null : path.Length == 0 ? key : $"{path}.{key}";
             if (inner is not null) _places?.TryAdd(inner, (next.Start.Line, next.Start.Column));
-            fields[key] = Node(Next(), depth + 1, inner);
+            var value = Node(Next(), depth + 1, inner);
+            // Templates often repeat a label with the same value.
+            if (fields.TryAdd(key, value) || JsonNode.DeepEquals(fields[key], value)) continue;
+            throw Refuse(next.Start, $"key \"{key}\" is already set on line {lines[key]}", "keep one of the two");
         }
 
         // The mapping's own keys win, then the earlier of several merged ones.
@@ -180,13 +188,21 @@ internal sealed class YamlComposer
 
     private string Key(ParsingEvent next)
     {
-        if (next is not Scalar scalar)
+        if (next is Scalar { Style: ScalarStyle.Plain, Value: [NoBreakSpace, ..] })
         {
-            throw Refuse(next.Start, "a key must be a single word or quoted text", "lists and mappings cannot be keys");
+            RejectNoBreakSpace(next.Start.Line, next.Start.Line);
         }
 
-        return Scalar(scalar) switch
+        var key = next switch
         {
+            Scalar scalar => Remember(scalar.Anchor, Scalar(scalar)),
+            AnchorAlias alias => Expand(alias, 0),
+            _ => new JsonObject(),
+        };
+        return key switch
+        {
+            JsonObject or JsonArray => throw Refuse(
+                next.Start, "a key must be a single word or quoted text", "lists and mappings cannot be keys"),
             null =>
                 throw Refuse(
                     next.Start, "a key is empty (null)", "write \"null\" or \"\" in quotes if that is the key"),
@@ -329,11 +345,25 @@ internal sealed class YamlComposer
         }
     }
 
+    // Text copied from a web page has them. They look like spaces, but YAML reads them as part of a word.
+    private void RejectNoBreakSpace(long firstLine, long lastLine)
+    {
+        long number = 0;
+        foreach (var line in _text.AsSpan().EnumerateLines())
+        {
+            if (++number > lastLine) return;
+            var at = number < firstLine ? -1 : line.IndexOf(NoBreakSpace);
+            if (at < 0 || line[..at].TrimEnd(' ') is not ([] or [.., ':' or '-'])) continue;
+            throw new ManifestException(
+                _file, number, at + 1, "a no-break space (U+00A0) is used as a space", "replace it with a plain space");
+        }
+    }
+
     private HashSet<long> LinesWhereTabsAreContent()
     {
         var free = new HashSet<long>();
         var opened = new Stack<long>();
-        var parser = new Parser(new StringReader(_text));
+        var parser = NewParser(_text, _parser is LibYamlParser);
         try
         {
             while (parser.MoveNext())
@@ -385,10 +415,12 @@ internal sealed class YamlComposer
     private static string RemedyFor(string message) => message switch
     {
         _ when message.Contains("invalid mapping", StringComparison.Ordinal)
-            || message.Contains("mapping values", StringComparison.Ordinal) =>
+            || message.Contains("mapping values", StringComparison.OrdinalIgnoreCase) =>
             "check the indentation of this line and the one above, and quote text that contains \": \"",
         _ when message.Contains("quoted scalar", StringComparison.Ordinal) =>
             "close the quotation mark that was opened here",
+        _ when message.Contains("flow", StringComparison.Ordinal) =>
+            "close every [ and { that was opened, and quote text that contains : [ ] { }",
         _ when message.Contains("start any token", StringComparison.Ordinal) =>
             "put the text in quotes: it begins with a character that means something else in YAML",
         _ when message.Contains("expected", StringComparison.Ordinal)

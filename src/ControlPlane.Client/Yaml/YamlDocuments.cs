@@ -9,31 +9,33 @@ namespace ControlPlane.Client.Yaml;
 public static class YamlDocuments
 {
     /// <summary>All documents of a file that have content, in order.</summary>
-    /// <param name="utf8">The file; a byte order mark is fine.</param>
+    /// <param name="utf8">The file. UTF-16, UTF-32 and byte order marks are accepted too, and so are invalid bytes in
+    /// comments.</param>
     /// <param name="file">The file's name in errors.</param>
     /// <exception cref="ManifestException">The file cannot be read, with place and remedy.</exception>
     public static IReadOnlyList<ManifestDocument> Read(ReadOnlySpan<byte> utf8, string file)
     {
-        if (utf8.StartsWith("\uFEFF"u8)) utf8 = utf8[3..];
-        string text;
+        if (TextEncodings.TryDecode(utf8, out var text)) return Read(text, file);
         try
         {
-            text = StrictUtf8.GetString(utf8);
+            var documents = Read(text, file);
+            if (!documents.Any(document => HasReplacement(document.Root))) return documents;
         }
-        catch (DecoderFallbackException broken)
+        catch (ManifestException broken) when (text.Split('\n').Any(HasReplacementOutsideComment))
         {
-            var line = utf8[..Math.Clamp(broken.Index, 0, utf8.Length)].Count((byte)'\n') + 1;
-            throw new ManifestException(file, line, 0, "not UTF-8 text", "save the file as UTF-8", broken);
+            throw NotUtf8(text, file, broken);
         }
 
-        return Read(text, file);
+        throw NotUtf8(text, file, null);
     }
 
     /// <inheritdoc cref="Read(ReadOnlySpan{byte}, string)"/>
     public static IReadOnlyList<ManifestDocument> Read(string text, string file)
     {
+        // Concatenated files have a byte order mark each.
+        text = text.TrimStart('\uFEFF').Replace("\n\uFEFF", "\n", StringComparison.Ordinal);
         JsonException? notJson = null;
-        if (text.AsSpan().TrimStart() is ['{', ..])
+        if (text.AsSpan().TrimStart() is ['{', ..] or ['/', '/' or '*', ..])
         {
             try
             {
@@ -49,8 +51,7 @@ public static class YamlDocuments
 
         try
         {
-            return [.. new YamlComposer(text, file).Compose().Select((found, i) => new ManifestDocument(
-                found.Root, file, found.Line) { Places = PlacesIn(text, file, i) })];
+            return ReadYaml(text, file);
         }
         catch (ManifestException) when (notJson is not null)
         {
@@ -64,10 +65,51 @@ public static class YamlDocuments
     /// <param name="sortKeys">As kubectl prints; else the order of the document.</param>
     public static string Write(JsonNode? document, bool sortKeys = false) => YamlWriter.Write(document, sortKeys);
 
-    private static readonly UTF8Encoding StrictUtf8 = new(false, throwOnInvalidBytes: true);
+    // Accepts YAML 1.2, and kubectl's dialect. If neither fits, the parser that read further names the error.
+    private static List<ManifestDocument> ReadYaml(string text, string file)
+    {
+        try
+        {
+            return Compose(isLibYaml: false);
+        }
+        catch (ManifestException first)
+        {
+            try
+            {
+                return Compose(isLibYaml: true);
+            }
+            catch (ManifestException second) when (second.Line <= first.Line)
+            {
+                throw first;
+            }
+        }
+
+        List<ManifestDocument> Compose(bool isLibYaml) => [.. new YamlComposer(text, file, isLibYaml).Compose().Select(
+            (found, i) => new ManifestDocument(found.Root, file, found.Line)
+            {
+                Places = PlacesIn(text, file, isLibYaml, i),
+            })];
+    }
+
+    private static bool HasReplacement(JsonNode? node) => node switch
+    {
+        JsonObject fields => fields.Any(field => field.Key.Contains('\uFFFD') || HasReplacement(field.Value)),
+        JsonArray items => items.Any(HasReplacement),
+        _ => node?.ToString().Contains('\uFFFD') == true,
+    };
+
+    private static bool HasReplacementOutsideComment(string line) => line.Split('#')[0].Contains('\uFFFD');
+
+    private static ManifestException NotUtf8(string text, string file, Exception? inner)
+    {
+        var lines = text.Split('\n');
+        var index = Array.FindIndex(lines, HasReplacementOutsideComment);
+        if (index < 0) index = Array.FindIndex(lines, line => line.Contains('\uFFFD'));
+        return new(file, index + 1, 0, "not UTF-8 text", "save the file as UTF-8", inner);
+    }
 
     // Places are wanted only when something was refused: the file is read a second time then.
-    private static Func<string, (long, long)?> PlacesIn(string text, string file, int document)
+    private static Func<string, (long, long)?> PlacesIn(string text, string file, bool isLibYaml, int document)
     {
         Dictionary<string, (long, long)>? places = null;
         return path =>
@@ -75,7 +117,7 @@ public static class YamlDocuments
             if (places is null)
             {
                 places = new(StringComparer.Ordinal);
-                new YamlComposer(text, file, places) { PlacesOf = document }.Compose();
+                new YamlComposer(text, file, isLibYaml, places) { PlacesOf = document }.Compose();
             }
 
             return places.TryGetValue(path, out var place) ? place : null;

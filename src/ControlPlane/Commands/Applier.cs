@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Clients;
@@ -30,6 +31,10 @@ internal sealed partial class Applier(
     // The name kubectl uses, so that both tools are one manager of the fields.
     private static readonly WriteQuery Write = new("kubectl-client-side-apply");
 
+    // An export has these. They describe the object that it was taken from, perhaps in another cluster.
+    private static readonly ImmutableArray<string> ServerFields =
+        ["resourceVersion", "uid", "creationTimestamp", "generation", "managedFields", "selfLink"];
+
     /// <summary>The namespace was given on the command line: a file that names another one is refused.</summary>
     public bool IsNamespaceFixed { get; init; }
 
@@ -47,7 +52,7 @@ internal sealed partial class Applier(
         }
 
         if (target is not null) ((JsonObject)body["metadata"]!)["namespace"] = target;
-        var annotated = LastApplied.Annotate(body);
+        var annotated = WithoutServerFields(LastApplied.Annotate(body))!;
         var key = new ResourceKey(resource, target, manifest.Name);
         try
         {
@@ -76,12 +81,14 @@ internal sealed partial class Applier(
                 }
                 catch (ApiException absent) when (absent.IsNotFound)
                 {
+                    var created = Manifests.Bytes(WithoutNulls(annotated)!);
                     return new(await client.CreateAsync(key.Resource, key.Namespace,
-                        Manifests.Bytes(annotated), Write with { DryRun = isDryRun }, cancellationToken), "created");
+                        created, Write with { DryRun = isDryRun }, cancellationToken), "created");
                 }
 
                 var document = current.ToDocument();
-                var wanted = ThreeWayMerge.Merge(LastApplied.Of(document), annotated, document, key.Resource);
+                var wanted = ThreeWayMerge.Merge(
+                    WithoutServerFields(LastApplied.Of(document)), annotated, document, key.Resource);
                 var patch = ThreeWayMerge.Difference(document, wanted);
                 if (patch.Count == 0) return new(current, "unchanged");
                 // Lists travel whole, so the patch holds only for the state it was made from.
@@ -140,6 +147,21 @@ internal sealed partial class Applier(
 
         return manifest.Namespace;
     }
+
+    private static JsonObject? WithoutServerFields(JsonObject? document)
+    {
+        foreach (var field in ServerFields) (document?["metadata"] as JsonObject)?.Remove(field);
+        return document;
+    }
+
+    // In a file, null means "absent". The server would store it as "" in a map of strings.
+    private static JsonNode? WithoutNulls(JsonNode? node) => node switch
+    {
+        JsonObject fields => new JsonObject(fields.Where(field => field.Value is not null)
+            .Select(field => KeyValuePair.Create(field.Key, WithoutNulls(field.Value)))),
+        JsonArray items => new JsonArray([.. items.Select(WithoutNulls)]),
+        _ => node?.DeepClone(),
+    };
 
     private static ManifestException Refuse(ManifestItem manifest, string field, string problem, string remedy) =>
         new(manifest.Document.File,

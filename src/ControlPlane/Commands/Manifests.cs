@@ -39,7 +39,7 @@ internal static class Manifests
         {
             if (path == "-")
             {
-                Collect(YamlDocuments.Read(await input.ReadToEndAsync(cancellationToken), "standard input"), manifests);
+                Collect(YamlDocuments.Read(await BytesOfAsync(input, cancellationToken), "standard input"), manifests);
                 continue;
             }
 
@@ -66,6 +66,19 @@ internal static class Manifests
         var manifests = new List<ManifestItem>();
         Collect(YamlDocuments.Read(reader.ReadToEnd(), "demo.yaml"), manifests);
         return manifests;
+    }
+
+    // The raw bytes where there are any, so that standard input may have any encoding that a file may have.
+    private static async Task<byte[]> BytesOfAsync(TextReader input, CancellationToken cancellationToken)
+    {
+        if (input is not StreamReader reader)
+        {
+            return Encoding.UTF8.GetBytes(await input.ReadToEndAsync(cancellationToken));
+        }
+
+        using var bytes = new MemoryStream();
+        await reader.BaseStream.CopyToAsync(bytes, cancellationToken);
+        return bytes.ToArray();
     }
 
     private static IEnumerable<string> FilesOf(string path)
@@ -107,10 +120,26 @@ internal static class Manifests
                         0, "an item of the list is not an object", "each item begins with apiVersion: and kind:");
                 }
 
+                // The API leaves kind and version out of the items of a typed list.
+                if (body.Text("kind") is not "List" and var list)
+                {
+                    inner.DefaultText("apiVersion", body.Text("apiVersion"));
+                    inner.DefaultText("kind", list[..^"List".Length]);
+                }
+
                 Add(inner, document, manifests);
             }
 
             return;
+        }
+
+        if (body["metadata"] is not (null or JsonObject) and var metadata)
+        {
+            throw new ManifestException(document.File, document.Locate("metadata")?.Line ?? document.Line, 0,
+                $"metadata is {Excerpt.Of(metadata.ToString(), 60)}, not an object",
+                metadata.ToString().Contains('\u00A0')
+                    ? "replace the no-break space (U+00A0) in it with a plain space"
+                    : "write name: NAME below it, with a space after the colon");
         }
 
         manifests.Add(new(body, document));

@@ -28,7 +28,7 @@ internal sealed class Terminal(TextWriter @out,
         return new(
             Console.Out,
             Console.Error,
-            Console.In,
+            new StreamReader(Console.OpenStandardInput()),
             !Console.IsOutputRedirected && !isPlain,
             !Console.IsErrorRedirected && !isPlain,
             Console.IsOutputRedirected ? 120 : Math.Max(40, Console.WindowWidth));

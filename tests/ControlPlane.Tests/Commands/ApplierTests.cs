@@ -74,6 +74,17 @@ public sealed class ApplierTests : IDisposable
         Assert.Empty(_servers.Asked);
     }
 
+    [Fact]
+    public async Task An_export_is_created_without_the_old_objects_identity_and_without_nulls()
+    {
+        _servers.Answer("s", HttpStatusCode.NotFound, NotFound).Answer("s", HttpStatusCode.Created, Stored(1, 5));
+        await ApplyAsync("apiVersion: batch/v1\nkind: Job\n"
+            + "metadata: {name: pi, resourceVersion: '9', uid: old, labels: {a: null, b: c}}\n");
+        var metadata = JsonNode.Parse(_servers.Sent[^1].Body)!["metadata"]!.AsObject();
+        Assert.Equal(["name", "labels", "namespace", "annotations"], metadata.Select(field => field.Key));
+        Assert.Equal("""{"b":"c"}""", metadata["labels"]!.ToJsonString());
+    }
+
     public void Dispose() => _connection.Dispose();
 
     private Task<Applied> ApplyAsync(string yaml)

@@ -1,3 +1,4 @@
+using System.Text;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Commands;
 
@@ -26,7 +27,17 @@ public sealed class ManifestsTests
         }
     }
 
+    [Fact]
+    public async Task Standard_input_may_be_utf_16_and_a_typed_list_names_its_items()
+    {
+        var bytes = Encoding.Unicode.GetBytes(
+            "\uFEFFapiVersion: v1\r\nkind: ConfigMapList\r\nitems:\r\n- metadata: {name: a}\r\n");
+        var read = await Manifests.ReadAsync(["-"], new StreamReader(new MemoryStream(bytes)), CancellationToken.None);
+        Assert.Equal(["v1 ConfigMap a"], read.Select(one => $"{one.Kind} {one.Name}"));
+    }
+
     [Theory]
+    [InlineData("apiVersion: v1\nkind: Pod\nmetadata:\n  name:\u00a0x\n", "replace the no-break space")]
     [InlineData("metadata:\n  name: x\nkind: Job\n", "standard input:1: apiVersion is missing or not text; add it")]
     [InlineData("apiVersion: v1\nkind: 5\n", "standard input:2: kind is missing or not text")]
     [InlineData("- a\n", "standard input:1: not an object")]

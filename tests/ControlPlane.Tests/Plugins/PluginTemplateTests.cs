@@ -45,7 +45,7 @@ public sealed class PluginTemplateTests
         Assert.Equal(
             [
                 "ControlPlane.Api.dll", "ControlPlane.Client.dll", "ControlPlane.Controllers.dll",
-                "ControlPlane.Plugin.dll", "ControlPlane.Scheduler.dll", "YamlDotNet.dll",
+                "ControlPlane.Plugin.dll", "ControlPlane.Scheduler.dll", "SharpYaml.dll", "YamlDotNet.dll",
             ],
             Directory.GetFiles(Path.Combine(folder, "lib", "net10.0"), "*.dll").Select(Path.GetFileName).Order());
         var specification = Path.Combine(folder, "controlplane.plugin.nuspec");

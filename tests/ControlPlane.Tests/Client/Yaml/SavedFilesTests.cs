@@ -1,0 +1,70 @@
+using System.Text;
+using ControlPlane.Client.Yaml;
+
+namespace ControlPlane.Tests.Client.Yaml;
+
+/// <summary>Files as editors, shells and templates leave them. The expected values are kubectl's.</summary>
+public sealed class SavedFilesTests
+{
+    [Theory]
+    [InlineData("d:\n  k: |\n    \n  j: b\n", """{"d":{"k":"","j":"b"}}""")]
+    [InlineData("d:\n  k: |\n        \n  j: b\n", """{"d":{"k":"","j":"b"}}""")]
+    [InlineData("d:\n  k: |+\n    \n\n  j: b\n", """{"d":{"k":"\n\n","j":"b"}}""")]
+    [InlineData("d:\n  k: |\n    \n      a\n      b\n", """{"d":{"k":"\na\nb\n"}}""")]
+    [InlineData("d:\n  k: \"a\n  b\"\n", """{"d":{"k":"a b"}}""")]
+    [InlineData("d:\n  k: 'a\nb'\n  n: 0x10\n", """{"d":{"k":"a b","false":16}}""")]
+    [InlineData("d:\n  k: a\n   \tb\n", """{"d":{"k":"a b"}}""")]
+    [InlineData("k: \"a\n\tb\"\n", """{"k":"a b"}""")]
+    [InlineData("k: \"a\"#c\n", """{"k":"a"}""")]
+    [InlineData("k: |#c\n a\n", """{"k":"a\n"}""")]
+    [InlineData("k: {a: b}#c\n", """{"k":{"a":"b"}}""")]
+    [InlineData("d:\n  k: {a: b,\nc: d\n}\n", """{"d":{"k":{"a":"b","c":"d"}}}""")]
+    [InlineData("&x k: a\nj: *x\n", """{"k":"a","j":"k"}""")]
+    [InlineData("k: &x a\n*x : b\n", """{"k":"a","a":"b"}""")]
+    [InlineData("a: b\na: b\n", """{"a":"b"}""")]
+    [InlineData("{\"a\": 1, \"a\": 1}", """{"a":1}""")]
+    [InlineData("# one file\n---\n\uFEFFa: b\n", """{"a":"b"}""")]
+    // Valid YAML that kubectl's parser rejects.
+    [InlineData("k: [http://a/b?c]\n", """{"k":["http://a/b?c"]}""")]
+    public void Yaml_is_read_as_kubectl_reads_it(string yaml, string json) =>
+        Assert.Equal(json, Assert.Single(YamlDocuments.Read(yaml, "f")).Root.ToJsonString());
+
+    [Theory]
+    [InlineData("utf-8")]
+    [InlineData("utf-16")]
+    [InlineData("utf-16BE")]
+    [InlineData("utf-32")]
+    [InlineData("utf-32BE")]
+    public void Every_unicode_encoding_is_read_with_and_without_its_mark(string name)
+    {
+        var encoding = Encoding.GetEncoding(name);
+        foreach (var mark in (string[])["", "\uFEFF"])
+        {
+            var document = YamlDocuments.Read(encoding.GetBytes($"{mark}k: caf\u00e9 \uFFFD\r\n"), "f")[0];
+            Assert.Equal("caf\u00e9 \uFFFD", document.Root["k"]!.ToString());
+        }
+    }
+
+    [Fact]
+    public void Latin_1_is_accepted_in_comments_only()
+    {
+        Assert.Single(YamlDocuments.Read(Encoding.Latin1.GetBytes("# caf\u00e9\nk: v\n"), "f"));
+        var error = Assert.Throws<ManifestException>(
+            () => YamlDocuments.Read(Encoding.Latin1.GetBytes("# caf\u00e9\nk: caf\u00e9\n"), "f"));
+        Assert.StartsWith("f:2: not UTF-8 text", error.Message);
+    }
+
+    [Theory]
+    [InlineData("a: 1\nb:\u00a02\nc: 3\n", "f:2:3: a no-break space")]
+    [InlineData("a:\u00a01\nb: 2\n", "f:1:3: a no-break space")]
+    [InlineData("a:\n\u00a0\u00a0b: 2\n", "f:2:1: a no-break space")]
+    [InlineData("// c\n{\"a\": 1}", "f:1:1: JSON has no comments")]
+    [InlineData("{\"a\": 1, // c\n\"b\": 2}", "f:1:10: JSON has no comments")]
+    [InlineData("k: \"a\"#c\nj: 1\nj: 2\n", "f:3:1: key \"j\" is already set on line 2")]
+    public void An_error_names_its_cause(string text, string expected) =>
+        Assert.StartsWith(expected, Assert.Throws<ManifestException>(() => YamlDocuments.Read(text, "f")).Message);
+
+    [Fact]
+    public void Fields_are_located_in_kubectls_dialect_too() =>
+        Assert.Equal((3, 3), YamlDocuments.Read("k: \"a\"#c\nspec:\n  x: 1\n", "f")[0].Locate("spec.x"));
+}
