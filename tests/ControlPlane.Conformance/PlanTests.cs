@@ -77,6 +77,65 @@ public sealed class PlanTests
         }
     }
 
+    [SlowFact(budgetSeconds: 300)]
+    public async Task A_plan_takes_its_file_as_a_whole_and_a_gang_that_waits_is_explained_in_amounts()
+    {
+        const string Team = """
+            apiVersion: batch/v1
+            kind: Job
+            metadata: {name: train, namespace: team}
+            spec:
+              parallelism: COUNT
+              template:
+                spec:
+                  restartPolicy: Never
+                  priorityClassName: urgent
+                  schedulingGroup: {podGroupName: train}
+                  nodeSelector: {controlplane.dev/simulated: "true"}
+                  containers: [{name: main, image: busybox}]
+            ---
+            apiVersion: scheduling.k8s.io/v1beta1
+            kind: PodGroup
+            metadata: {name: train, namespace: team}
+            spec: {priorityClassName: urgent, schedulingPolicy: {gang: {minCount: COUNT}}}
+            ---
+            apiVersion: v1
+            kind: LimitRange
+            metadata: {name: defaults, namespace: team}
+            spec: {limits: [{type: Container, defaultRequest: {cpu: 10}}]}
+            ---
+            {apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: urgent}, value: 5}
+            ---
+            {apiVersion: v1, kind: Namespace, metadata: {name: team}}
+            """;
+        using var scratch = new Scratch();
+        await using var dev = BinaryProcess.Start(
+            scratch.Folder, "dev", "--data", scratch["data"], "--listen", "127.0.0.1:0",
+            "--dashboard-listen", "127.0.0.1:0", "--simulated-nodes", "1");
+        await dev.WaitForLineAsync("export ", Patience);
+
+        // The node has 32 CPUs, and only the file's LimitRange makes a pod ask for 10.
+        await Eventually.BecomesAsync(
+            () => RunAsync(3, "plan", "-f", "-"), plan => plan.Contains("3 pods would run on sim-00000"), Patience);
+        Assert.Contains("4 pods would wait", await RunAsync(4, "plan", "-f", "-"));
+        Assert.DoesNotContain("team", await RunAsync(0, "get", "namespaces"));
+
+        await RunAsync(4, "apply", "-f", "-");
+        await Eventually.BecomesAsync(() => RunAsync(0, "explain-pending", "-A"),
+            text => text.Contains("Together they ask for cpu 40. 3 of 4 would fit now."), Patience);
+        Assert.StartsWith("No pod in namespace default waits for a node.\n4 other pods wait in team",
+            await RunAsync(0, "explain-pending"));
+
+        async Task<string> RunAsync(int podCount, params string[] command)
+        {
+            var finished = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.Folder, null,
+                [.. command, "--kubeconfig", scratch["data/kubeconfig"]],
+                input: podCount == 0 ? null : Team.Replace("COUNT", $"{podCount}"));
+            Assert.True(finished.ExitCode == 0, finished.Error);
+            return finished.Output;
+        }
+    }
+
     private static string CountByNode(IEnumerable<string?> nodes) => string.Join(
         ' ', nodes.OfType<string>().GroupBy(node => node).Select(node => node.Count()));
 }

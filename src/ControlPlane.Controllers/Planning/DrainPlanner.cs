@@ -21,14 +21,11 @@ public static class DrainPlanner
         IResourceClient client, string node, CancellationToken cancellationToken)
     {
         var (staying, moved) = (new List<ResourceObject>(), new List<ResourceObject>());
-        foreach (var resource in PlacementPlanner.Kinds)
+        foreach (var item in await PlacementPlanner.ReadAsync(client, cancellationToken))
         {
-            foreach (var item in (await client.ListAsync(resource, ListQuery.All, cancellationToken)).Items)
-            {
-                if (resource.Kind == Node.Resource.Kind && item.Name == node) staying.Add(Closed(item));
-                else if (resource.Kind == Pod.Resource.Kind && IsOn(item.As<Pod>(), node)) moved.Add(Unplaced(item));
-                else staying.Add(item);
-            }
+            if (item.Resource.Kind == Node.Resource.Kind && item.Name == node) staying.Add(Closed(item));
+            else if (item.Resource.Kind == Pod.Resource.Kind && IsOn(item.As<Pod>(), node)) moved.Add(Unplaced(item));
+            else staying.Add(item);
         }
 
         return PlacementPlanner.Plan(staying, moved);

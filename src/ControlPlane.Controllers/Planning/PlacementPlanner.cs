@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.PodDisruptionBudgets;
@@ -30,6 +31,19 @@ public static class PlacementPlanner
         Queue.Resource, Namespace.Resource, Node.Resource, .. ClaimPlaces.Kinds, PodDisruptionBudget.Resource,
         CompositePodGroup.Resource, PodGroup.Resource, Pod.Resource,
     ];
+
+    /// <summary>Lists all objects of <see cref="Kinds"/>, in that order.</summary>
+    public static async Task<List<ResourceObject>> ReadAsync(
+        IResourceClient client, CancellationToken cancellationToken)
+    {
+        var cluster = new List<ResourceObject>();
+        foreach (var resource in Kinds)
+        {
+            cluster.AddRange((await client.ListAsync(resource, ListQuery.All, cancellationToken)).Items);
+        }
+
+        return cluster;
+    }
 
     /// <param name="cluster">All objects of <see cref="Kinds"/>, in that order.</param>
     /// <param name="wanted">The pods to ask for; each with a uid of its own.</param>

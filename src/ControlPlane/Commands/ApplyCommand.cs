@@ -63,13 +63,18 @@ internal static class ApplyCommand
         return command;
     }
 
-    // What others refer to comes first, whatever the files are called; the rest keeps its order.
-    private static int RankOf(ManifestItem manifest) => manifest.Kind.Kind switch
-    {
-        "Namespace" or "CustomResourceDefinition" => 0,
-        "PriorityClass" or "ServiceAccount" or "Secret" or "ConfigMap" => 1,
-        _ => 2,
-    };
+    /// <summary>The order in which to apply: what others refer to comes first, and the rest keeps its order.</summary>
+    public static IEnumerable<ManifestItem> Ordered(IEnumerable<ManifestItem> manifests) =>
+        manifests.OrderBy(manifest => manifest.Kind.Kind switch
+        {
+            "Namespace" or "CustomResourceDefinition" => 0,
+            "PriorityClass" or "RuntimeClass" or "StorageClass" or "LimitRange" => 1,
+            "ServiceAccount" or "Secret" or "ConfigMap" => 1,
+            "Workload" => 2,
+            "CompositePodGroup" => 3,
+            "PodGroup" => 4,
+            _ => 5,
+        });
 
     /// <summary>Applies all, prints a line each; one refusal does not keep the others back.</summary>
     public static async Task<(IReadOnlyList<Applied> Applied, int Failures)> RunAsync(
@@ -82,7 +87,7 @@ internal static class ApplyCommand
         };
         var done = new List<Applied>();
         var failures = 0;
-        foreach (var manifest in manifests.OrderBy(RankOf))
+        foreach (var manifest in Ordered(manifests))
         {
             try
             {

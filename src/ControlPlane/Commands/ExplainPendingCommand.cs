@@ -1,6 +1,8 @@
 using System.CommandLine;
 using ControlPlane.Api.Clients;
+using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Controllers.Planning;
 using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
@@ -48,9 +50,31 @@ internal static class ExplainPendingCommand
             }
 
             if (wanted.Length > 0) pods.RemoveAll(pod => !wanted.Contains(pod.Metadata.Name));
-            terminal.Out.Write(PendingText.Of(pods, isEverywhere, DateTimeOffset.UtcNow));
+            var objects = pods.Any(PendingText.WaitsForGang)
+                ? await IfAllowedAsync(PlacementPlanner.ReadAsync(cluster.Client, cancellationToken)) : null;
+            var text = PendingText.Of(pods, isEverywhere, DateTimeOffset.UtcNow, objects);
+            var unbound = await IfAllowedAsync(
+                cluster.Client.ListAsync(Pod.Resource, new(FieldSelector: "spec.nodeName="), cancellationToken));
+            var others = unbound?.Items.ExceptBy(pods.Select(pod => pod.Metadata.Uid), item => item.Uid);
+            var scope = wanted.Length > 0 || query.LabelSelector is not null ? "that was asked for"
+                : isEverywhere ? "that was listed" : $"in namespace {cluster.Namespace}";
+            terminal.Out.Write(
+                text + PendingText.Summary(text.Length > 0, others?.Select(item => item.As<Pod>()), scope));
             return ExitCode.Done;
         });
         return command;
+    }
+
+    // The explanation for one namespace does not depend on the right to read the others.
+    private static async Task<T?> IfAllowedAsync<T>(Task<T> reading) where T : class
+    {
+        try
+        {
+            return await reading;
+        }
+        catch (ApiException rejected) when (rejected.Status.Code == 403)
+        {
+            return null;
+        }
     }
 }

@@ -6,7 +6,6 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.Planning;
@@ -53,29 +52,26 @@ internal static class PlanCommand
     private static async Task<List<ObjectPlan>> PlanAsync(
         Cluster cluster, IReadOnlyList<ManifestItem> manifests, CancellationToken cancellationToken)
     {
-        var there = new List<ResourceObject>();
-        foreach (var resource in PlacementPlanner.Kinds)
+        var there = await PlacementPlanner.ReadAsync(cluster.Client, cancellationToken);
+        await using var dryRun = new DryRun(cluster);
+        var objects = new List<ResourceObject>();
+        foreach (var manifest in ApplyCommand.Ordered(manifests))
         {
-            there.AddRange((await cluster.Client.ListAsync(resource, ListQuery.All, cancellationToken)).Items);
+            // Admission fills in what the file leaves out.
+            if (await dryRun.ApplyAsync(manifest, cancellationToken) is not { } applied) continue;
+            // Of two manifests for one object, the later counts.
+            objects.RemoveAll(item => item.Key == applied.Key);
+            objects.Add(applied);
+            if (applied.Resource == Pod.Resource || !PlacementPlanner.Kinds.Contains(applied.Resource)) continue;
+            there.RemoveAll(item => item.Key == applied.Key);
+            there.Add(applied);
         }
 
-        var applier = new Applier(cluster.Client, cluster.Discovery, cluster.Namespace, isDryRun: true)
-        {
-            IsNamespaceFixed = cluster.HasExplicitNamespace,
-        };
+        there = [.. there.OrderBy(item => PlacementPlanner.Kinds.IndexOf(item.Resource))];
         var nodes = there.FindAll(item => item.Resource.Kind == Node.Resource.Kind);
         var wanted = new List<(string Label, int StayingCount, List<ResourceObject> Pods)>();
-        foreach (var manifest in manifests)
+        foreach (var applied in objects)
         {
-            // The server fills in what the file leaves out.
-            var applied = (await applier.ApplyAsync(manifest, cancellationToken)).Object;
-            if (applied.Resource.Kind == PodGroup.Resource.Kind
-                || applied.Resource.Kind == CompositePodGroup.Resource.Kind)
-            {
-                there.RemoveAll(item => item.Key == applied.Key);
-                there.Insert(0, applied);
-            }
-
             var pods = PodsOf(applied, nodes);
             if (pods.Count == 0 && WorkloadPods.TemplateOf(applied.ToDocument()) is null) continue;
             var running = there.FindAll(item => item.Resource.Kind == Pod.Resource.Kind && IsOf(item, applied));
@@ -87,7 +83,7 @@ internal static class PlanCommand
                 ? pod => present.Waiting.Contains(pod) || present.Surplus.Contains(pod)
                 : running.Contains);
             wanted.Add((ObjectLabel.Of(applied), present.PlacedCount,
-                [.. present.Waiting, .. await AdmitAsync(cluster, applied, present.Missing, cancellationToken)]));
+                [.. present.Waiting, .. await AdmitAsync(dryRun, applied, present.Missing, cancellationToken)]));
         }
 
         var answers = PlacementPlanner.Plan(there, [.. wanted.SelectMany(one => one.Pods)])
@@ -134,17 +130,13 @@ internal static class PlanCommand
     }
 
     /// <summary>Pods as the server would take them: with priority, and with the defaults of their namespace.</summary>
-    private static async Task<IEnumerable<ResourceObject>> AdmitAsync(Cluster cluster, ResourceObject workload,
+    private static async Task<IEnumerable<ResourceObject>> AdmitAsync(DryRun dryRun, ResourceObject workload,
         ImmutableArray<JsonObject> pods, CancellationToken cancellationToken)
     {
         if (pods.IsEmpty) return [];
         var isPod = workload.Resource.Kind == Pod.Resource.Kind;
-        // The server has warned of the same in the template.
-        cluster.Warnings.IsMuted = true;
         // They are alike but for the node that some are made for.
-        var admitted = isPod ? workload : await cluster.Client.CreateAsync(Pod.Resource, workload.Namespace,
-            Manifests.Bytes(pods[0]), WriteQuery.Default with { DryRun = true }, cancellationToken);
-        cluster.Warnings.IsMuted = false;
+        var admitted = isPod ? workload : await dryRun.CreatePodAsync(workload.Namespace, pods[0], cancellationToken);
         return pods.Select(pod =>
         {
             var document = admitted.ToDocument();

@@ -38,7 +38,16 @@ public sealed class PendingTextTests
     public void Pods_of_several_namespaces_are_named_with_them()
     {
         Assert.StartsWith("ns/a has", PendingText.Of([PodOf("a")], hasNamespace: true, Now));
-        Assert.Equal("Every pod has a node.\n", PendingText.Of([PodOf("a", "{'nodeName':'n'}")], false, Now));
+        Assert.Empty(PendingText.Of([PodOf("a", "{'nodeName':'n'}")], false, Now));
+    }
+
+    [Fact]
+    public void All_is_well_only_when_no_pod_waits_anywhere()
+    {
+        Assert.Equal("Every pod has a node.\n", PendingText.Summary(false, [PodOf("a", "{'nodeName':'n'}")], "in x"));
+        Assert.Equal("No pod in x waits for a node.\n2 other pods wait in ns; see: controlplane explain-pending -A\n",
+            PendingText.Summary(false, [PodOf("a"), PodOf("b")], "in x"));
+        Assert.Equal("No pod in x waits for a node.\n", PendingText.Summary(false, null, "in x"));
     }
 
     private static Pod Waiting(string name, string reason, string? owner = null, int age = 0)

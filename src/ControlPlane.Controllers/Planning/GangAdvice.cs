@@ -1,0 +1,39 @@
+using System.Text;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
+
+namespace ControlPlane.Controllers.Planning;
+
+/// <summary>Explains in amounts why a gang does not fit, by placing its pods one by one.</summary>
+public static class GangAdvice
+{
+    /// <summary>Whether the scheduler's reason for a pending pod is that its gang does not fit.</summary>
+    public static bool AppliesTo(string reason) =>
+        reason.Contains("there is not enough room", StringComparison.Ordinal);
+
+    /// <param name="cluster">From <see cref="PlacementPlanner.ReadAsync"/>.</param>
+    /// <param name="gang">The gang's pending pods.</param>
+    public static string Of(IReadOnlyCollection<ResourceObject> cluster, IReadOnlyCollection<Pod> gang)
+    {
+        var uids = gang.Select(pod => pod.Metadata.Uid).ToHashSet();
+        var others = cluster.Where(item => item.Resource != Pod.Resource || item.As<Pod>().IsBound).ToList();
+        var plan = PlacementPlanner.Plan(others, [.. cluster.Where(item => uids.Contains(item.Uid)).Select(Ungrouped)]);
+        var total = gang.SelectMany(pod => PodTotals.Requests(pod.Spec))
+            .GroupBy(request => request.Key, request => request.Value)
+            .Select(amounts => $"{amounts.Key} {amounts.Aggregate((sum, amount) => sum + amount)}").ToList();
+        var asked = total.Count > 0 ? $"Together they ask for {string.Join(" and ", total)}. " : "";
+        return plan.FirstOrDefault(pod => pod.NodeName is null) is { } left
+            ? $"{asked}{plan.Count(pod => pod.NodeName is not null)} of {plan.Count} would fit now. "
+                + $"For the next: {left.Reason}"
+            : $"{asked}They would fit without the group's constraints and without other waiting pods.";
+    }
+
+    private static ResourceObject Ungrouped(ResourceObject pod)
+    {
+        var document = pod.ToDocument();
+        document.ObjectOrNew("spec").Remove("schedulingGroup");
+        return new(pod.Resource, pod.Namespace, pod.Name, pod.Uid, pod.ResourceVersion,
+            Encoding.UTF8.GetBytes(document.ToJsonString()));
+    }
+}

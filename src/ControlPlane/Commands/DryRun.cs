@@ -1,0 +1,96 @@
+using System.Collections.Immutable;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Clients;
+
+namespace ControlPlane.Commands;
+
+/// <summary>Applies manifests without storing them, so that later ones see the earlier ones.</summary>
+/// <remarks>The server's dry run forgets each object. So once a manifest adds or changes something that admission
+/// reads, such as a Namespace or a PriorityClass, new objects are admitted in this process, against a copy.</remarks>
+internal sealed class DryRun(Cluster cluster) : IAsyncDisposable
+{
+    private static readonly ImmutableArray<string> ReadByAdmission =
+    [
+        "Namespace", "PriorityClass", "RuntimeClass", "StorageClass", "ServiceAccount", "LimitRange", "Workload",
+        "CompositePodGroup", "PodGroup",
+    ];
+
+    private readonly HashSet<(string Group, string Kind)> _definedKinds = [];
+    private ScratchApi? _copy;
+
+    /// <summary>The object as it would be stored. Null for a custom object whose definition or namespace does not
+    /// exist yet.</summary>
+    public async Task<ResourceObject?> ApplyAsync(ManifestItem manifest, CancellationToken cancellationToken)
+    {
+        if (_definedKinds.Contains((manifest.Kind.Group, manifest.Kind.Kind))) return null;
+        if (manifest.Kind.Kind == "CustomResourceDefinition")
+        {
+            _definedKinds.Add((manifest.Body.Text("spec", "group"), manifest.Body.Text("spec", "names", "kind")));
+        }
+
+        var applier = ApplierOf(cluster.Client);
+        var resource = await applier.ResourceOf(manifest, cancellationToken);
+        var key = new ResourceKey(resource, applier.NamespaceFor(manifest, resource), manifest.Name);
+        if (_copy is not null && (key.Name.Length == 0 || !await ExistsAsync(key, cancellationToken)))
+        {
+            if (!KindTable.Served.TryFind(resource.Kind, out _)) return null;
+            applier = ApplierOf(_copy.Client);
+        }
+
+        var (applied, outcome) = await applier.ApplyAsync(manifest, cancellationToken);
+        if (outcome == "unchanged" || !ReadByAdmission.Contains(resource.Kind.Kind)) return applied;
+        if (_copy is null) await CopyAsync(_copy = new(), cancellationToken);
+        await _copy.PutAsync(applied, cancellationToken);
+        return applied;
+    }
+
+    /// <summary>A pod as it would be stored: with its priority and the defaults of its namespace.</summary>
+    public async Task<ResourceObject> CreatePodAsync(
+        string? @namespace, JsonObject pod, CancellationToken cancellationToken)
+    {
+        // The server has warned of the same in the template.
+        cluster.Warnings.IsMuted = true;
+        var admitted = await (_copy?.Client ?? cluster.Client).CreateAsync(Pod.Resource, @namespace,
+            Manifests.Bytes(pod), WriteQuery.Default with { DryRun = true }, cancellationToken);
+        cluster.Warnings.IsMuted = false;
+        return admitted;
+    }
+
+    public ValueTask DisposeAsync() => _copy?.DisposeAsync() ?? ValueTask.CompletedTask;
+
+    private Applier ApplierOf(IResourceClient client) =>
+        new(client, cluster.Discovery, cluster.Namespace, isDryRun: true)
+        {
+            IsNamespaceFixed = cluster.HasExplicitNamespace,
+        };
+
+    private async Task CopyAsync(ScratchApi copy, CancellationToken cancellationToken)
+    {
+        var served = await cluster.Discovery.ServedAsync(cancellationToken);
+        foreach (var resource in KindTable.Served.All.Where(resource =>
+            ReadByAdmission.Contains(resource.Kind.Kind) && served.Any(other => other.Kind == resource.Kind)))
+        {
+            var list = await cluster.Client.ListAsync(resource, ListQuery.All, cancellationToken);
+            foreach (var item in list.Items) await copy.PutAsync(item, cancellationToken);
+        }
+    }
+
+    private async Task<bool> ExistsAsync(ResourceKey key, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await cluster.Client.GetAsync(key, cancellationToken);
+            return true;
+        }
+        catch (ApiException absent) when (absent.IsNotFound)
+        {
+            return false;
+        }
+    }
+}
