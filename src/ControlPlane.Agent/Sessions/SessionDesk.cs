@@ -1,6 +1,8 @@
+using System.Net;
 using System.Net.Sockets;
 using System.Net.WebSockets;
 using System.Text.Json;
+using ControlPlane.Agent.Networks;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Running;
 using ControlPlane.Agent.Runtimes;
@@ -23,15 +25,15 @@ internal sealed class SessionDesk(PodRunner runner, IContainerEntry? entry, Time
         var request = await ReadRequestAsync(socket, cancellationToken);
         try
         {
-            var pod = Find(request);
             if (request.Port is { } port)
             {
-                using var connection = await ConnectAsync(pod.Pod, port, cancellationToken);
+                using var connection = await ConnectAsync(request, port, cancellationToken);
                 await AnswerAsync(socket, null, cancellationToken);
                 await new PortSession(socket, connection).RunAsync(cancellationToken);
                 return;
             }
 
+            var pod = Find(request);
             var (container, attempt) = FindRun(pod, request);
             await AnswerAsync(socket, null, cancellationToken);
             JoinedProgram Join() => request.Command.IsEmpty
@@ -45,20 +47,38 @@ internal sealed class SessionDesk(PodRunner runner, IContainerEntry? entry, Time
         }
     }
 
-    private async Task<Socket> ConnectAsync(Pod pod, int port, CancellationToken cancellationToken)
+    private async Task<Socket> ConnectAsync(SessionRequest request, int port, CancellationToken cancellationToken)
     {
+        if (entry is null && request.PodUid.Length == 0)
+        {
+            throw new RefusedException(400, "BadRequest", "the node is simulated: it has no ports");
+        }
+
+        var pod = request.PodUid.Length == 0 ? null : Find(request).Pod;
         try
         {
-            var socket = await entry!.ConnectAsync(pod, port, cancellationToken);
+            var socket = await (pod is not null && request.Address is null
+                ? entry!.ConnectAsync(pod, port, cancellationToken)
+                : PodNetwork.ConnectAsync(null, new(AddressOf(request), port), cancellationToken));
             socket.NoDelay = true;
             return socket;
         }
         catch (Exception exception) when (exception is SocketException or IOException)
         {
-            throw new RefusedException(500, "InternalError",
-                $"dial tcp4 127.0.0.1:{port} in pod {pod.Metadata.Name}: {exception.Message}");
+            throw request.Address is null
+                ? new RefusedException(
+                    500, "InternalError", $"dial tcp4 127.0.0.1:{port} in pod {request.Pod}: {exception.Message}")
+                : new RefusedException(503, "ServiceUnavailable",
+                    $"error trying to reach service: dial tcp {request.Address}:{port}: {exception.Message}");
         }
     }
+
+    // The address comes from a status in the API. As in Kubernetes, it must not be link-local: cloud metadata is there.
+    private static IPAddress AddressOf(SessionRequest request) =>
+        IPAddress.TryParse(request.Address, out var address) && address.GetAddressBytes() is [_, _, _, _] and var bytes
+            && bytes is not ([169, 254, ..] or [0 or >= 224, ..])
+            ? address
+            : throw new RefusedException(400, "BadRequest", $"address \"{request.Address}\" is not allowed");
 
     private PodActor Find(SessionRequest request)
     {

@@ -46,7 +46,8 @@ internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
             if (containers.Count > 0) pods.Add(new(actor.Uid, containers));
         }
 
-        return new([new(_node, Average(now.Busy - before.Busy, now.At - before.At, now.MemoryBytes))], pods);
+        var machine = Average(now.Busy - before.Busy, now.At - before.At, now.MemoryBytes);
+        return new([new(_node, machine with { CpuSeconds = now.Busy.TotalSeconds })], pods);
     }
 
     public ValueTask DisposeAsync() => _timer.DisposeAsync();
@@ -55,9 +56,10 @@ internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
     internal static ResourceUsage UsageOf(int session, MachineSample before, MachineSample now)
     {
         var used = now.Sessions[session];
-        return before.Sessions.TryGetValue(session, out var earlier) && earlier.Started == used.Started
+        var usage = before.Sessions.TryGetValue(session, out var earlier) && earlier.Started == used.Started
             ? Average(used.Cpu - earlier.Cpu, now.At - before.At, used.MemoryBytes)
             : Average(used.Cpu, now.At - used.Started, used.MemoryBytes);
+        return usage with { CpuSeconds = used.Cpu.TotalSeconds };
     }
 
     private static ResourceUsage Average(TimeSpan cpu, TimeSpan window, long memoryBytes)

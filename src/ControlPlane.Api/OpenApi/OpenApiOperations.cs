@@ -142,6 +142,8 @@ internal static class OpenApiOperations
                 ("exec", "create") => Connect(resource, path, "post", suffix, Exec),
                 ("portforward", "get") => Connect(resource, path, "get", suffix, [new("ports", "integer")]),
                 ("portforward", "create") => Connect(resource, path, "post", suffix, [new("ports", "integer")]),
+                ("proxy", _) => Connect(resource, path,
+                    verb switch { "create" => "post", "update" => "put", _ => verb }, suffix, [new("path", "string")]),
                 (_, "get") => Make(resource, path, "get", "get", $"read{scope}", suffix, null, schema, []),
                 (_, "update") => Make(resource, path, "put", "put", $"replace{scope}", suffix, schema, schema, Write),
                 (_, "patch") =>
@@ -158,7 +160,8 @@ internal static class OpenApiOperations
         ImmutableArray<OpenApiParameter> query) =>
         Make(resource, path, method, "connect", "connect", suffix, null, null, query) with
         {
-            Id = $"connectCoreV1{Capital(method)}Namespaced{resource.Kind.Kind}{suffix}",
+            Id = $"connectCoreV1{Capital(method)}{(resource.IsNamespaced ? "Namespaced" : "")}"
+                + $"{resource.Kind.Kind}{suffix}",
         };
 
     private static OpenApiOperation Make(

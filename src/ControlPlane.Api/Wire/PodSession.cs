@@ -54,6 +54,10 @@ public sealed record SessionRequest
 
     /// <summary>The port to connect to; null: a program is asked for.</summary>
     public int? Port { get; init; }
+
+    /// <summary>The IP address to connect to: the pod's, or the node's if <see cref="PodUid"/> is empty. Null: the
+    /// pod's loopback interface, which older agents always use.</summary>
+    public string? Address { get; init; }
 }
 
 /// <param name="Refusal">Null: the session is open.</param>

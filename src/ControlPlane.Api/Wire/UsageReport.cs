@@ -17,7 +17,11 @@ public sealed record ContainerUsage(string Name, ResourceUsage Usage);
 
 /// <param name="Cpu">Cores, on average over the window, as a quantity: <c>250m</c>.</param>
 /// <param name="Memory">Bytes at the end of the window, as a quantity.</param>
-public sealed record ResourceUsage(string Cpu, string Memory, double WindowSeconds);
+public sealed record ResourceUsage(string Cpu, string Memory, double WindowSeconds)
+{
+    /// <summary>CPU time since the start. Null: not reported, as by simulated nodes and older agents.</summary>
+    public double? CpuSeconds { get; init; }
+}
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
 [JsonSerializable(typeof(UsageReport))]

@@ -52,7 +52,11 @@ internal sealed partial class ApiMiddleware(
                         target.Namespace ?? (target.Resource.Plural == "namespaces" ? target.Name : null), target.Name,
                         ""),
                     target.Resource);
-                if (target.IsConnection) origins.RequireLeave(http);
+                if (target.IsConnection || target.IsProxy || http.WebSockets.IsWebSocketRequest)
+                {
+                    origins.RequireAllowedBrowser(http);
+                }
+
                 if (IsStream(target, verb)) await resources.ServeAsync(http, target, verb, caller);
                 else await limits.ServeAsync(http, caller, () => resources.ServeAsync(http, target, verb, caller));
                 return;
@@ -102,7 +106,7 @@ internal sealed partial class ApiMiddleware(
     }
 
     private static bool IsStream(RequestTarget target, string verb) =>
-        verb == "watch" || target.Subresource == "log" || target.IsConnection;
+        verb == "watch" || target.Subresource == "log" || target.IsConnection || target.IsProxy;
 
     // Carried out with the caller's own rights, a request that asks for fewer would do what its sender wanted to rule
     // out.

@@ -12,6 +12,7 @@ using ControlPlane.ApiServer.Limits;
 using ControlPlane.ApiServer.Live;
 using ControlPlane.ApiServer.Logs;
 using ControlPlane.ApiServer.Pipeline;
+using ControlPlane.ApiServer.Proxying;
 using ControlPlane.ApiServer.Security;
 using ControlPlane.ApiServer.Sessions;
 using ControlPlane.ApiServer.Usage;
@@ -269,7 +270,9 @@ public sealed class ApiServerHost : IAsyncDisposable
         var bodies = new RequestBody(options.Yaml, limits);
         var logEndpoint = new LogEndpoint(logs, options.Time);
         var exec = new ExecEndpoint(sessions, stopping);
-        var ports = new PortForwardEndpoint(sessions, stopping);
+        var dialer = new PodDialer(pipeline, sessions);
+        var ports = new PortForwardEndpoint(sessions, dialer, stopping);
+        var proxy = new ProxyEndpoint(dialer, new KubeletPages(pipeline, agents), stopping);
         var subresources = new Dictionary<string, SubresourceEndpoint>(StringComparer.Ordinal)
         {
             ["attach"] = (http, target, _, _) => exec.AttachAsync(http, target.Key),
@@ -277,6 +280,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             ["exec"] = (http, target, _, _) => exec.ExecuteAsync(http, target.Key),
             ["log"] = (http, target, _, _) => logEndpoint.ServeAsync(http, target.Key),
             ["portforward"] = (http, target, _, _) => ports.ServeAsync(http, target.Key),
+            ["proxy"] = (http, target, _, _) => proxy.ServeAsync(http, target),
             ["scale"] = new ScaleEndpoint(pipeline, bodies, answers).ServeAsync,
         };
         var resources = new ResourceEndpoint(

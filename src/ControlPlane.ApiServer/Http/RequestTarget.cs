@@ -14,6 +14,10 @@ internal readonly record struct RequestTarget(
     /// <summary>Whether the request becomes a connection into a pod.</summary>
     public bool IsConnection => Subresource is "exec" or "attach" or "portforward";
 
+    /// <summary>Whether the request is forwarded. Its name may be <c>scheme:name:port</c>, and its path goes
+    /// on.</summary>
+    public bool IsProxy => Subresource == "proxy";
+
     /// <summary>Parses a path; null when it names no resource this server has.</summary>
     public static RequestTarget? Parse(string path, ResourceRegistry registry)
     {
@@ -58,7 +62,7 @@ internal readonly record struct RequestTarget(
     private static RequestTarget? Rest(
         ResourceDescriptor resource, string? @namespace, ReadOnlySpan<string> rest, bool isWatch)
     {
-        if (rest.Length > 2) return null;
+        if (rest is [_, "proxy", ..] ? isWatch : rest.Length > 2) return null;
         var name = rest.Length > 0 ? Uri.UnescapeDataString(rest[0]) : null;
         var subresource = rest.Length > 1 ? rest[1] : null;
         // An object of a namespaced kind is only reached through its namespace.

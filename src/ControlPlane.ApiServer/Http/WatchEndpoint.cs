@@ -1,3 +1,4 @@
+using System.IO.Pipelines;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Quantities;
@@ -9,8 +10,8 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary>Watches over HTTP: a stream of events that ends on time-out, when the client leaves, when history is lost,
-/// or when the server stops.</summary>
+/// <summary>Watches over HTTP or a WebSocket: a stream of events that ends on time-out, when the client leaves, when
+/// history is lost, or when the server stops.</summary>
 internal sealed class WatchEndpoint(ApiPipeline pipeline, AnswerWriter answers, CancellationToken stopping)
 {
     private const int ChangesPerRead = 256;
@@ -49,6 +50,14 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, AnswerWriter answers, 
             selection, snapshot?.Revision ?? revision
                 ?? (await pipeline.Context.Store.ReadAsync(ending.Token)).Revision.Value, ending.Token);
 
+        if (http.WebSockets.IsWebSocketRequest)
+        {
+            await WebSocketBody.ServeAsync(http, WebSocketBody.OfferedProtocols(http).FirstOrDefault(),
+                form.Media == MediaKind.Protobuf ? MessageFraming.LengthPrefixed : MessageFraming.Lines,
+                SendAsync, ending.Token);
+            return;
+        }
+
         http.Response.ContentType = form.Media == MediaKind.Protobuf
             ? "application/vnd.kubernetes.protobuf;stream=watch"
             : "application/json";
@@ -56,9 +65,7 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, AnswerWriter answers, 
         await http.Response.StartAsync(ending.Token);
         try
         {
-            if (snapshot is not null) await SendSnapshotAsync(http, frames, snapshot, selection, start, ending.Token);
-            await http.Response.BodyWriter.SendAsync(ending.Token);
-            await FollowAsync(http, frames, cursor, start.AllowsBookmarks, ending.Token);
+            await SendAsync(http.Response.BodyWriter, ending.Token);
         }
         catch (OperationCanceledException) when (ending.IsCancellationRequested)
         {
@@ -66,17 +73,25 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, AnswerWriter answers, 
             // Kubernetes.
             return;
         }
+
+        async Task SendAsync(PipeWriter output, CancellationToken token)
+        {
+            if (snapshot is not null) await SendSnapshotAsync(output, frames, snapshot, selection, start, token);
+            // The watch may last an hour; the records of its first events must not.
+            snapshot = null;
+            await output.SendAsync(token);
+            await FollowAsync(output, frames, cursor, start.AllowsBookmarks, token);
+        }
     }
 
     private static async Task SendSnapshotAsync(
-        HttpContext http,
+        PipeWriter output,
         WatchFrames frames,
         ListPage snapshot,
         Selection selection,
         WatchStart start,
         CancellationToken cancellationToken)
     {
-        var output = http.Response.BodyWriter;
         foreach (var record in snapshot.Records)
         {
             await frames.WriteAsync(
@@ -88,7 +103,7 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, AnswerWriter answers, 
     }
 
     private async Task FollowAsync(
-        HttpContext http,
+        PipeWriter output,
         WatchFrames frames,
         WatchCursor cursor,
         bool allowsBookmarks,
@@ -101,7 +116,6 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, AnswerWriter answers, 
             ? time.CreateTimer(static state => ((WatchCursor)state!).Wake(), cursor, BookmarkEvery, BookmarkEvery)
             : null;
         var bookmarked = time.GetTimestamp();
-        var output = http.Response.BodyWriter;
         var changes = new List<SelectedChange>();
         while (!cancellationToken.IsCancellationRequested)
         {

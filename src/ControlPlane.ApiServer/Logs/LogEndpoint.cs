@@ -1,3 +1,5 @@
+using System.IO.Pipelines;
+using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
@@ -11,6 +13,8 @@ namespace ControlPlane.ApiServer.Logs;
 /// <summary><c>pods/log</c>: passes a log on as it comes.</summary>
 internal sealed class LogEndpoint(AgentLogs logs, TimeProvider time)
 {
+    private const string Base64Protocol = "base64.binary.k8s.io";
+
     private static readonly TimeSpan RefusalPatience = TimeSpan.FromMilliseconds(250);
 
     public async Task ServeAsync(HttpContext http, ResourceKey key)
@@ -18,6 +22,8 @@ internal sealed class LogEndpoint(AgentLogs logs, TimeProvider time)
         var cancellationToken = http.RequestAborted;
         var request = http.Request;
         var isFollowed = request.Flag("follow");
+        var protocol = http.WebSockets.IsWebSocketRequest
+            ? WebSocketBody.ChooseProtocol(http, ["binary.k8s.io", Base64Protocol]) : null;
         await using var log = await logs.OpenAsync(key, request.Text("container"),
             (pod, container) => RequestOf(request, pod, key, container), cancellationToken);
         var chunks = log.Chunks.Reader;
@@ -30,23 +36,34 @@ internal sealed class LogEndpoint(AgentLogs logs, TimeProvider time)
         }
 
         if (!isFollowed || more.IsCompleted) await more;
+        if (http.WebSockets.IsWebSocketRequest)
+        {
+            var framing = protocol == Base64Protocol ? MessageFraming.Base64 : MessageFraming.Binary;
+            await WebSocketBody.ServeAsync(http, protocol, framing, CopyAsync, cancellationToken);
+            return;
+        }
+
         http.Response.ContentType = "text/plain";
         http.Response.Headers.CacheControl = "no-cache, private";
         await http.Response.StartAsync(cancellationToken);
-        var output = http.Response.BodyWriter;
-        await output.SendAsync(cancellationToken);
-        try
+        await CopyAsync(http.Response.BodyWriter, cancellationToken);
+
+        async Task CopyAsync(PipeWriter output, CancellationToken token)
         {
-            for (; await more; more = chunks.WaitToReadAsync(cancellationToken).AsTask())
+            await output.SendAsync(token);
+            try
             {
-                while (chunks.TryRead(out var chunk)) await output.WriteAsync(chunk, cancellationToken);
-                await output.SendAsync(cancellationToken);
+                for (; await more.WaitAsync(token); more = chunks.WaitToReadAsync(token).AsTask())
+                {
+                    while (chunks.TryRead(out var chunk)) await output.WriteAsync(chunk, token);
+                    await output.SendAsync(token);
+                }
             }
-        }
-        catch (ApiException exception)
-        {
-            // Headers are out; the reason goes where its reader looks.
-            await http.Response.WriteAsync($"{exception.Status.Message}\n", cancellationToken);
+            catch (ApiException exception)
+            {
+                // The status code is already sent, so append the error to the log stream.
+                await output.WriteAsync(Encoding.UTF8.GetBytes($"{exception.Status.Message}\n"), token);
+            }
         }
     }
 

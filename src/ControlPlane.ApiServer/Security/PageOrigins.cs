@@ -50,6 +50,19 @@ internal sealed class PageOrigins(IReadOnlyCollection<string> allowed)
         Admit(http);
     }
 
+    /// <summary>As <see cref="RequireLeave"/>, but lets the WebSockets of client libraries pass: some must send an
+    /// arbitrary <c>Origin</c>.</summary>
+    /// <exception cref="ApiException">403: a browser's page is not on the allow list.</exception>
+    public void RequireAllowedBrowser(HttpContext http)
+    {
+        // A script can neither set nor remove these headers in a WebSocket handshake.
+        var headers = http.Request.Headers;
+        var mayBeBrowser = !http.WebSockets.IsWebSocketRequest || headers.ContainsKey("Sec-Fetch-Mode")
+            || headers.AcceptLanguage.Count > 0
+            || headers.UserAgent.ToString().StartsWith("Mozilla/", StringComparison.Ordinal);
+        if (mayBeBrowser) RequireLeave(http);
+    }
+
     private bool Allows(string origin) => allowed.Contains(origin, StringComparer.OrdinalIgnoreCase);
 
     private static void Admit(HttpContext http)

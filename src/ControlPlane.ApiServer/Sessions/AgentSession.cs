@@ -55,10 +55,16 @@ internal sealed class AgentSession(WebSocket socket) : IAsyncDisposable
 
     public ValueTask DisposeAsync()
     {
+        Abort();
+        return ValueTask.CompletedTask;
+    }
+
+    /// <summary>Ends the session at once. May be called more than once.</summary>
+    public void Abort()
+    {
         // The agent takes a broken session and a closed one for the same.
         socket.Abort();
         socket.Dispose();
         _disposed.TrySetResult();
-        return ValueTask.CompletedTask;
     }
 }

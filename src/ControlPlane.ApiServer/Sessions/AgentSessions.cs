@@ -35,7 +35,13 @@ internal sealed class AgentSessions(
     {
         var pod = (await pipeline.GetAsync(key, Freshness.Consistent, cancellationToken)).ToDocument();
         var request = ask(pod);
-        var node = HostOf(pod, key);
+        return await OpenAsync(HostOf(pod, key), request, cancellationToken);
+    }
+
+    /// <summary>Opens a session with a node's agent.</summary>
+    /// <exception cref="ApiException">The agent is away, or rejects the request.</exception>
+    public async Task<AgentSession> OpenAsync(string node, SessionRequest request, CancellationToken cancellationToken)
+    {
         if (await agents.FindAsync(node, AgentPatience, cancellationToken) is not { } agent)
         {
             throw ApiErrors.ServiceUnavailable($"the agent of node \"{node}\" has no stream to this server; try again"
@@ -75,17 +81,10 @@ internal sealed class AgentSessions(
                 + $" {scope}");
         }
 
-        var session = new AgentSession(await http.WebSockets.AcceptWebSocketAsync(Patient()));
+        var session = new AgentSession(await WebSocketBody.AcceptAsync(http, null));
         expected.Session.SetResult(session);
         await session.WhenDisposed;
     }
-
-    /// <summary>A socket on which the other side may be silent while a person reads a page of output.</summary>
-    public static WebSocketAcceptContext Patient() => new()
-    {
-        KeepAliveInterval = TimeSpan.FromSeconds(15),
-        KeepAliveTimeout = Timeout.InfiniteTimeSpan,
-    };
 
     private static string HostOf(JsonObject pod, ResourceKey key) =>
         pod.Object("spec").Text("nodeName") is { Length: > 0 } node ? node

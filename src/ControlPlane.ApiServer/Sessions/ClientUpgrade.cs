@@ -1,5 +1,6 @@
 using System.Net.WebSockets;
 using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Http;
 using ControlPlane.ApiServer.Spdy;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -9,7 +10,7 @@ namespace ControlPlane.ApiServer.Sessions;
 /// <summary>The way in which a client wants to go on after its request: kubectl up to 1.29 asks for SPDY/3.1, later
 /// ones for a WebSocket, for <c>port-forward</c> with SPDY in it.</summary>
 /// <param name="IsSocket">A WebSocket; else SPDY on the connection itself.</param>
-/// <param name="Protocol">The chosen one of those that the client offers.</param>
+/// <param name="Protocol">The chosen one of those that the client offers; "" if it offers none.</param>
 internal readonly record struct ClientUpgrade(bool IsSocket, string Protocol)
 {
     private const string Spdy = "SPDY/3.1";
@@ -26,11 +27,7 @@ internal readonly record struct ClientUpgrade(bool IsSocket, string Protocol)
     {
         if (http.WebSockets.IsWebSocketRequest)
         {
-            var offered = http.WebSockets.WebSocketRequestedProtocols;
-            return inSocket.Append(SpdyInSocket + inSpdy).FirstOrDefault(offered.Contains) is { } chosen
-                ? new(true, chosen)
-                : throw ApiErrors.BadRequest($"unable to upgrade: none of the protocols [{string.Join(", ", offered)}]"
-                    + $" is served; ask for {inSocket.Append(SpdyInSocket + inSpdy).First()}");
+            return new(true, WebSocketBody.ChooseProtocol(http, [.. inSocket, SpdyInSocket + inSpdy]));
         }
 
         if (http.Features.Get<IHttpUpgradeFeature>() is not { IsUpgradableRequest: true }
@@ -47,12 +44,7 @@ internal readonly record struct ClientUpgrade(bool IsSocket, string Protocol)
                 + $" served; ask for {inSpdy}");
     }
 
-    public Task<WebSocket> AcceptSocketAsync(HttpContext http)
-    {
-        // .NET takes no protocol with a slash in its name, so the header is written here.
-        http.Response.Headers.SecWebSocketProtocol = Protocol;
-        return http.WebSockets.AcceptWebSocketAsync(AgentSessions.Patient());
-    }
+    public Task<WebSocket> AcceptSocketAsync(HttpContext http) => WebSocketBody.AcceptAsync(http, Protocol);
 
     public async Task<SpdyConnection> AcceptSpdyAsync(HttpContext http)
     {

@@ -3,6 +3,7 @@ using System.Net.WebSockets;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Http;
 using ControlPlane.ApiServer.Logs;
 using Microsoft.AspNetCore.Http;
@@ -14,7 +15,11 @@ namespace ControlPlane.ApiServer.Sessions;
 internal sealed class ExecEndpoint(AgentSessions sessions, CancellationToken stopping)
 {
     // The fifth version says when the input ends. Its messages are those of a session with an agent.
-    private static readonly ImmutableArray<string> InSocket = ["v5.channel.k8s.io", "v4.channel.k8s.io"];
+    private static readonly ImmutableArray<string> InSocket =
+    [
+        "v5.channel.k8s.io", "v4.channel.k8s.io", "v4.base64.channel.k8s.io", "channel.k8s.io", "base64.channel.k8s.io",
+    ];
+
     private const string InSpdy = "v4.channel.k8s.io";
 
     public Task AttachAsync(HttpContext http, ResourceKey key) => RelayAsync(http, key, []);
@@ -31,7 +36,7 @@ internal sealed class ExecEndpoint(AgentSessions sessions, CancellationToken sto
     {
         var streams = new ProgramStreams(HasInput: true, HasOutput: true, HasErrors: false, HasTerminal: true);
         await using var session = await OpenAsync(key, container, command, streams, cancellationToken);
-        await SocketRelay.RunAsync(client, session, cancellationToken);
+        await SocketRelay.RunAsync(new(client, InSocket[0]), session, streams, cancellationToken);
     }
 
     private async Task RelayAsync(HttpContext http, ResourceKey key, ImmutableArray<string> command)
@@ -51,7 +56,12 @@ internal sealed class ExecEndpoint(AgentSessions sessions, CancellationToken sto
         else
         {
             using var socket = await upgrade.AcceptSocketAsync(http);
-            await SocketRelay.RunAsync(socket, session, ending.Token);
+            var client = new ChannelSocket(socket, upgrade.Protocol);
+            // Kubernetes signals the open connection with an empty message on the lowest channel that it writes.
+            var first = streams.HasOutput ? PodSession.Output
+                : streams.HasErrors ? PodSession.Errors : PodSession.Status;
+            await client.SendAsync(first, default, ending.Token);
+            await SocketRelay.RunAsync(client, session, streams, ending.Token);
         }
     }
 
@@ -72,4 +82,8 @@ internal sealed class ExecEndpoint(AgentSessions sessions, CancellationToken sto
 internal readonly record struct ProgramStreams(bool HasInput, bool HasOutput, bool HasErrors, bool HasTerminal)
 {
     public bool HasAny => HasInput || HasOutput || HasErrors;
+
+    /// <summary>Whether the client asked for this output channel.</summary>
+    public bool Includes(byte channel) =>
+        channel == PodSession.Output ? HasOutput : channel == PodSession.Errors && HasErrors;
 }

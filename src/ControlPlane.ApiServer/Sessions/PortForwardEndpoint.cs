@@ -1,7 +1,4 @@
-using System.Globalization;
-using System.Net.WebSockets;
 using System.Text;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Spdy;
@@ -10,17 +7,26 @@ using Microsoft.AspNetCore.Http;
 namespace ControlPlane.ApiServer.Sessions;
 
 /// <summary><c>pods/portforward</c>: for each connection that kubectl takes it opens two streams, one for the bytes and
-/// one for an error. Each gets a session of its own with the pod's agent.</summary>
-internal sealed class PortForwardEndpoint(AgentSessions sessions, CancellationToken stopping)
+/// one for an error. Each gets a session of its own with the pod's agent. Libraries use
+/// <see cref="ChannelPortForward"/> instead.</summary>
+internal sealed class PortForwardEndpoint(AgentSessions sessions, PodDialer dialer, CancellationToken stopping)
 {
     private const string InSpdy = "portforward.k8s.io";
     private const int PartSizeBytes = 32 * 1024;
 
     public async Task ServeAsync(HttpContext http, ResourceKey key)
     {
-        var upgrade = ClientUpgrade.Of(http, [], InSpdy);
+        var upgrade = ClientUpgrade.Of(http, ChannelPortForward.Protocols, InSpdy);
         await sessions.RequireHostAsync(key, http.RequestAborted);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, stopping);
+        if (!upgrade.IsSpdy)
+        {
+            var ports = ChannelPortForward.PortsOf(http.Request);
+            using var socket = await upgrade.AcceptSocketAsync(http);
+            await new ChannelPortForward(new(socket, upgrade.Protocol), dialer, key).RunAsync(ports, ending.Token);
+            return;
+        }
+
         await using var client = await upgrade.AcceptSpdyAsync(http);
         var reading = client.RunAsync(ending.Token);
         var errors = new Dictionary<string, SpdyStream>();
@@ -57,22 +63,11 @@ internal sealed class PortForwardEndpoint(AgentSessions sessions, CancellationTo
         {
             try
             {
-                if (!int.TryParse(data.Headers.GetValueOrDefault("port"), NumberStyles.None,
-                    CultureInfo.InvariantCulture, out var port) || port is < 1 or > ushort.MaxValue)
-                {
-                    throw ApiErrors.BadRequest($"\"{data.Headers.GetValueOrDefault("port")}\" is no port");
-                }
-
-                await using var session = await sessions.OpenAsync(key, pod => new()
-                {
-                    Namespace = key.Namespace!,
-                    Pod = key.Name,
-                    PodUid = pod.Metadata().Text("uid"),
-                    Port = port,
-                }, cancellationToken);
-                var taking = TakeAsync(data, session, cancellationToken);
-                await GiveAsync(session, data, cancellationToken);
-                await session.DisposeAsync();
+                await using var pod = await dialer.DialLoopbackAsync(
+                    key, PodDialer.ParsePort(data.Headers.GetValueOrDefault("port")), cancellationToken);
+                var taking = TakeAsync(data, pod, cancellationToken);
+                await GiveAsync(pod, data, cancellationToken);
+                await pod.DisposeAsync();
                 await data.CloseAsync(cancellationToken);
                 await taking;
             }
@@ -93,17 +88,12 @@ internal sealed class PortForwardEndpoint(AgentSessions sessions, CancellationTo
         }
     }
 
-    private static async Task TakeAsync(SpdyStream data, AgentSession session, CancellationToken cancellationToken)
+    private static async Task TakeAsync(SpdyStream data, PodConnection pod, CancellationToken cancellationToken)
     {
         try
         {
-            while (await data.ReadAsync(cancellationToken) is { } part)
-            {
-                if (part.Length > 0) await session.SendAsync(part, isLast: true, cancellationToken);
-            }
-
-            // The end of this direction.
-            await session.SendAsync(default, isLast: true, cancellationToken);
+            while (await data.ReadAsync(cancellationToken) is { } part) await pod.WriteAsync(part, cancellationToken);
+            await pod.ShutdownSendAsync(cancellationToken);
         }
         catch (Exception exception) when (SessionEnd.Is(exception))
         {
@@ -112,17 +102,17 @@ internal sealed class PortForwardEndpoint(AgentSessions sessions, CancellationTo
         }
     }
 
-    private static async Task GiveAsync(AgentSession session, SpdyStream data, CancellationToken cancellationToken)
+    private static async Task GiveAsync(PodConnection pod, SpdyStream data, CancellationToken cancellationToken)
     {
         var buffer = new byte[PartSizeBytes];
         try
         {
-            while (await session.ReceiveAsync(buffer, cancellationToken) is { Count: > 0 } part)
+            while (await pod.ReadAsync(buffer, cancellationToken) is > 0 and var count)
             {
-                await data.WriteAsync(buffer.AsMemory(0, part.Count), cancellationToken);
+                await data.WriteAsync(buffer.AsMemory(0, count), cancellationToken);
             }
         }
-        catch (WebSocketException)
+        catch (IOException)
         {
             // The program in the pod has broken the connection off.
             return;

@@ -1,21 +1,26 @@
 using System.Net.WebSockets;
+using System.Text;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Wire;
 
 namespace ControlPlane.ApiServer.Sessions;
 
-/// <summary>Passes messages between a client's WebSocket and an agent's session, which speak the same.</summary>
+/// <summary>Passes messages between a client's WebSocket and an agent's session.</summary>
 internal static class SocketRelay
 {
-    private const int PartSizeBytes = 32 * 1024;
+    // An agent's largest message: the channel, and 32 KiB.
+    private const int PartSizeBytes = 1 + ChannelSocket.BufferSizeBytes;
 
     /// <summary>Time for a client to take the last bytes and leave.</summary>
     private static readonly TimeSpan LeavePatience = TimeSpan.FromSeconds(10);
 
     /// <summary>Completes when the program has ended or the client has gone.</summary>
-    public static async Task RunAsync(WebSocket client, AgentSession session, CancellationToken cancellationToken)
+    public static async Task RunAsync(
+        ChannelSocket client, AgentSession session, ProgramStreams wanted, CancellationToken cancellationToken)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var fromClient = TakeAsync(client, session, ending.Token);
-        var fromAgent = GiveAsync(session, client, ending.Token);
+        var fromAgent = GiveAsync(session, client, wanted, ending.Token);
         if (await Task.WhenAny(fromClient, fromAgent) == fromAgent && await fromAgent)
         {
             // A connection that is closed with unread bytes would take the last output with it.
@@ -29,7 +34,7 @@ internal static class SocketRelay
     }
 
     /// <summary>Reads the client until it leaves, also when the agent takes nothing more.</summary>
-    private static async Task TakeAsync(WebSocket client, AgentSession session, CancellationToken cancellationToken)
+    private static async Task TakeAsync(ChannelSocket client, AgentSession session, CancellationToken cancellationToken)
     {
         var buffer = new byte[PartSizeBytes];
         var isTaken = true;
@@ -59,20 +64,28 @@ internal static class SocketRelay
 
     /// <returns>True: the client has got all, and that nothing more comes.</returns>
     private static async Task<bool> GiveAsync(
-        AgentSession session, WebSocket client, CancellationToken cancellationToken)
+        AgentSession session, ChannelSocket client, ProgramStreams wanted, CancellationToken cancellationToken)
     {
         var buffer = new byte[PartSizeBytes];
         try
         {
-            while (true)
+            var channel = PodSession.Output;
+            using var status = new MemoryStream();
+            for (var isNew = true; ;)
             {
                 var part = await session.ReceiveAsync(buffer, cancellationToken);
                 if (part.MessageType == WebSocketMessageType.Close) break;
-                await client.SendAsync(
-                    buffer.AsMemory(0, part.Count), WebSocketMessageType.Binary, part.EndOfMessage, cancellationToken);
+                var start = isNew && part.Count > 0 ? 1 : 0;
+                if (start == 1) channel = buffer[0];
+                isNew = part.EndOfMessage;
+                var data = buffer.AsMemory(start..part.Count);
+                if (channel == PodSession.Status && status.Length < PartSizeBytes) status.Write(data.Span);
+                else if (wanted.Includes(channel)) await client.SendAsync(channel, data, cancellationToken);
             }
 
-            await client.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, cancellationToken);
+            var result = client.HasStatus ? status.ToArray() : FailureOf(status.ToArray());
+            if (result.Length > 0) await client.SendAsync(PodSession.Status, result, cancellationToken);
+            await client.CloseAsync(cancellationToken);
             return true;
         }
         catch (Exception exception) when (SessionEnd.Is(exception))
@@ -80,6 +93,9 @@ internal static class SocketRelay
             return false;
         }
     }
+
+    private static byte[] FailureOf(byte[] status) =>
+        Encoding.UTF8.GetBytes(EmbeddedJson.Read(Encoding.UTF8.GetString(status)).Text("message"));
 }
 
 /// <summary>The ways in which one side of a session goes away.</summary>

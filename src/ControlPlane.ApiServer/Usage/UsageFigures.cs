@@ -41,16 +41,23 @@ internal sealed class UsageFigures
         return figures;
     }
 
+    /// <summary>Null: the node's agent did not respond.</summary>
+    public ResourceUsage? FindNode(string node) => _byNode.GetValueOrDefault(node)?.Nodes.GetValueOrDefault(node);
+
+    /// <summary>The pod's running containers; empty if it has none, or its agent did not respond.</summary>
+    public IReadOnlyList<ContainerUsage> FindPod(string node, string uid) =>
+        _byNode.GetValueOrDefault(node)?.Pods.GetValueOrDefault(uid) ?? [];
+
     /// <summary><c>usage</c> and <c>window</c>. Null: not known.</summary>
     public JsonObject? OfNode(string node) =>
-        _byNode.GetValueOrDefault(node)?.Nodes.GetValueOrDefault(node) is { } usage
+        FindNode(node) is { } usage
             ? new() { ["window"] = WindowOf(usage), ["usage"] = Write(usage) }
             : null;
 
     /// <summary><c>containers</c> and <c>window</c>. Null: not known.</summary>
     public JsonObject? OfPod(string node, string uid)
     {
-        if (_byNode.GetValueOrDefault(node)?.Pods.GetValueOrDefault(uid) is not { Count: > 0 } containers) return null;
+        if (FindPod(node, uid) is not { Count: > 0 } containers) return null;
         return new()
         {
             ["window"] = WindowOf(containers[0].Usage),

@@ -36,11 +36,11 @@ public sealed class UsageTests
         var started = 10 * Minute;
         var before = Sample(12 * Minute, new(Minute, 1, started));
         var now = Sample(16 * Minute, new(3 * Minute, 2048, started));
-        Assert.Equal(new("500m", "2Ki", 240), ProcessMeter.UsageOf(7, before, now));
+        Assert.Equal(new("500m", "2Ki", 240) { CpuSeconds = 180 }, ProcessMeter.UsageOf(7, before, now));
 
         // Another process has got the number meanwhile.
         var successor = Sample(16 * Minute, new(Minute, 2048, 12 * Minute));
-        Assert.Equal(new("250m", "2Ki", 240), ProcessMeter.UsageOf(7, before, successor));
+        Assert.Equal(new("250m", "2Ki", 240) { CpuSeconds = 60 }, ProcessMeter.UsageOf(7, before, successor));
         Assert.Equal("0", ProcessMeter.UsageOf(7, now, now).Cpu);
     }
 

@@ -1,0 +1,173 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.IO.Pipelines;
+using System.Net.WebSockets;
+using System.Text;
+using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Security;
+using Microsoft.AspNetCore.Http;
+
+namespace ControlPlane.ApiServer.Http;
+
+/// <summary>The boundaries of WebSocket messages in a streamed response.</summary>
+internal enum MessageFraming
+{
+    /// <summary>A text message for each line, with its line feed.</summary>
+    Lines,
+
+    /// <summary>A binary message for each record, without its prefix of four bytes of length.</summary>
+    LengthPrefixed,
+
+    /// <summary>Binary messages of whatever has been written.</summary>
+    Binary,
+
+    /// <summary>The same in base64, as text messages.</summary>
+    Base64,
+}
+
+/// <summary>Sends a streamed response, such as a watch or a log, over a WebSocket. A slow client makes the writer wait,
+/// as over HTTP.</summary>
+internal static class WebSocketBody
+{
+    private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(10);
+
+    /// <summary>Accepts the socket, sends what <paramref name="write"/> writes, and closes with code 1000.</summary>
+    /// <param name="write">Its token is also cancelled when the client closes the socket.</param>
+    public static async Task ServeAsync(HttpContext http, string? protocol, MessageFraming framing,
+        Func<PipeWriter, CancellationToken, Task> write, CancellationToken cancellationToken)
+    {
+        using var socket = await AcceptAsync(http, protocol);
+        using var closed = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
+        using var writing = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, closed.Token);
+        var pipe = new Pipe(new PipeOptions(useSynchronizationContext: false));
+        var receiving = DiscardAsync(socket, closed);
+        var sending = SendAsync(pipe.Reader, socket, framing, closed.Token);
+        try
+        {
+            await write(pipe.Writer, writing.Token);
+        }
+        catch (OperationCanceledException) when (writing.IsCancellationRequested)
+        {
+            // The time is up, the client has left, or the server stops.
+        }
+        finally
+        {
+            await pipe.Writer.CompleteAsync();
+            // A client that is still reading gets the rest, unless the response was cancelled.
+            await using (cancellationToken.Register(() => closed.CancelAfter(CloseTimeout))) await sending;
+            closed.CancelAfter(CloseTimeout);
+            await receiving;
+        }
+    }
+
+    /// <summary>Accepts a socket whose client may stop reading for a long time, and so miss pings.</summary>
+    /// <param name="protocol">Null or empty: none.</param>
+    public static Task<WebSocket> AcceptAsync(HttpContext http, string? protocol)
+    {
+        // .NET rejects a protocol with a slash in its name, so the header is written here.
+        if (!string.IsNullOrEmpty(protocol)) http.Response.Headers.SecWebSocketProtocol = protocol;
+        return http.WebSockets.AcceptWebSocketAsync(new WebSocketAcceptContext
+        {
+            KeepAliveInterval = TimeSpan.FromSeconds(15),
+            KeepAliveTimeout = Timeout.InfiniteTimeSpan,
+        });
+    }
+
+    /// <summary>The subprotocols that the client offers, without the one that carries a bearer token.</summary>
+    public static List<string> OfferedProtocols(HttpContext http) =>
+        [.. http.WebSockets.WebSocketRequestedProtocols.Where(protocol => !Authenticator.IsTokenProtocol(protocol))];
+
+    /// <summary>The first served subprotocol that the client offers; "" if it offers none.</summary>
+    /// <exception cref="ApiException">400: it offers only others.</exception>
+    public static string ChooseProtocol(HttpContext http, IReadOnlyList<string> served)
+    {
+        var offered = OfferedProtocols(http);
+        return offered.Count == 0 ? "" : served.FirstOrDefault(offered.Contains)
+            ?? throw ApiErrors.BadRequest($"unable to upgrade: none of the protocols [{string.Join(", ", offered)}]"
+                + $" is served; ask for {served[0]}");
+    }
+
+    // Reading handles pings and the client's close frame.
+    private static async Task DiscardAsync(WebSocket socket, CancellationTokenSource closed)
+    {
+        try
+        {
+            var buffer = new byte[256];
+            while (socket.CloseStatus is null) await socket.ReceiveAsync(buffer, closed.Token);
+            await CloseAsync(socket, closed.Token);
+        }
+        catch (Exception exception) when (IsDisconnect(exception))
+        {
+            // The client has gone.
+        }
+
+        await closed.CancelAsync();
+    }
+
+    private static async Task SendAsync(
+        PipeReader reader, WebSocket socket, MessageFraming framing, CancellationToken cancellationToken)
+    {
+        try
+        {
+            // Kubernetes opens a log with an empty message, and some clients wait for it.
+            if (framing is MessageFraming.Binary or MessageFraming.Base64) await SendPartAsync(default, true);
+            long recordLeft = 0;
+            for (var isCompleted = false; !isCompleted;)
+            {
+                var read = await reader.ReadAsync(cancellationToken);
+                var rest = read.Buffer;
+                while (!rest.IsEmpty)
+                {
+                    var (length, isLast) = (rest.Length, true);
+                    if (framing == MessageFraming.Lines)
+                    {
+                        var end = rest.PositionOf((byte)'\n');
+                        (length, isLast) = end is { } found ? (rest.Slice(0, found).Length + 1, true) : (length, false);
+                    }
+                    else if (framing == MessageFraming.LengthPrefixed)
+                    {
+                        if (recordLeft == 0)
+                        {
+                            if (rest.Length < 4) break;
+                            recordLeft = BinaryPrimitives.ReadInt32BigEndian(rest.Slice(0, 4).ToArray());
+                            rest = rest.Slice(4);
+                        }
+
+                        length = Math.Min(recordLeft, rest.Length);
+                        isLast = (recordLeft -= length) == 0;
+                    }
+
+                    await SendPartAsync(rest.Slice(0, length), isLast);
+                    rest = rest.Slice(length);
+                }
+
+                reader.AdvanceTo(rest.Start, rest.End);
+                isCompleted = read.IsCompleted;
+            }
+
+            await CloseAsync(socket, cancellationToken);
+        }
+        catch (Exception exception) when (IsDisconnect(exception))
+        {
+            // The client has gone. The writer notices at its next flush.
+        }
+
+        await reader.CompleteAsync();
+
+        ValueTask SendPartAsync(ReadOnlySequence<byte> part, bool isLast)
+        {
+            var bytes = part.IsSingleSegment ? part.First : part.ToArray();
+            if (framing == MessageFraming.Base64) bytes = Encoding.ASCII.GetBytes(Convert.ToBase64String(bytes.Span));
+            var type = framing is MessageFraming.Lines or MessageFraming.Base64
+                ? WebSocketMessageType.Text : WebSocketMessageType.Binary;
+            return socket.SendAsync(bytes, type, isLast, cancellationToken);
+        }
+    }
+
+    private static Task CloseAsync(WebSocket socket, CancellationToken cancellationToken) =>
+        socket.State is WebSocketState.Open or WebSocketState.CloseReceived
+            ? socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, cancellationToken) : Task.CompletedTask;
+
+    private static bool IsDisconnect(Exception exception) =>
+        exception is WebSocketException or IOException or OperationCanceledException or ObjectDisposedException;
+}

@@ -1,0 +1,143 @@
+using System.Collections.Frozen;
+using System.Net;
+using System.Net.Http.Headers;
+using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Security;
+using ControlPlane.Replica;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+
+namespace ControlPlane.ApiServer.Proxying;
+
+/// <summary>Forwards one HTTP request over an open connection and streams the response back, upgrades
+/// included.</summary>
+internal static class HttpForwarder
+{
+    private static readonly FrozenSet<string> HopByHop = FrozenSet.Create(StringComparer.OrdinalIgnoreCase,
+        "Connection", "Keep-Alive", "Proxy-Authenticate", "Proxy-Authorization", "Proxy-Connection", "TE", "Trailer",
+        "Transfer-Encoding", "Upgrade", "Expect");
+
+    /// <param name="target">The scheme, path and query for the backend. Its host is not dialed.</param>
+    /// <param name="prefix">The part of the client's path that the backend does not see.</param>
+    /// <exception cref="ApiException">503: the backend did not respond with HTTP.</exception>
+    public static async Task ForwardAsync(
+        HttpContext http, Stream connection, Uri target, string prefix, CancellationToken cancellationToken)
+    {
+        using var invoker = new HttpMessageInvoker(HandlerOf(connection));
+        var upgrade = http.Features.Get<IHttpUpgradeFeature>() is { IsUpgradableRequest: true } found ? found : null;
+        using var request = RequestOf(http, target, upgrade is not null);
+        using var response = await SendAsync(invoker, request, cancellationToken);
+        CopyHeaders(response.Headers, http.Response.Headers);
+        CopyHeaders(response.Content.Headers, http.Response.Headers);
+        if (response.Headers.Location is { } location) http.Response.Headers.Location = Redirect(location);
+        await using var body = await response.Content.ReadAsStreamAsync(cancellationToken);
+        if (response.StatusCode == HttpStatusCode.SwitchingProtocols && upgrade is not null)
+        {
+            http.Response.Headers.Upgrade = response.Headers.Upgrade.ToString();
+            await using var client = await upgrade.UpgradeAsync();
+            using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            Task[] directions = [client.CopyToAsync(body, ending.Token), body.CopyToAsync(client, ending.Token)];
+            await Task.WhenAny(directions);
+            await ending.CancelAsync();
+            // Either side may end an upgraded connection in any way.
+            await Task.WhenAll(directions).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            return;
+        }
+
+        http.Response.StatusCode = (int)response.StatusCode;
+        try
+        {
+            // A stream's headers must not wait for its first bytes.
+            await http.Response.Body.FlushAsync(cancellationToken);
+            await body.CopyToAsync(http.Response.Body, cancellationToken);
+        }
+        catch (IOException)
+        {
+            // Only a broken connection can tell the client that the body is incomplete.
+            http.Abort();
+        }
+
+        // A redirect within the backend stays behind the proxy.
+        string Redirect(Uri to) =>
+            to.OriginalString is ['/'] or ['/', not '/', ..] ? prefix + to.OriginalString
+            : to.IsAbsoluteUri && (to.Authority == http.Request.Host.Value || to.Host == http.Request.Host.Host)
+                ? prefix + to.PathAndQuery + to.Fragment
+                : to.OriginalString;
+    }
+
+    private static SocketsHttpHandler HandlerOf(Stream connection)
+    {
+        Stream? unused = connection;
+        return new()
+        {
+            ConnectCallback = (_, _) => ValueTask.FromResult(
+                Interlocked.Exchange(ref unused, null) ?? throw new IOException("the connection was closed")),
+            UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+            // As in Kubernetes, the backend's certificate is not verified: pods rarely have one for their address.
+            SslOptions = new()
+            {
+                CertificateChainPolicy = Trust.Only([]),
+                RemoteCertificateValidationCallback = (_, _, _, _) => true,
+            },
+        };
+    }
+
+    private static HttpRequestMessage RequestOf(HttpContext http, Uri target, bool isUpgrade)
+    {
+        var request = new HttpRequestMessage(new(http.Request.Method), target);
+        if (http.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody == true)
+        {
+            if (http.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } limit)
+            {
+                limit.MaxRequestBodySize = null;
+            }
+
+            request.Content = new StreamContent(http.Request.Body);
+        }
+
+        foreach (var (name, given) in http.Request.Headers)
+        {
+            // The caller's credentials are for the API server, and must not reach a pod.
+            if (HopByHop.Contains(name) || name.Equals("Authorization", StringComparison.OrdinalIgnoreCase)) continue;
+            string?[] values = name.Equals("Sec-WebSocket-Protocol", StringComparison.OrdinalIgnoreCase)
+                ? [.. http.WebSockets.WebSocketRequestedProtocols.Where(one => !Authenticator.IsTokenProtocol(one))]
+                : given.ToArray();
+            if (values.Length == 0 || request.Headers.TryAddWithoutValidation(name, values)) continue;
+            request.Content?.Headers.TryAddWithoutValidation(name, values);
+        }
+
+        request.Headers.TryAddWithoutValidation("Connection", isUpgrade ? "Upgrade" : "close");
+        if (isUpgrade) request.Headers.TryAddWithoutValidation("Upgrade", http.Request.Headers.Upgrade.ToString());
+        request.Headers.TryAddWithoutValidation("X-Forwarded-For", $"{http.Connection.RemoteIpAddress}");
+        request.Headers.TryAddWithoutValidation("X-Forwarded-Host", http.Request.Host.Value);
+        request.Headers.TryAddWithoutValidation("X-Forwarded-Proto", http.Request.Scheme);
+        request.Headers.TryAddWithoutValidation("X-Forwarded-Uri", http.Request.Path.ToUriComponent());
+        return request;
+    }
+
+    private static async Task<HttpResponseMessage> SendAsync(
+        HttpMessageInvoker invoker, HttpRequestMessage request, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await invoker.SendAsync(request, cancellationToken);
+        }
+        catch (HttpRequestException broken)
+        {
+            throw ApiErrors.ServiceUnavailable($"error trying to reach service: {broken.GetBaseException().Message}"
+                + $" (does the port speak {request.RequestUri!.Scheme}? The name may start with http: or https:)");
+        }
+    }
+
+    private static void CopyHeaders(HttpHeaders from, IHeaderDictionary to)
+    {
+        foreach (var (name, values) in from.NonValidated)
+        {
+            // Kestrel rejects other characters in a response header.
+            var isAscii = values.All(value => !value.AsSpan().ContainsAnyExceptInRange(' ', '~'));
+            if (isAscii && !HopByHop.Contains(name)) to[name] = values.ToArray();
+        }
+    }
+}
