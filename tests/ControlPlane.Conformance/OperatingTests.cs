@@ -61,7 +61,7 @@ public sealed class OperatingTests
         foreach (var name in new[] { "s2", "s3" }) group.Start(name, "--initial-cluster", list);
         // Servers without data never begin a cluster by themselves.
         await group.Server("s2").WaitForLineAsync(
-            "start one of its servers, and only this once, with --initial-cluster-state new", TimeSpan.FromSeconds(30));
+            "start one server, only this once, with --initial-cluster-state new", TimeSpan.FromSeconds(30));
         group.Start("s1", "--initial-cluster", list, "--initial-cluster-state", "new");
         foreach (var name in new[] { "s1", "s2", "s3" })
         {

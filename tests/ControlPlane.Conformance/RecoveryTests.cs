@@ -4,7 +4,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>A machine dies; its work must go on elsewhere. The figure in the README is what this test prints.</summary>
+/// <summary>A machine dies; its work must go on elsewhere. This test prints the time in docs/figures.md.</summary>
 public sealed class RecoveryTests(ITestOutputHelper output)
 {
     // What the quick start promises with these flags.

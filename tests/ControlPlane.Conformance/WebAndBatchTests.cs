@@ -1,6 +1,6 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>The README's second example: a service, a pool of workers and a nightly job from one folder.</summary>
+/// <summary>From docs/getting-started.md: a service, a pool of workers and a nightly job from one folder.</summary>
 public sealed class WebAndBatchTests(DevServer server) : IClassFixture<DevServer>
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(120);
