@@ -59,7 +59,7 @@ public sealed class OperatingTests
         await using var group = await Operator.BeginAsync(scratch, 4);
         var list = group.List("s1", "s2", "s3");
         foreach (var name in new[] { "s2", "s3" }) group.Start(name, "--initial-cluster", list);
-        // Servers without data never begin a cluster by themselves.
+        // Servers without data do not begin a cluster while one of them is away.
         await group.Server("s2").WaitForLineAsync(
             "start one server, only this once, with --initial-cluster-state new", TimeSpan.FromSeconds(30));
         group.Start("s1", "--initial-cluster", list, "--initial-cluster-state", "new");
