@@ -51,8 +51,8 @@ public sealed class ControllerRuntime(
     {
         using var term = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var settings = options ?? new();
-        var informers = new InformerSet(client, _time, _logger, settings.Chance);
         var events = new EventRecorder(client, _time, _logger);
+        var informers = new InformerSet(client, _time, _logger, settings.Chance) { Events = events };
         var context = new ControllerContext(client, informers, events, _time, _logger) { Chance = settings.Chance };
         OnTerm?.Invoke(context);
         ImmutableArray<IController> controllers =

@@ -153,5 +153,9 @@ internal sealed class NetworkWatch(
         {
             logger.LogWarning("{Goal} cannot be reached from this machine: {Reason}", goal, refusal.Message);
         }
+        catch (Exception error)
+        {
+            logger.LogError(error, "failed to update the rules for {Goal}; retrying at the next change", goal);
+        }
     }
 }

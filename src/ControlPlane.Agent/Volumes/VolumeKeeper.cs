@@ -68,10 +68,10 @@ internal sealed class VolumeKeeper
         var isDone = true;
         foreach (var item in _volumes.Cache.All())
         {
-            var volume = item.As<PersistentVolume>();
-            if (!IsToBeRemoved(volume)) continue;
             try
             {
+                var volume = item.As<PersistentVolume>();
+                if (!IsToBeRemoved(volume)) continue;
                 _folders?.Remove(volume);
                 await _client.PatchAsync(item.Key, "status", PatchKind.Merge,
                     """{"status":{"reason":"FolderRemoved"}}"""u8.ToArray(), WriteQuery.Default, cancellationToken);
@@ -82,7 +82,7 @@ internal sealed class VolumeKeeper
                 continue;
             }
             catch (Exception exception)
-                when (exception is ApiException or HttpRequestException or IOException or UnauthorizedAccessException)
+                when (exception is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
             {
                 isDone = false;
                 _logger.LogWarning("volume {Volume}: {Reason}; trying again in {Seconds} s",

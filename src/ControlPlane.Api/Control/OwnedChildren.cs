@@ -8,6 +8,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Control;
@@ -86,11 +87,27 @@ internal static class OwnedChildren
         var merged = ThreeWayMerge.Merge(last, wanted, current, child.Resource);
         var patch = ThreeWayMerge.Difference(current, merged);
         var version = existing.ResourceVersion.ToString(CultureInfo.InvariantCulture);
-        return patch.Count == 0 ? null
+        return patch.Count == 0 || AreStoredAlike(current, merged, child.Resource) ? null
             : new PlanStep.Patch(key, null, PatchKind.Merge, patch, version)
             {
                 ReplacedUid = EndsByItself(child.Resource) ? existing.Uid : null,
             };
+    }
+
+    // The server drops empty values and fills in defaults. A child that differs only in these needs no write.
+    private static bool AreStoredAlike(JsonObject current, JsonObject merged, ResourceDescriptor resource)
+    {
+        if (SchemaCatalog.BuiltIn.NameOf(resource.Kind) is null) return false;
+        return ThreeWayMerge.Difference(AsStored(current), AsStored(merged)).Count == 0;
+
+        JsonObject AsStored(JsonObject document)
+        {
+            var copy = (JsonObject)document.DeepClone();
+            CanonicalForm.Apply(copy, resource);
+            KindTable.RulesOf(resource).Default(copy);
+            CanonicalForm.Apply(copy, resource);
+            return copy;
+        }
     }
 
     // Only what this method made: a plan may also create objects one by one, such as the runs of a schedule.

@@ -147,7 +147,7 @@ public sealed class Plan
         catch (Exception error)
         {
             _steps.RemoveRange(before, _steps.Count - before);
-            _failures.Add(new(KeyOf(resource), error));
+            _failures.Add(new(KeyOf(resource), error) { Uid = resource.Metadata.Uid });
         }
 
         return this;
@@ -174,7 +174,11 @@ public sealed class Plan
 }
 
 /// <summary>An object that a plan could not decide about, and what was thrown.</summary>
-public sealed record PlanFailure(ResourceKey Subject, Exception Error);
+public sealed record PlanFailure(ResourceKey Subject, Exception Error)
+{
+    /// <summary>The object's UID, for the event that reports the failure. Null: no event is recorded on it.</summary>
+    public string? Uid { get; init; }
+}
 
 /// <summary>One write a plan asks for.</summary>
 public abstract record PlanStep

@@ -69,6 +69,10 @@ public sealed class Informer
     /// <summary>Called with what interrupted the informer; it goes on by itself. For logs.</summary>
     public Action<Exception>? OnInterrupted { get; init; }
 
+    /// <summary>Called when a handler throws; other handlers and later changes are still delivered. Null: the exception
+    /// ends <see cref="RunAsync"/>.</summary>
+    public Action<CacheChange, Exception>? OnHandlerFailed { get; init; }
+
     /// <summary>The cache keeps only name, uid and resourceVersion of an object. A handler that subscribed before the
     /// start gets each new state whole, and keeps what it needs.</summary>
     public bool KeepsNamesOnly { get; init; }
@@ -107,15 +111,15 @@ public sealed class Informer
     {
         lock (_delivery)
         {
-            foreach (var item in _cache.All()) handler(new(null, item));
+            foreach (var item in _cache.All()) Deliver(handler, new(null, item));
             _handlers = _handlers.Add(handler);
         }
 
         return new Subscription(this, handler);
     }
 
-    /// <summary>Runs until cancelled; then completes. Fails only when a handler throws, which is a bug in the
-    /// handler.</summary>
+    /// <summary>Runs until cancelled; then completes. Fails only when a handler throws and
+    /// <see cref="OnHandlerFailed"/> is null.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         var mustList = true;
@@ -247,13 +251,25 @@ public sealed class Informer
             _isDelivering = true;
             foreach (var change in changes)
             {
-                foreach (var handler in _handlers) handler(change);
+                foreach (var handler in _handlers) Deliver(handler, change);
             }
 
             _isDelivering = false;
         }
 
         Interlocked.Exchange(ref _move, null)?.TrySetResult();
+    }
+
+    private void Deliver(Action<CacheChange> handler, CacheChange change)
+    {
+        try
+        {
+            handler(change);
+        }
+        catch (Exception error) when (OnHandlerFailed is not null)
+        {
+            OnHandlerFailed(change, error);
+        }
     }
 
     private async Task<bool> WaitAsync(TimeSpan delay, CancellationToken cancellationToken)

@@ -27,9 +27,8 @@ public sealed class DaemonSetReconciler : IReconciler<DaemonSet>
         var pods = Claims.Settle<DaemonSet, Pod>(
             plan, world, resource, resource.Spec.Selector, !resource.Metadata.IsBeingDeleted, _ => true);
         var inUse = pods.Select(DaemonPods.HashOf).ToHashSet();
-        var hash = TemplateHistory.Settle(
-            plan, world, resource, resource.Spec.Template, hash =>
-                inUse.Contains(hash), resource.Spec.RevisionHistoryLimit);
+        var hash = TemplateHistory.Settle(plan, world, resource, resource.Spec.Selector, resource.Spec.Template,
+            revision => inUse.Contains(revision.Hash), resource.Spec.RevisionHistoryLimit).Hash;
         new DaemonSetRound(plan, resource, world, hash, pods).Decide();
         return plan;
     }

@@ -148,14 +148,16 @@ internal sealed class DaemonSetRound
     private void Create()
     {
         if (_wanting.Count == 0 || !_world.MayCreate) return;
-        // Names of pods that are on their way out are taken as well.
-        var names = PodNames.For(_set.Metadata.Name, _set.Metadata.Uid, null)
-            .Free(_pods.Select(pod => pod.Metadata.Name));
+        // A replacement is created after its predecessor is gone, and must not reuse its name. The status has changed
+        // by then, so the resourceVersion gives it another. Creates are conditional on that version: a stale leader
+        // cannot add a second pod under a different name.
+        var names = PodNames.For(_set.Metadata.Name, $"{_set.Metadata.Uid}/{_set.Metadata.ResourceVersion}", null)
+            .FreeIn(_world, _set, _pods);
         foreach (var (node, name) in _wanting.Zip(names))
         {
             var document = DaemonPods.DocumentOf(_set, name, node, _hash);
-            _plan.Create(
-                Pod.Resource, document, Plan.Announcement(_set, "Normal", "SuccessfulCreate", $"Created pod: {name}"));
+            _plan.CreateFor(_set, Pod.Resource, document,
+                Plan.Announcement(_set, "Normal", "SuccessfulCreate", $"Created pod: {name}"));
         }
     }
 

@@ -82,7 +82,7 @@ internal sealed class CustomKinds : IController
     private async Task UpdateAsync(CancellationToken cancellationToken)
     {
         var definitions = _definitions.Cache;
-        var wanted = definitions.All().Select(CustomDefinition.Read)
+        var wanted = definitions.All().Select(TryRead)
             .OfType<CustomDefinition>().ToDictionary(definition => definition.Name);
         var inherited = new Dictionary<string, IReadOnlyList<ResourceObject>>();
         foreach (var (name, followed) in _followed)
@@ -115,6 +115,20 @@ internal sealed class CustomKinds : IController
             // In this order: a worker that is told of an object and finds no informer takes the object for gone.
             _followed = _followed.Add(name, followed);
             followed.Start(_changed, Join);
+        }
+    }
+
+    private CustomDefinition? TryRead(ResourceObject item)
+    {
+        try
+        {
+            return CustomDefinition.Read(item);
+        }
+        catch (Exception error)
+        {
+            _context.Logger.HandlerFailed(error, Name, item.Key);
+            _context.Events.RecordFailure(Name, item.Key, item.Uid, error);
+            return null;
         }
     }
 

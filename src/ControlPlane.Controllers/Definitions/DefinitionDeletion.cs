@@ -33,6 +33,8 @@ internal sealed class DefinitionDeletion : KeyedController<string>
     protected override Task WhenReadyAsync(CancellationToken cancellationToken) =>
         _definitions.WhenSynced(cancellationToken);
 
+    protected override ResourceObject? ObjectOf(string key) => _definitions.Cache.Get(null, key);
+
     protected override async Task<Verdict> WorkOnAsync(string key, CancellationToken cancellationToken)
     {
         if (_definitions.Cache.Get(null, key) is not { } item) return Verdict.Done();

@@ -33,7 +33,9 @@ internal sealed class RolloutRound
         _limits = RolloutLimits.Of(deployment);
         _sets = [.. sets.Select(set => new PlannedSet(set)).OrderBy(set => set.Set.Metadata.CreationTimestamp)
             .ThenBy(set => set.Name, StringComparer.Ordinal)];
-        _current = _sets.FirstOrDefault(set => Templates.AreEqual(set.Set.Spec.Template, deployment.Spec.Template));
+        // Version 0.1 created separate sets for templates that differ only in empty values. The newest has the pods.
+        _current = _sets.Where(set => Templates.AreEqual(set.Set.Spec.Template, deployment.Spec.Template))
+            .MaxBy(set => Revisions.Of(set.Set));
         _old = [.. _sets.Where(set => set != _current)];
     }
 

@@ -1,6 +1,9 @@
+using System.Runtime.CompilerServices;
+using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Client.Events;
 
@@ -16,9 +19,22 @@ internal static class Templates
     private const string Alphabet = "bcdfghjklmnpqrstvwxz2456789";
     private const int HashLength = 10;
 
-    /// <summary>Whether two templates are the same apart from the hash label.</summary>
+    // Every reconcile compares the whole history. Views are immutable and cached.
+    private static readonly ConditionalWeakTable<PodTemplate, byte[]> Digests = [];
+
+    /// <summary>Whether two templates yield the same pods, apart from the hash label. Empty values and defaults do not
+    /// matter, so equal templates may differ in <see cref="HashOf"/>.</summary>
     public static bool AreEqual(PodTemplate left, PodTemplate right) =>
-        JsonNode.DeepEquals(WithoutHash(left), WithoutHash(right));
+        Digests.GetValue(left, DigestOf).AsSpan().SequenceEqual(Digests.GetValue(right, DigestOf));
+
+    /// <summary>A copy with the keys sorted at every depth, as Go serializes a map.</summary>
+    public static JsonNode? Sorted(JsonNode? node) => node switch
+    {
+        JsonObject members => new JsonObject(members.OrderBy(member => member.Key, StringComparer.Ordinal)
+            .Select(member => KeyValuePair.Create(member.Key, Sorted(member.Value)))),
+        JsonArray items => new JsonArray([.. items.Select(Sorted)]),
+        _ => node?.DeepClone(),
+    };
 
     /// <summary>The template without the hash label.</summary>
     public static JsonObject WithoutHash(PodTemplate template)
@@ -50,6 +66,17 @@ internal static class Templates
         }
 
         return hash.ToString();
+    }
+
+    private static byte[] DigestOf(PodTemplate template)
+    {
+        var content = TemplateContent.Normalize(template.Raw);
+        if (content.Object("metadata", "labels") is { } labels && labels.Remove(HashLabel) && labels.Count == 0)
+        {
+            content.Metadata().Remove("labels");
+        }
+
+        return SHA256.HashData(StoredForm.Encode((JsonObject)Sorted(content)!));
     }
 
     private static void WriteSorted(StringBuilder text, JsonElement value)

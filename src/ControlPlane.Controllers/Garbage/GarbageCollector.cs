@@ -43,6 +43,9 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
     protected override Task WhenReadyAsync(CancellationToken cancellationToken) =>
         Task.WhenAll(_informers.Values.Select(informer => informer.WhenSynced(cancellationToken)));
 
+    protected override ResourceObject? ObjectOf(ResourceKey key) =>
+        InformerOf(key.Resource.Kind)?.Cache.Get(key.Namespace, key.Name);
+
     protected override async Task<Verdict> WorkOnAsync(ResourceKey key, CancellationToken cancellationToken)
     {
         if (InformerOf(key.Resource.Kind)?.Cache.Get(key.Namespace, key.Name) is not { } item) return Verdict.Done();
@@ -57,10 +60,15 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
         // Nearly always every owner is there, and then the dependents are not needed.
         var isQuiet = !lineage.IsBeingDeleted && owners.TrueForAll(state => state == OwnerState.Present);
         var dependents = isQuiet ? [] : DependentsOf(item.Uid);
+        var cyclic = lineage.WaitsForDependents && !lineage.WaitsForOrphaning
+            ? GarbageDecision.WaitingOwners(item, OwnerInCache)
+            : [];
+        dependents.RemoveAll(dependent => cyclic.Contains(dependent.Uid));
         // Letting an owner go is final. A dependent made a moment ago may not have reached the cache; the store has it.
         if (lineage.WaitsForOrphaning || (lineage.WaitsForDependents && dependents.Count == 0))
         {
             dependents = await StoredDependentsOfAsync(item, cancellationToken);
+            dependents.RemoveAll(dependent => cyclic.Contains(dependent.Uid));
         }
 
         var outcome = await _executor.CarryOutAsync(

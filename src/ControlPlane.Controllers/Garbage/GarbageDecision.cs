@@ -33,6 +33,26 @@ internal static class GarbageDecision
         return lineage.IsBeingDeleted || owners.Count == 0 ? new() : Keep(item, lineage, owners, dependents);
     }
 
+    /// <summary>The UIDs of the objects that, directly or through others, wait for the deletion of this one. It must
+    /// not wait for them in turn: their owner references form a cycle.</summary>
+    /// <param name="findOwner">The owner that a reference of an object names, or null.</param>
+    public static HashSet<string> WaitingOwners(
+        ResourceObject item, Func<Lineage.Owner, ResourceObject, ResourceObject?> findOwner)
+    {
+        var waiting = new HashSet<string>();
+        var open = new Stack<ResourceObject>([item]);
+        while (open.TryPop(out var dependent))
+        {
+            foreach (var reference in Lineage.Read(dependent.Content.Span).Owners)
+            {
+                if (!reference.BlocksDeletion || findOwner(reference, dependent) is not { } owner) continue;
+                if (Lineage.Read(owner.Content.Span).WaitsForDependents && waiting.Add(owner.Uid)) open.Push(owner);
+            }
+        }
+
+        return waiting;
+    }
+
     private static Plan SetFree(ResourceObject item, Lineage lineage, IReadOnlyList<ResourceObject> dependents)
     {
         var plan = new Plan();

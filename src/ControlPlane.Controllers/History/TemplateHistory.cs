@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
@@ -7,6 +8,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
 using ControlPlane.Controllers.Deployments;
+using ControlPlane.Controllers.Ownership;
 
 namespace ControlPlane.Controllers.History;
 
@@ -19,30 +21,72 @@ internal static class TemplateHistory
 
     private const int KeptDefault = 10;
 
-    /// <summary>Plans the writes that make the present template the newest revision, and forgets what is too
-    /// old.</summary>
-    /// <param name="isInUse">Whether a pod still has the template of that hash: it is kept whatever its age.</param>
+    private static readonly ConditionalWeakTable<ControllerRevision, PodTemplate> Parsed = [];
+
+    /// <summary>Plans the writes that make the present template the newest revision, and forgets what is too old. A
+    /// revision is recognized by its content. Orphans that match the selector are adopted.</summary>
+    /// <param name="isInUse">Whether a pod still has the template of that revision: it is kept whatever its age.
+    /// </param>
     /// <param name="keptCount">Old revisions to keep; null is ten.</param>
-    /// <returns>The hash of the present template.</returns>
-    public static string Settle<T>(
-        Plan plan, World world, T owner, PodTemplate template, Func<string, bool> isInUse, int? keptCount)
+    /// <returns>The revision of the present template.</returns>
+    public static RevisionId Settle<T>(Plan plan, World world, T owner, LabelSelectorSpec? selector,
+        PodTemplate template, Func<RevisionId, bool> isInUse, int? keptCount)
         where T : class, IResource<T>
     {
-        var hash = Templates.HashOf(template, collisionCount: 0);
-        if (owner.Metadata.IsBeingDeleted) return hash;
-        var revisions = world.OwnedBy<ControllerRevision>(owner).OrderBy(revision => revision.Revision).ToList();
+        var isLeaving = owner.Metadata.IsBeingDeleted;
+        var revisions = Claims.Settle<T, ControllerRevision>(plan, world, owner, selector, !isLeaving, _ => true)
+            .OrderBy(revision => revision.Revision).ToList();
+        var present = revisions.FindLast(revision => Templates.AreEqual(TemplateOf(revision), template));
+        var id = present is null ? UnusedId(world, owner, template) : IdOf(present);
+        if (isLeaving) return id;
         var newest = revisions.Count == 0 ? 0 : revisions[^1].Revision;
-        var present = revisions.Find(revision => HashOf(revision) == hash);
-        if (present is null) plan.Create(ControllerRevision.Resource, DocumentOf(owner, template, hash, newest + 1));
-        else if (present.Revision < newest) plan.Patch(present, new() { ["revision"] = newest + 1 });
+        if (present is null)
+        {
+            plan.Create(ControllerRevision.Resource, DocumentOf(owner, template, id.Hash, newest + 1));
+        }
+        else if (present.Revision < newest)
+        {
+            plan.Patch(present, new() { ["revision"] = newest + 1 });
+        }
 
-        var old = revisions.Where(revision => revision != present && !isInUse(HashOf(revision))).ToList();
+        var old = revisions.Where(revision => revision != present && !isInUse(IdOf(revision))).ToList();
         foreach (var revision in old.Take(Math.Max(0, old.Count - (keptCount ?? KeptDefault)))) plan.Delete(revision);
-        return hash;
+        return id;
     }
 
-    private static string HashOf(ControllerRevision revision) =>
-        revision.Metadata.Labels?.GetValueOrDefault(HashLabel) ?? "";
+    /// <summary>The template that a revision restores. Empty if its data, which is free-form, holds none.</summary>
+    public static PodTemplate TemplateOf(ControllerRevision revision) => Parsed.GetValue(revision, Parse);
+
+    private static PodTemplate Parse(ControllerRevision revision)
+    {
+        var data = revision.Data is { ValueKind: JsonValueKind.Object } there ? JsonObject.Create(there) : null;
+        var template = (JsonObject)(data.Object("spec", "template") ?? []).DeepClone();
+        template.Remove("$patch");
+        try
+        {
+            return PodTemplate.From(JsonElement.Parse(StoredForm.Encode(template)));
+        }
+        catch (JsonException)
+        {
+            return PodTemplate.Empty;
+        }
+    }
+
+    private static RevisionId UnusedId(World world, IResource owner, PodTemplate template)
+    {
+        for (var collisionCount = 0; ; collisionCount++)
+        {
+            var hash = Templates.HashOf(template, collisionCount);
+            var name = $"{owner.Metadata.Name}-{hash}";
+            if (world.Get<ControllerRevision>(owner.Metadata.Namespace, name) is null) return new(name, hash);
+        }
+    }
+
+    private static RevisionId IdOf(ControllerRevision revision)
+    {
+        var name = revision.Metadata.Name;
+        return new(name, revision.Metadata.Labels?.GetValueOrDefault(HashLabel) ?? name[(name.LastIndexOf('-') + 1)..]);
+    }
 
     private static JsonObject DocumentOf<T>(T owner, PodTemplate template, string hash, long revision)
         where T : class, IResource<T>
@@ -65,7 +109,7 @@ internal static class TemplateHistory
                 ["ownerReferences"] =
                     new JsonArray(JsonSerializer.SerializeToNode(OwnerReference.To(owner), KindJson.OwnerReference)),
             },
-            ["data"] = new JsonObject { ["spec"] = new JsonObject { ["template"] = patch } },
+            ["data"] = new JsonObject { ["spec"] = new JsonObject { ["template"] = Templates.Sorted(patch) } },
             ["revision"] = revision,
         };
     }

@@ -9,6 +9,7 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.ReplicaSets;
 using ControlPlane.Api.Kinds.ReplicationControllers;
 using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
 
@@ -53,6 +54,8 @@ internal sealed class AutoscalerController : KeyedController<ObjectName>
 
     protected override Task WhenReadyAsync(CancellationToken cancellationToken) =>
         Task.WhenAll(_informers.Select(informer => informer.WhenSynced(cancellationToken)));
+
+    protected override ResourceObject? ObjectOf(ObjectName key) => _autoscalers.Cache.Get(key.Namespace, key.Name);
 
     protected override async Task<Verdict> WorkOnAsync(ObjectName key, CancellationToken cancellationToken)
     {

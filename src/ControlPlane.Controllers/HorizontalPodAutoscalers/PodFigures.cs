@@ -79,6 +79,12 @@ internal sealed class PodFigures
 
     private static long RequestOf(Pod pod, ResourceMetric metric)
     {
+        if (metric.Container is null && pod.Spec.Resources?.Requests?.GetValueOrDefault(metric.Name) is { } podLevel
+            && Quantity.TryParse(podLevel, out var total) && total > Quantity.Zero)
+        {
+            return Math.Max(1, total.MilliValue);
+        }
+
         var sum = Quantity.Zero;
         foreach (var container in pod.Spec.Containers)
         {

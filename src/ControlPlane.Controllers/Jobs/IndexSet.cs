@@ -35,24 +35,37 @@ internal sealed class IndexSet
         return new([.. intervals], sorted.Length);
     }
 
-    /// <summary>Reads <c>1,3-5</c>. What is not a number or an interval is left out: the text is our own, or already
-    /// validated.</summary>
+    /// <summary>Reads <c>1,3-5</c> from a status. Skips parts that are malformed.</summary>
     public static IndexSet Parse(string? text, int limit = int.MaxValue)
     {
-        if (string.IsNullOrEmpty(text)) return Empty;
+        _ = TryParse(text ?? "", limit, out var indexes);
+        return indexes;
+    }
+
+    /// <summary>Reads <c>1,3-5</c>, without the indexes at or above <paramref name="limit"/>.</summary>
+    /// <returns>False if the text is empty or a part is malformed; the set then holds the other parts.</returns>
+    public static bool TryParse(string text, int limit, out IndexSet indexes)
+    {
+        var isValid = true;
         var intervals = new List<(int First, int Last)>();
         foreach (var part in text.Split(','))
         {
             var dash = part.IndexOf('-');
             var first = dash < 0 ? part : part[..dash];
             var last = dash < 0 ? part : part[(dash + 1)..];
-            if (!int.TryParse(first, NumberStyles.None, CultureInfo.InvariantCulture, out var from)) continue;
-            if (!int.TryParse(last, NumberStyles.None, CultureInfo.InvariantCulture, out var to)) continue;
-            to = Math.Min(to, limit - 1);
-            if (from <= to) intervals.Add((from, to));
+            if (!int.TryParse(first, NumberStyles.None, CultureInfo.InvariantCulture, out var from)
+                || !int.TryParse(last, NumberStyles.None, CultureInfo.InvariantCulture, out var to) || from > to)
+            {
+                isValid = false;
+            }
+            else if (from < limit)
+            {
+                intervals.Add((from, Math.Min(to, limit - 1)));
+            }
         }
 
-        return Merge(intervals);
+        indexes = Merge(intervals);
+        return isValid;
     }
 
     public IndexSet Union(IndexSet other) =>

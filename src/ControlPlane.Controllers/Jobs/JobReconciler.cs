@@ -4,6 +4,7 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Controllers.Ownership;
 
 namespace ControlPlane.Controllers.Jobs;
 
@@ -17,18 +18,38 @@ public sealed class JobReconciler : IReconciler<Job>
 
     private const string OwnName = "kubernetes.io/job-controller";
 
-    public static Interest Interest => Interest.In<Job>().AndOwned<Pod>(GatherTime);
+    public static Interest Interest => Interest.In<Job>().AndOwned<Pod>(GatherTime).AndReads<Pod>(Adopters);
 
     public Plan Reconcile(Job resource, World world)
     {
         // Another program runs the Job. Only its time to live after its end is kept here, as in Kubernetes.
         var isOurs = resource.Spec.ManagedBy is null or "" or OwnName;
         if (!isOurs && !resource.IsFinished) return new();
-        var pods = isOurs ? world.OwnedBy<Pod>(resource).ToList() : [];
-        if (resource.IsFinished) return Finished(resource, pods, world.Now);
-        return resource.Metadata.IsBeingDeleted
-            ? Leaving(resource, pods)
-            : new JobRound(resource, pods, world).Decide();
+        if (resource.IsFinished) return Finished(resource, isOurs ? [.. world.OwnedBy<Pod>(resource)] : [], world.Now);
+        if (resource.Metadata.IsBeingDeleted) return Leaving(resource, [.. world.OwnedBy<Pod>(resource)]);
+
+        // OrphanRelease removes the finalizer of a released pod. The server gives every Job a selector.
+        var plan = new Plan();
+        var pods = resource.Spec.Selector is not { } selector
+            ? [.. world.OwnedBy<Pod>(resource)]
+            : Claims.Settle<Job, Pod>(plan, world, resource, selector, mayAdopt: true, _ => true, Track);
+        return new JobRound(plan, resource, pods, world).Decide();
+    }
+
+    // A finished pod without the finalizer may have been counted already.
+    private static void Track(Pod adopted, JsonObject metadata)
+    {
+        if (adopted.IsFinished || JobPods.IsTracked(adopted)) return;
+        metadata["finalizers"] = new JsonArray(
+            [.. (adopted.Metadata.Finalizers ?? []).Select(name => (JsonNode)name), JobPods.TrackingFinalizer]);
+    }
+
+    private static IEnumerable<ObjectName> Adopters(Pod pod, World world)
+    {
+        if (pod.Metadata.ControllerRef is not null || pod.Metadata.Labels is null) return [];
+        return world.All<Job>(pod.Metadata.Namespace)
+            .Where(job => !job.IsFinished && job.Spec.Selector?.Matches(pod.Metadata.Labels) == true)
+            .Select(job => new ObjectName(job.Metadata.Namespace, job.Metadata.Name));
     }
 
     private static Plan Finished(Job job, List<Pod> pods, DateTimeOffset now)

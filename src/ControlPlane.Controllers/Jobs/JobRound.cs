@@ -18,15 +18,16 @@ internal sealed class JobRound
     private readonly World _world;
     private readonly IReadOnlyList<Pod> _pods;
     private readonly JobTally _tally;
-    private readonly Plan _plan = new();
+    private readonly Plan _plan;
     private readonly List<Pod> _removed = [];
     private readonly bool _replacesOnlyFailed;
     private ImmutableArray<Condition> _conditions;
     private DateTimeOffset? _startTime;
     private int _createdCount;
 
-    public JobRound(Job job, IReadOnlyList<Pod> pods, World world)
+    public JobRound(Plan plan, Job job, IReadOnlyList<Pod> pods, World world)
     {
+        _plan = plan;
         _job = job;
         _pods = pods;
         _world = world;
@@ -140,8 +141,11 @@ internal sealed class JobRound
         }
 
         if (IsBackingOff()) return;
-        foreach (var name in PodNames.For(_job.Metadata.Name, _job.Metadata.Uid, null).Free(_pods.Select(pod => pod.Metadata.Name)).Take(missing)) Create(name, null);
+        foreach (var name in FreeNames(null, _pods).Take(missing)) Create(name, null);
     }
+
+    private IEnumerable<string> FreeNames(int? index, IEnumerable<Pod> pods) =>
+        PodNames.For(_job.Metadata.Name, _job.Metadata.Uid, index).FreeIn(_world, _job, pods);
 
     private int WantedActive(int active)
     {
@@ -168,14 +172,14 @@ internal sealed class JobRound
     private void CreateIndexed(int missing)
     {
         var busy = _tally.Active.Concat(_replacesOnlyFailed ? _tally.Terminating : []).Select(JobPods.IndexOf).OfType<int>().ToHashSet();
-        var namesOfIndex = _pods.ToLookup(pod => JobPods.IndexOf(pod) ?? -1, pod => pod.Metadata.Name);
+        var podsOfIndex = _pods.ToLookup(pod => JobPods.IndexOf(pod) ?? -1);
         if (Spec.BackoffLimitPerIndex is null && IsBackingOff()) return;
         for (var index = 0; index < Spec.Completions && missing > 0; index++)
         {
             if (busy.Contains(index) || _tally.Completed.Contains(index) || _tally.FailedIndexes.Contains(index)) continue;
             var predecessor = _tally.LastFailedOfIndex.GetValueOrDefault(index);
             if (IsBackingOff(predecessor)) continue;
-            Create(PodNames.For(_job.Metadata.Name, _job.Metadata.Uid, index).Free(namesOfIndex[index]).First(), index, predecessor);
+            Create(FreeNames(index, podsOfIndex[index]).First(), index, predecessor);
             missing--;
         }
     }

@@ -46,9 +46,11 @@ internal sealed record JobVerdict(bool IsSuccess, string Reason, string Message)
         for (var index = 0; index < policy?.Rules.Length; index++)
         {
             var rule = policy.Rules[index];
-            var wanted = rule.SucceededIndexes is { } text ? IndexSet.Parse(text, completions) : null;
+            IndexSet? wanted = null;
+            // A stored Job may predate the validation of this field. A rule that cannot be read is never met.
+            if (rule.SucceededIndexes is { } text && !IndexSet.TryParse(text, completions, out wanted)) continue;
             var count = wanted is null ? completed.Count : completed.CountIn(wanted);
-            if (count >= (rule.SucceededCount ?? wanted?.Count ?? completions))
+            if (count > 0 && count >= (rule.SucceededCount ?? wanted?.Count ?? completions))
             {
                 return new(true, "SuccessPolicy", $"Matched rules at index {index}");
             }

@@ -11,28 +11,42 @@ namespace ControlPlane.Controllers.Namespaces;
 /// <summary>The steps that empty a namespace that is being deleted, and its conditions meanwhile.</summary>
 internal static class NamespaceContent
 {
-    /// <summary>Deletes what is not being deleted yet and tells what remains.</summary>
-    public static Plan Empty(Namespace @namespace, IReadOnlyList<ResourceObject> content, DateTimeOffset now)
+    /// <summary>Deletes what is not being deleted yet.</summary>
+    public static Plan Empty(IReadOnlyList<ResourceObject> content)
     {
         var plan = new Plan();
-        var remaining = content.Select(item => (Item: item, Lineage: Lineage.Read(item.Content.Span))).ToList();
-        foreach (var (item, lineage) in remaining)
+        foreach (var item in content)
         {
-            if (!lineage.IsBeingDeleted) plan.Delete(item, DeletePropagation.Background);
+            if (!Lineage.Read(item.Content.Span).IsBeingDeleted) plan.Delete(item, DeletePropagation.Background);
         }
 
+        return plan;
+    }
+
+    /// <summary>Reports in the namespace's conditions what remains, and why.</summary>
+    /// <param name="content">As listed before <see cref="Empty"/> was carried out.</param>
+    /// <param name="rejected">The deletions that failed.</param>
+    public static Plan Report(Namespace @namespace, IReadOnlyList<ResourceObject> content,
+        IReadOnlyList<PlanOutcome.Refused> rejected, DateTimeOffset now)
+    {
+        var remaining = content.Select(item => (Item: item, Lineage: Lineage.Read(item.Content.Span))).ToList();
+        var failed = rejected.Select(outcome => outcome.Subject).ToHashSet();
         var conditions = @namespace.Status.Conditions;
         conditions = Set(conditions, "NamespaceDeletionDiscoveryFailure", false, "ResourcesDiscovered",
             "All resources successfully discovered", now);
         conditions = Set(conditions, "NamespaceDeletionGroupVersionParsingFailure", false, "ParsedGroupVersions",
             "All legacy kube types successfully parsed", now);
-        conditions = Set(conditions, "NamespaceDeletionContentFailure", false, "ContentDeleted",
-            "All content successfully deleted, may be waiting on finalization", now);
+        conditions = rejected.MinBy(outcome => outcome.Subject.ToString(), StringComparer.Ordinal) is { } first
+            ? Set(conditions, "NamespaceDeletionContentFailure", true, "ContentDeletionFailed",
+                $"Failed to delete all resource types, {rejected.Count} remaining: "
+                    + $"{first.Subject.Resource.QualifiedName} \"{first.Subject.Name}\": {first.Status.Message}", now)
+            : Set(conditions, "NamespaceDeletionContentFailure", false, "ContentDeleted",
+                "All content successfully deleted, may be waiting on finalization", now);
         // What only just got its deletion is on its way; worth telling is what was still there after that.
-        var waiting = remaining.Where(pair => pair.Lineage.IsBeingDeleted).ToList();
+        var waiting = remaining.Where(pair => pair.Lineage.IsBeingDeleted || failed.Contains(pair.Item.Key)).ToList();
         conditions = SetRemaining(conditions, waiting.Select(pair => pair.Item), now);
         conditions = SetFinalizers(conditions, waiting.SelectMany(pair => pair.Lineage.Finalizers), now);
-        return plan.SetStatus(
+        return new Plan().SetStatus(
             @namespace, @namespace with { Status = @namespace.Status with { Conditions = conditions } });
     }
 

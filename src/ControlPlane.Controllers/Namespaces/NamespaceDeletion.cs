@@ -40,6 +40,8 @@ internal sealed class NamespaceDeletion : KeyedController<string>
     protected override Task WhenReadyAsync(CancellationToken cancellationToken) =>
         _namespaces.WhenSynced(cancellationToken);
 
+    protected override ResourceObject? ObjectOf(string key) => _namespaces.Cache.Get(null, key);
+
     protected override async Task<Verdict> WorkOnAsync(string key, CancellationToken cancellationToken)
     {
         if (_namespaces.Cache.Get(null, key)?.As<Namespace>() is not { IsTerminating: true } @namespace)
@@ -60,14 +62,12 @@ internal sealed class NamespaceDeletion : KeyedController<string>
             return Verdict.Done();
         }
 
-        var outcomes = await _executor.CarryOutByObjectAsync(
-            NamespaceContent.Empty(@namespace, content, Context.Time.GetUtcNow()), cancellationToken);
-        foreach (var refused in outcomes.OfType<PlanOutcome.Refused>())
-        {
-            Context.Logger.Refused(Name, refused.Subject, refused.Status.Message);
-        }
-
-        return Verdict.Done(LookAgain);
+        var outcomes = await _executor.CarryOutByObjectAsync(NamespaceContent.Empty(content), cancellationToken);
+        var rejected = outcomes.OfType<PlanOutcome.Refused>().ToList();
+        foreach (var refused in rejected) Context.Logger.Refused(Name, refused.Subject, refused.Status.Message);
+        await _executor.CarryOutAsync(
+            NamespaceContent.Report(@namespace, content, rejected, Context.Time.GetUtcNow()), cancellationToken);
+        return rejected.Count > 0 ? Verdict.Failed() : Verdict.Done(LookAgain);
     }
 
     private async Task<IReadOnlyList<ResourceObject>> ListAsync(

@@ -26,8 +26,9 @@ internal static class NodeLifecycle
     {
         var plan = new Plan();
         var troubled = new List<(Node Node, ImmutableArray<Condition> Conditions)>();
-        foreach (var node in doubtful.Select(name => world.Get<Node>(null, name)).OfType<Node>())
+        foreach (var name in doubtful)
         {
+            if (Readable(world, name) is not { } node) continue;
             plan.Consider(node, () =>
             {
                 var conditions = ConditionsNow(node, world.Now, options, lastHeard, plan);
@@ -57,6 +58,19 @@ internal static class NodeLifecycle
         }
 
         return plan;
+    }
+
+    private static Node? Readable(World world, string name)
+    {
+        try
+        {
+            return world.Get<Node>(null, name);
+        }
+        catch (JsonException)
+        {
+            // The informer's handler has reported the node.
+            return null;
+        }
     }
 
     private static ImmutableArray<Condition> ConditionsNow(

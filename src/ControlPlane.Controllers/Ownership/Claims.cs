@@ -14,9 +14,11 @@ internal static class Claims
     /// owned at once.</summary>
     /// <param name="selector">Null matches nothing.</param>
     /// <param name="mayAdopt">False for an owner that is leaving.</param>
+    /// <param name="onAdopt">May add to the <c>metadata</c> of the patch that adopts an object.</param>
     /// <returns>In name order.</returns>
     public static List<T> Settle<TOwner, T>(
-        Plan plan, World world, TOwner owner, LabelSelectorSpec? selector, bool mayAdopt, Func<T, bool> isOfInterest)
+        Plan plan, World world, TOwner owner, LabelSelectorSpec? selector, bool mayAdopt, Func<T, bool> isOfInterest,
+        Action<T, JsonObject>? onAdopt = null)
         where TOwner : class, IResource<TOwner>
         where T : class, IResource<T>
     {
@@ -37,7 +39,9 @@ internal static class Claims
                 continue;
             }
 
-            plan.Patch(orphan, With(orphan, OwnerReference.To(owner)));
+            var patch = With(orphan, OwnerReference.To(owner));
+            onAdopt?.Invoke(orphan, patch["metadata"]!.AsObject());
+            plan.Patch(orphan, patch);
             claimed.Add(orphan);
             adopted++;
         }

@@ -68,8 +68,8 @@ internal sealed class ReplicaCount(Plan plan, World world)
 
         missing = CreationLimits.Allow(missing, active.Count(pod => !pod.IsBound));
         // Names of pods that are on their way out are taken as well.
-        var taken = world.OwnedBy<Pod>(owner).Select(pod => pod.Metadata.Name);
-        foreach (var name in PodNames.For(owner.Metadata.Name, owner.Metadata.Uid, null).Free(taken).Take(missing))
+        var names = PodNames.For(owner.Metadata.Name, owner.Metadata.Uid, null);
+        foreach (var name in names.FreeIn(world, owner, world.OwnedBy<Pod>(owner)).Take(missing))
         {
             var document = spec.Template.ToPodDocument(owner.Metadata.Namespace!, name, OwnerReference.To(owner));
             plan.Create(

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text.Json;
 using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
@@ -44,14 +45,14 @@ internal sealed class CacheWorld : World, IKnownObjects
     public override IEnumerable<T> All<T>(string? @namespace = null)
     {
         var cache = CacheOf(T.Resource);
-        return (@namespace is null ? cache.All() : cache.InNamespace(@namespace)).Select(item => item.As<T>());
+        return Readable<T>(@namespace is null ? cache.All() : cache.InNamespace(@namespace));
     }
 
     public override IEnumerable<T> OwnedBy<T>(IResource owner) =>
         CacheOf(T.Resource).OwnedBy(owner.Metadata.Uid).Select(item => item.As<T>());
 
     public override IEnumerable<T> Orphans<T>(string @namespace) =>
-        CacheOf(T.Resource).Indexed(ObjectIndex.Orphans.Name, @namespace).Select(item => item.As<T>());
+        Readable<T>(CacheOf(T.Resource).Indexed(ObjectIndex.Orphans.Name, @namespace));
 
     public override IEnumerable<Pod> PodsOnNode(string nodeName) =>
         CacheOf(Pod.Resource).Indexed(InformerSet.ByNode.Name, nodeName).Select(item => item.As<Pod>());
@@ -65,6 +66,26 @@ internal sealed class CacheWorld : World, IKnownObjects
 
     public override string? Answer(string key, string input) =>
         Answers.TryGetValue(key, out var answer) && answer.Input == input ? answer.Text : null;
+
+    // An object that does not fit its view must not fail every reconciler that lists its kind. Get and OwnedBy still
+    // throw: they are how a reconciler concludes that an object is absent.
+    private static IEnumerable<T> Readable<T>(IEnumerable<ResourceObject> items) where T : class, IResource<T>
+    {
+        foreach (var item in items)
+        {
+            T view;
+            try
+            {
+                view = item.As<T>();
+            }
+            catch (JsonException)
+            {
+                continue;
+            }
+
+            yield return view;
+        }
+    }
 
     private ObjectCache CacheOf(ResourceDescriptor resource)
     {

@@ -24,8 +24,11 @@ internal static partial class ControllerLog
     public static partial void Undecided(
         this ILogger logger, Exception error, string controller, object subject, object part);
 
-    [LoggerMessage(LogLevel.Error, "{Controller}: cannot tell which objects a change concerns")]
-    public static partial void InterestFailed(this ILogger logger, Exception error, string controller);
+    [LoggerMessage(LogLevel.Error, "{Controller}: failed to handle a change of {Subject}")]
+    public static partial void HandlerFailed(this ILogger logger, Exception error, string controller, object subject);
+
+    [LoggerMessage(LogLevel.Error, "{Controller}: a scheduling round failed; rebuilding the scheduler's state")]
+    public static partial void RoundFailed(this ILogger logger, Exception error, string controller);
 
     [LoggerMessage(LogLevel.Information, "{Controller}: {Namespace} was finalized by another client")]
     public static partial void FinalizedElsewhere(this ILogger logger, string controller, string @namespace);

@@ -1,4 +1,6 @@
 using System.Threading.Channels;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Resources;
 using ControlPlane.Client;
 using ControlPlane.Client.WorkQueues;
 
@@ -7,12 +9,14 @@ namespace ControlPlane.Controllers.Runtime;
 /// <summary>Works on keys: each by one worker at a time, failures with a back-off of the key's own. What a key's work
 /// throws stays with the key.</summary>
 internal abstract class KeyedController<TKey>(ControllerContext context, string name, int workers)
-    : IController where TKey : notnull
+    : IController, IQueueWorker where TKey : notnull
 {
     // Ten minutes would hide a fixed quota for too long; a conflict is retried after 5 ms.
     private static readonly Backoff FailureBackoff = new(TimeSpan.FromMilliseconds(5), TimeSpan.FromMinutes(1), 0.1);
 
     public string Name => name;
+
+    public bool IsIdle => Queue.Count == 0 && Queue.TakenCount == 0;
 
     protected ControllerContext Context => context;
 
@@ -41,10 +45,8 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
     /// <summary>Does a key's work.</summary>
     protected abstract Task<Verdict> WorkOnAsync(TKey key, CancellationToken cancellationToken);
 
-    /// <summary>Told of what a key's work threw; the key is retried anyway.</summary>
-    protected virtual void OnThrown(TKey key, Exception error)
-    {
-    }
+    /// <summary>The object on which a key's failure is recorded. Null: it is gone.</summary>
+    protected virtual ResourceObject? ObjectOf(TKey key) => null;
 
     private async Task WorkAsync(CancellationToken cancellationToken)
     {
@@ -73,7 +75,11 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
                 // A bug in one reconciler, or in its reading of one object, must not stop the others, nor the server.
                 var delay = Queue.AddAfterFailure(key);
                 context.Logger.Failed(error, name, key, delay.TotalSeconds);
-                OnThrown(key, error);
+                // An API error is no fault of the object.
+                if (error is not ApiException && ObjectOf(key) is { } item)
+                {
+                    context.Events.RecordFailure(name, item.Key, item.Uid, error);
+                }
             }
             finally
             {

@@ -53,7 +53,15 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
             var attempt = new Attempt();
             foreach (var step in steps)
             {
-                await CarryOutAsync(step, attempt, cancelled);
+                try
+                {
+                    await CarryOutAsync(step, attempt, cancelled);
+                }
+                catch (Exception error) when (!cancelled.IsCancellationRequested)
+                {
+                    attempt.WasRefused(steps.Key, ApiErrors.Internal(error.Message).Status, isCreate: false);
+                }
+
                 if (attempt.HasFailed) break;
             }
 

@@ -43,7 +43,7 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         _current = [.. interest.Sources.Where(source => source.IsCurrent).Select(source => context.Informers.For(source.Resource))];
         _owned = [.. interest.Sources.Where(source => source.IsOwned).Select(source => source.Resource).Distinct()];
         _primary.OnChange(interest.Concerns is { } concerns
-            ? change => Wake((change, concerns), static state => Concerned(state.change, state.concerns))
+            ? change => Wake(change.Latest, (change, concerns), static state => Concerned(state.change, state.concerns))
             : change => Queue.Add(change.Name));
         foreach (var source in interest.Sources) Follow(source);
     }
@@ -66,10 +66,7 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         var plan = _reconciler.Reconcile(resource, world).Settle(world);
         var outcome = await _executor.CarryOutAsync(plan, cancellationToken);
         Remember(key, outcome.Writes, now);
-        foreach (var failure in plan.Failures)
-        {
-            Context.Logger.Undecided(failure.Error, Name, key, failure.Subject);
-        }
+        Context.ReportFailures(Name, key, plan);
 
         // Last, so that the rest of the plan is true while the world outside takes its time.
         var questions = plan.Steps.OfType<PlanStep.Call>();
@@ -88,13 +85,7 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         };
     }
 
-    protected override void OnThrown(ObjectName key, Exception error)
-    {
-        // Refusals of the store are told in the log; an object that a reconciler cannot digest is also told to its
-        // owner.
-        if (error is Api.Errors.ApiException || Queue.FailuresOf(key) != 1 || _primary.Cache.Get(key.Namespace, key.Name) is not { } item) return;
-        Context.Events.Record(Name, new(item.Key, item.Uid, null, "Warning", "ReconcileFailed", $"{Name} cannot work on this object: {error.Message}"));
-    }
+    protected override ResourceObject? ObjectOf(ObjectName key) => _primary.Cache.Get(key.Namespace, key.Name);
 
     private void Follow(Interest.Source source)
     {
@@ -114,7 +105,7 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         {
             informer.OnChange(change =>
             {
-                if (_primary.Cache.Count > 0) Wake(change.Latest, wakes);
+                if (_primary.Cache.Count > 0) Wake(change.Latest, change.Latest, wakes);
             });
         }
 
@@ -155,10 +146,11 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
 
     private void Wake(ResourceObject changed, CacheWorld world,
         Func<ResourceObject, World, IEnumerable<ObjectName>> names, TimeSpan delay = default) =>
-        Wake((changed, world, names), static state => state.names(state.changed, state.world), delay);
+        Wake(changed, (changed, world, names), static state => state.names(state.changed, state.world), delay);
 
     // Runs on the informer's task, which must not fall to a plug-in's mistake.
-    private void Wake<TState>(TState state, Func<TState, IEnumerable<ObjectName>> names, TimeSpan delay = default)
+    private void Wake<TState>(
+        ResourceObject changed, TState state, Func<TState, IEnumerable<ObjectName>> names, TimeSpan delay = default)
     {
         try
         {
@@ -166,7 +158,8 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         }
         catch (Exception error)
         {
-            Context.Logger.InterestFailed(error, Name);
+            Context.Logger.HandlerFailed(error, Name, changed.Key);
+            Context.Events.RecordFailure(Name, changed.Key, changed.Uid, error);
         }
     }
 

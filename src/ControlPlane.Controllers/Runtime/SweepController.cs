@@ -69,11 +69,7 @@ internal sealed class SweepController : IController
         try
         {
             var plan = _sweep(new CacheWorld(_informers, _context.Time.GetUtcNow()));
-            foreach (var failure in plan.Failures)
-            {
-                _context.Logger.Undecided(failure.Error, Name, "sweep", failure.Subject);
-            }
-
+            _context.ReportFailures(Name, "sweep", plan);
             var outcomes = await _executor.CarryOutByObjectAsync(plan, cancellationToken);
             foreach (var refused in outcomes.OfType<PlanOutcome.Refused>())
             {

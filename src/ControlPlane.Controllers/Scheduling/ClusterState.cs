@@ -49,6 +49,9 @@ internal sealed class ClusterState
 
     public NodeTable Nodes { get; } = new();
 
+    /// <summary>For tests: called with each pod that enters a round, to plant a failure.</summary>
+    public Action<ScheduledPod>? OnCandidate { get; init; }
+
     public QueueMap Queues { get; }
 
     /// <summary>Raised with every change that a queue's status may show.</summary>
@@ -122,6 +125,7 @@ internal sealed class ClusterState
 
             var pods = CandidatesOf(waiting, placementsMax, gangs);
             if (pods.Count == 0) continue;
+            if (OnCandidate is not null) pods.ForEach(OnCandidate);
             candidates.Add(pods);
             lines.Add(new(node, [.. pods.Select(pod => pod.Class)]) { Gangs = gangs });
         }

@@ -9,6 +9,8 @@ namespace ControlPlane.Controllers.Services;
 /// that the selector finds. Without a selector a user writes the Endpoints, and the slices say the same.</summary>
 public sealed class ServiceReconciler : IReconciler<Service>
 {
+    private const string SkipMirrorLabel = "endpointslice.kubernetes.io/skip-mirror";
+
     // Thousands of pods become ready together; each look goes through all pods of the service.
     private static readonly TimeSpan GatherTime = TimeSpan.FromMilliseconds(100);
 
@@ -27,7 +29,15 @@ public sealed class ServiceReconciler : IReconciler<Service>
         if (!resource.FollowsPods)
         {
             var written = world.Get<Endpoints>(resource.Metadata.Namespace, resource.Metadata.Name);
-            if (written is not null) SlicePacking.Settle(plan, world, resource, WrittenEndpoints.Read(written));
+            if (written is null || written.Metadata.Labels?.GetValueOrDefault(SkipMirrorLabel) == "true")
+            {
+                SlicePacking.DeleteAll(plan, world, resource);
+            }
+            else
+            {
+                SlicePacking.Settle(plan, world, resource, WrittenEndpoints.Read(written));
+            }
+
             return plan;
         }
 

@@ -16,7 +16,7 @@ internal static class SlicePacking
 
     public static void Settle(Plan plan, World world, Service service, IReadOnlyList<PackedEndpoint> wanted)
     {
-        var slices = world.OwnedBy<EndpointSlice>(service).Where(slice => !slice.Metadata.IsBeingDeleted).ToList();
+        var slices = ManagedSlices(world, service);
         var drafts = Keep(slices, wanted, out var homeless);
         foreach (var group in homeless.GroupBy(endpoint => endpoint.PortsKey)) Place(drafts, new(group));
 
@@ -24,7 +24,7 @@ internal static class SlicePacking
         if (drafts.Count == 0) drafts.Add(new(null));
         var isAnyFilled = drafts.Exists(draft => draft.Endpoints.Count > 0);
         using var names = PodNames.For(service.Metadata.Name, service.Metadata.Uid, null)
-            .Free(slices.Select(slice => slice.Metadata.Name)).GetEnumerator();
+            .FreeIn<EndpointSlice>(world, service, slices).GetEnumerator();
         for (var i = 0; i < drafts.Count; i++)
         {
             var draft = drafts[i];
@@ -43,6 +43,20 @@ internal static class SlicePacking
             }
         }
     }
+
+    /// <summary>Deletes the slices that this controller created for the service.</summary>
+    public static void DeleteAll(Plan plan, World world, Service service)
+    {
+        foreach (var slice in ManagedSlices(world, service)) plan.Delete(slice);
+    }
+
+    // Another controller may give its own slices the service as their owner.
+    private static List<EndpointSlice> ManagedSlices(World world, Service service) =>
+    [
+        .. world.OwnedBy<EndpointSlice>(service).Where(slice => !slice.Metadata.IsBeingDeleted
+            && slice.Metadata.Labels?.GetValueOrDefault("endpointslice.kubernetes.io/managed-by")
+                is null or "endpointslice-controller.k8s.io" or "endpointslicemirroring-controller.k8s.io"),
+    ];
 
     // Leaves every address where it is that is still wanted; the others are homeless.
     private static List<Draft> Keep(

@@ -1,7 +1,4 @@
-using System.Text.Json;
-using System.Text.Json.Nodes;
 using ControlPlane.Api.Control;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.ControllerRevisions;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
@@ -19,16 +16,15 @@ internal sealed class RevisionHistory
     /// <summary>Plans that the present template is the newest entry of the history.</summary>
     public RevisionHistory(Plan plan, World world, StatefulSet set, IReadOnlyList<Pod> pods)
     {
-        var prefix = set.Metadata.Name + "-";
         var used = pods.Select(PodIdentity.RevisionOf).Append(set.Status.CurrentRevision).ToHashSet();
-        Update = prefix + TemplateHistory.Settle(
-            plan, world, set, set.Spec.Template, hash => used.Contains(prefix + hash), set.Spec.RevisionHistoryLimit);
+        Update = TemplateHistory.Settle(plan, world, set, set.Spec.Selector, set.Spec.Template,
+            revision => used.Contains(revision.Name), set.Spec.RevisionHistoryLimit).Name;
         // The former revision may have been deleted by hand.
         var current = world.OwnedBy<ControllerRevision>(set)
             .FirstOrDefault(revision => revision.Metadata.Name == set.Status.CurrentRevision);
         Current = current?.Metadata.Name ?? Update;
         _updateTemplate = set.Spec.Template;
-        _currentTemplate = current is null || Current == Update ? _updateTemplate : TemplateIn(current);
+        _currentTemplate = current is null || Current == Update ? _updateTemplate : TemplateHistory.TemplateOf(current);
     }
 
     /// <summary>The revision that all pods had when the last rollout was complete.</summary>
@@ -39,12 +35,4 @@ internal sealed class RevisionHistory
 
     /// <summary>The template of <see cref="Current"/> or of <see cref="Update"/>.</summary>
     public PodTemplate TemplateOf(string revision) => revision == Update ? _updateTemplate : _currentTemplate;
-
-    private static PodTemplate TemplateIn(ControllerRevision revision)
-    {
-        var data = revision.Data is { ValueKind: JsonValueKind.Object } there ? JsonObject.Create(there) : null;
-        var template = (JsonObject)(data.Object("spec", "template") ?? []).DeepClone();
-        template.Remove("$patch");
-        return PodTemplate.From(JsonElement.Parse(template.ToJsonString()));
-    }
 }

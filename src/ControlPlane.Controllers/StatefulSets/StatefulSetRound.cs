@@ -101,13 +101,35 @@ internal sealed class StatefulSetRound
             }
 
             if (_available.Contains(ordinal)) continue;
-            // A pod that cannot start must not stand in the way of the template that repairs it.
-            if (pod.IsFinished || IsOutdated(ordinal, pod)) Delete(pod);
+            // A pod that cannot start must not block the template that repairs it. One that has served keeps its turn.
+            if (pod.IsFinished || (IsOutdated(ordinal, pod) && Readiness.WasNeverReady(pod))) Delete(pod);
+            else if (IsOutdated(ordinal, pod)) ReportBlocked("RolloutBlocked", "the rollout", pod);
             return;
         }
 
-        if (Surplus().FirstOrDefault() is { } last) Delete(last);
-        else RollOut();
+        if (Surplus().ToList() is not [var last, ..] surplus)
+        {
+            RollOut();
+            return;
+        }
+
+        // As in Kubernetes, an unavailable pod is removed only if it is the first unavailable one.
+        var firstUnavailable = surplus.LastOrDefault(pod => !_available.Contains(_identity.OrdinalOf(pod)!.Value));
+        if (_available.Contains(_identity.OrdinalOf(last)!.Value) || ReferenceEquals(last, firstUnavailable))
+        {
+            Delete(last);
+        }
+        else if (!last.Metadata.IsBeingDeleted)
+        {
+            ReportBlocked("ScaleDownBlocked", "scaling down", firstUnavailable!);
+        }
+    }
+
+    private void ReportBlocked(string reason, string action, Pod pod)
+    {
+        if (pod.IsReady || pod.Metadata.IsBeingDeleted) return;
+        _plan.Event(_set, "Warning", reason, $"{action} waits until Pod {pod.Metadata.Name} is ready; repair or delete"
+            + " the pod");
     }
 
     private void DecideAtOnce()
@@ -139,18 +161,23 @@ internal sealed class StatefulSetRound
         RollOut();
     }
 
-    // From the last pod to the first. A pod that is not available is replaced at once: that takes nothing away.
+    // From the last pod to the first. A pod that was never ready is replaced out of turn: that takes nothing away.
     private void RollOut()
     {
         if (!IsRolling) return;
         var replicas = (int)(_identity.End - _identity.First);
-        var missingMax = Math.Max(1, _set.Spec.UpdateStrategy.RollingUpdate?.MaxUnavailable?.CountOf(replicas, roundsUp: true) ?? 1);
+        var missingMax = _set.Spec.UpdateStrategy.RollingUpdate?.MaxUnavailable?.CountOf(replicas, roundsUp: true);
         var missing = replicas - Wanted().Count(pair => _available.Contains(pair.Key));
-        foreach (var (ordinal, pod) in Wanted().Reverse())
+        var (isBlocked, expected) = (false, _identity.End - 1);
+        foreach (var (ordinal, pod) in Wanted().Reverse().TakeWhile(pair => pair.Key >= UpdateStart))
         {
-            if (ordinal < UpdateStart || pod.IsFinished || !IsOutdated(ordinal, pod)) continue;
-            if (_available.Contains(ordinal) && missing++ >= missingMax) return;
-            Delete(pod);
+            var isAvailable = _available.Contains(ordinal);
+            var isDue = !pod.IsFinished && IsOutdated(ordinal, pod);
+            // Without maxUnavailable, a pod's turn comes when all higher ones exist, are updated and are available.
+            if (missingMax is not { } most) isBlocked |= ordinal != expected--;
+            else if (isDue && isAvailable) isBlocked |= missing++ >= Math.Max(1, most);
+            if (isDue && (!isBlocked || Readiness.WasNeverReady(pod))) Delete(pod);
+            isBlocked |= missingMax is null && (isDue || !isAvailable);
         }
     }
 

@@ -28,6 +28,10 @@ public sealed record PlacementConstraints
     /// <summary>Labels by which the pod is spread: a node without one of them is in no domain.</summary>
     public ImmutableArray<string> SpreadLabels { get; init; } = [];
 
+    /// <summary>Whether the required affinity selects nodes by name.</summary>
+    public bool IsPinned => !RequiredTerms.IsEmpty
+        && RequiredTerms.All(term => term.Fields.Any(requirement => requirement.Operator == NodeOperator.In));
+
     /// <summary>Null when the node is eligible, else why not, in Kubernetes' words.</summary>
     public string? Refusal(NodeFacts node)
     {

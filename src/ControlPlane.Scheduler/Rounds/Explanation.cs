@@ -22,7 +22,9 @@ public sealed record Explanation(
         {
             if (table.FactsOf(row) is not { } facts) continue;
             var fit = NearestFit.Of(table, wanted, row, facts, closed[row]);
-            if (nearest is null || fit.Distance < nearest.Distance) nearest = fit;
+            // A pod that names its node, such as a DaemonSet's, is not helped by free capacity elsewhere.
+            var isCandidate = !wanted.Constraints.IsPinned || wanted.Constraints.IsSelected(facts);
+            if (isCandidate && (nearest is null || fit.Distance < nearest.Distance)) nearest = fit;
             // A node that is closed by other pods counts for what it lacks, if it lacks anything.
             if (fit.Refusal is not null && (!fit.IsClosedByPods || fit.Shortages.IsEmpty))
             {

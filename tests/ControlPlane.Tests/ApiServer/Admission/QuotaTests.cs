@@ -33,6 +33,31 @@ public sealed class QuotaTests(ServerFixture server) : IClassFixture<ServerFixtu
         Assert.Equal("""{"count/configmaps":"1","pods":"0","requests.cpu":"0"}""", await UsedAsync(space));
     }
 
+    [Theory]
+    [InlineData("resourcequotas")]
+    [InlineData("count/resourcequotas")]
+    public async Task A_quota_that_counts_quotas_counts_itself_and_can_be_deleted(string name)
+    {
+        var space = await server.NewNamespaceAsync();
+        await OkAsync($"{space}/resourcequotas", $$$$"""{"metadata":{"name":"q"},"spec":{"hard":{"{{{{name}}}}":"3"}}}""");
+        await OkAsync($"{space}/resourcequotas", """{"metadata":{"name":"other"}}""");
+        Assert.Equal($$"""{"{{name}}":"2"}""", await UsedAsync(space));
+        Assert.Equal(200, (await server.SendAsync("DELETE", $"/api/v1/namespaces/{space}/resourcequotas/q")).Code);
+    }
+
+    [Fact]
+    public async Task Pod_level_resources_count_and_containers_then_need_none()
+    {
+        var space = await server.NewNamespaceAsync();
+        await OkAsync($"{space}/resourcequotas",
+            """{"metadata":{"name":"q"},"spec":{"hard":{"limits.cpu":"4","requests.cpu":"4"}}}""");
+        await OkAsync($"{space}/pods", """
+            {"metadata":{"name":"a"},"spec":{"resources":{"requests":{"cpu":"2"},"limits":{"cpu":"3"}},
+            "containers":[{"name":"c","image":"i"}]}}
+            """);
+        Assert.Equal("""{"limits.cpu":"3","requests.cpu":"2"}""", await UsedAsync(space));
+    }
+
     [Fact]
     public async Task Claims_are_counted_by_size_and_class()
     {

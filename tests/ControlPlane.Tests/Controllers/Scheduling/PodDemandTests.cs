@@ -23,6 +23,14 @@ public sealed class PodDemandTests
     [InlineData("overhead comes on top of whichever is more",
         "{'overhead':{'cpu':'250m','memory':'10'},'containers':[{'resources':{'requests':{'cpu':'1'}}}],'initContainers':[{'resources':{'requests':{'cpu':'2'}}}]}",
         "cpu=2250 memory=10 pods=1")]
+    [InlineData("pod-level requests replace the containers' sum, and overhead comes on top",
+        "{'resources':{'requests':{'cpu':'5'}},'overhead':{'cpu':'1'},"
+            + "'containers':[{'resources':{'requests':{'cpu':'1','memory':'7'}}}]}", "cpu=6000 memory=7 pods=1")]
+    [InlineData("a pod-level limit is the request unless a container requests the resource",
+        "{'resources':{'limits':{'cpu':'5','memory':'9'}},'containers':[{'resources':{'requests':{'cpu':'1'}}}]}",
+        "cpu=1000 memory=9 pods=1")]
+    [InlineData("a negative pod-level request frees nothing",
+        "{'resources':{'requests':{'cpu':'-100'}},'containers':[{}]}", "pods=1")]
     [InlineData("host ports, of containers and of sidecars, once each",
         "{'containers':[{'ports':[{'containerPort':1,'hostPort':80},{'containerPort':2,'hostPort':80,'protocol':'UDP'},{'containerPort':3}]},{'ports':[{'hostPort':80,'hostIP':'127.0.0.1'}]}],'initContainers':[{'restartPolicy':'Always','ports':[{'hostPort':81}]},{'ports':[{'hostPort':82}]}]}",
         "hostPort/TCP/80=1 hostPort/TCP/81=1 hostPort/UDP/80=1 pods=1")]

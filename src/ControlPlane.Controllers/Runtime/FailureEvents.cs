@@ -1,0 +1,29 @@
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Resources;
+using ControlPlane.Client.Events;
+
+namespace ControlPlane.Controllers.Runtime;
+
+/// <summary>Reports an exception on the object that caused it, for users who cannot read the server's log.</summary>
+internal static class FailureEvents
+{
+    public static void RecordFailure(
+        this EventRecorder events, string controller, ResourceKey key, string uid, Exception error)
+    {
+        // An event about an event would fail in the same way, without end.
+        if (key.Resource.Kind.Kind == "Event") return;
+        events.Record(controller, new(
+            key, uid, null, "Warning", "ReconcileFailed", $"{controller} cannot work on this object: {error.Message}"));
+    }
+
+    /// <summary>Logs each object that a plan could not decide about, and records an event on it.</summary>
+    /// <param name="subject">What the plan was made for.</param>
+    public static void ReportFailures(this ControllerContext context, string controller, object subject, Plan plan)
+    {
+        foreach (var failure in plan.Failures)
+        {
+            context.Logger.Undecided(failure.Error, controller, subject, failure.Subject);
+            if (failure.Uid is { } uid) context.Events.RecordFailure(controller, failure.Subject, uid, failure.Error);
+        }
+    }
+}

@@ -1,0 +1,58 @@
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
+using ControlPlane.Client.Informers;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Scheduler.Rounds;
+
+namespace ControlPlane.Controllers.Scheduling;
+
+/// <summary>Finds the object that makes a scheduling round throw. A round handles all pods at once, so its exception
+/// names none. The search replays the round on scratch states, without writes, and bisects the objects.</summary>
+/// <param name="newState">Creates an empty state.</param>
+internal sealed class FailureSearch(Func<ClusterState> newState, TimeProvider time)
+{
+    /// <summary>The object whose arrival turns a working round into a failing one, and its pending siblings, which
+    /// have the same template. Empty: the failure cannot be reproduced.</summary>
+    /// <param name="objects">In the order in which the scheduler applies them.</param>
+    public List<ResourceObject> FindCulprits(IReadOnlyList<ResourceObject> objects, CancellationToken cancellationToken)
+    {
+        if (objects.Count == 0 || !Fails(objects)) return [];
+        var (working, failing) = (0, objects.Count);
+        while (failing - working > 1)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            var middle = (working + failing) / 2;
+            if (Fails(objects.Take(middle))) failing = middle;
+            else working = middle;
+        }
+
+        var culprit = objects[working];
+        if (!IsPending(culprit) || ObjectIndex.ControllerUidOf(culprit) is not { } owner) return [culprit];
+        return [.. objects.Skip(working).Where(item => IsPending(item) && ObjectIndex.ControllerUidOf(item) == owner)];
+    }
+
+    private static bool IsPending(ResourceObject item) =>
+        item.Resource == Pod.Resource && !InformerSet.ByNode.KeysOf(item).Any();
+
+    private bool Fails(IEnumerable<ResourceObject> objects)
+    {
+        try
+        {
+            var state = newState();
+            foreach (var item in objects) state.Apply(new(null, item));
+            state.Refresh();
+            while (state.Place(SchedulingLoop.BindingsMax) is not null) state.Refresh();
+            var chooser = new EvictionChooser(time);
+            var evictions = chooser.Choose(state);
+            new GangKeeper(time).Keep(state, gang => chooser.TryMakeRoom(state, gang, evictions));
+            var (explanations, shares) = (new Dictionary<PodClass, Explanation>(), new QueueShares(state));
+            foreach (var pod in state.Waiting) PendingReason.Of(state, pod, explanations, shares);
+            QueueStatuses.Of(state);
+            return false;
+        }
+        catch (Exception)
+        {
+            return true;
+        }
+    }
+}
