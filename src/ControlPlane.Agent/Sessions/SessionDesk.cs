@@ -6,7 +6,6 @@ using ControlPlane.Agent.Networks;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Agent.Running;
 using ControlPlane.Agent.Runtimes;
-using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Agent.Sessions;
