@@ -59,12 +59,13 @@ public sealed class CustomKind : ICustomKind
         ICollection<string> duplicates, ICollection<string> warnings)
     {
         DocumentReader.RequireKind(document, _kind);
+        var sent = duplicates.Count > 0 ? document.DeepClone() : null;
         var cleaner = new DocumentCleaner(_kind, patch);
         cleaner.CleanMember(document, "metadata", Metadata);
         var pruning = new StructuralPruning();
         pruning.PruneResource(document, _schema);
         DocumentReader.Report(
-            [.. cleaner.Unknown, .. pruning.Unknown], _kind, validation, duplicates, warnings);
+            [.. cleaner.Unknown, .. pruning.Unknown], _kind, validation, duplicates, warnings, cleaner, sent);
     }
 
     /// <summary>Whether an object may lack fields that have a default now: it was stored before the definition

@@ -125,30 +125,32 @@ public static class DocumentReader
         JsonObject document, DocumentCleaner cleaner, GroupVersionKind kind, SchemaNode schema, FieldValidation validation, ICollection<string> duplicates, ICollection<string> warnings)
     {
         RequireKind(document, kind);
+        var sent = duplicates.Count > 0 ? document.DeepClone() : null;
         cleaner.Clean(document, schema);
-        Report(cleaner.Unknown, kind, validation, duplicates, warnings, cleaner);
+        Report(cleaner.Unknown, kind, validation, duplicates, warnings, cleaner, sent);
     }
 
     /// <summary>Refuses unknown and duplicate fields, or warns about them.</summary>
+    /// <param name="sent">The document before pruning, to report fields in its order. Null: duplicates come first.
+    /// </param>
     /// <exception cref="ApiException">400 when they are to be refused; 422 if the cleaner is of a patch.
     /// </exception>
     internal static void Report(IReadOnlyCollection<UnknownField> unknownFields, GroupVersionKind kind,
         FieldValidation validation, ICollection<string> duplicates, ICollection<string> warnings,
-        DocumentCleaner? cleaner = null)
+        DocumentCleaner? cleaner = null, JsonNode? sent = null)
     {
         if (validation == FieldValidation.Ignore || (unknownFields.Count == 0 && duplicates.Count == 0)) return;
-        var duplicateTexts = duplicates.Select(path => $"duplicate field \"{path}\"");
-        if (validation == FieldValidation.Warn)
+        var isStrict = validation == FieldValidation.Strict;
+        var texts = duplicates.Select(path => (Path: path, Text: $"duplicate field \"{path}\""))
+            .Concat(unknownFields.Select(field => (field.Path, Text: isStrict ? field.TextWithRemedy : field.Text)))
+            .OrderBy(field => DocumentOrder.KeyOf(sent, field.Path), StringComparer.Ordinal)
+            .Select(field => field.Text);
+        if (!isStrict)
         {
-            foreach (var text in duplicateTexts.Concat(unknownFields.Select(unknown => unknown.Text)))
-            {
-                warnings.Add(text);
-            }
-
+            foreach (var text in texts) warnings.Add(text);
             return;
         }
 
-        var texts = duplicateTexts.Concat(unknownFields.Select(unknown => unknown.TextWithRemedy));
         throw (cleaner ?? new(kind)).Refuse($"strict decoding error: {string.Join(", ", texts)}");
     }
 

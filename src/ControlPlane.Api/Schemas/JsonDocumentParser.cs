@@ -109,7 +109,14 @@ internal sealed class JsonDocumentParser(ICollection<string> duplicates, string?
             var value = Node(ref reader);
             if (!result.TryAdd(name, value))
             {
-                if (_repeated.Count < DocumentReader.ComplaintCountMax && _path.ToString() is var path && _repeated.Add(path)) duplicates.Add(path);
+                if (_repeated.Count < DocumentReader.ComplaintCountMax && _path.ToString() is var path
+                    && _repeated.Add(path))
+                {
+                    duplicates.Add(path);
+                    // The field takes the position of its repetition, where it is reported.
+                    result.Remove(name);
+                }
+
                 result[name] = value;
             }
 

@@ -31,7 +31,10 @@ internal sealed class CsiNodeRules() : StoredKindRules(CsiWarning.Text)
         var stored = existing.Items("spec", "drivers").ToLookup(driver => driver.Text("name"));
         foreach (var driver in updated.ChildOrEmpty("spec").Items("drivers"))
         {
-            foreach (var before in stored[driver.Text("name")]) driver.Immutable(before, "nodeID", "topologyKeys");
+            foreach (var before in stored[driver.Text("name")])
+            {
+                driver.Immutable(before, "nodeID", "topologyKeys", "allocatable");
+            }
         }
     }
 }

@@ -23,6 +23,13 @@ internal sealed class RuntimeClassRules : KindRules
     {
         var runtimeClass = ObjectCheck.Of(document, errors);
         runtimeClass.RequireSyntax("handler", ObjectNames.Dns1123LabelProblem);
-        runtimeClass.Child("scheduling")?.Labels("nodeSelector");
+        var scheduling = runtimeClass.ChildOrEmpty("scheduling");
+        scheduling.Labels("nodeSelector");
+        var seen = new HashSet<(string, string, string, string)>();
+        foreach (var one in scheduling.Items("tolerations"))
+        {
+            if (seen.Add((one.Text("key"), one.Text("operator"), one.Text("value"), one.Text("effect")))) continue;
+            one.Duplicate("");
+        }
     }
 }

@@ -1,0 +1,103 @@
+using System.Net.Http.Headers;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Resources;
+using ControlPlane.Harness;
+using k8s;
+
+namespace ControlPlane.Conformance.Differential;
+
+/// <summary>A response of either server.</summary>
+internal sealed record Response(int Code, JsonObject Body)
+{
+    public bool IsSuccess => Code is >= 200 and < 300;
+
+    public override string ToString() => IsSuccess ? $"{Code}" : $"{Code} {Body.Text("message").Split('\n')[0]}";
+}
+
+/// <summary>A <c>controlplane server</c> without nodes and a real kube-apiserver without controllers. They share
+/// certificates, so one client reaches both.</summary>
+internal sealed class ServerPair : IAsyncDisposable
+{
+    public const string Namespace = "differential";
+
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(120);
+
+    private readonly Scratch _scratch = new();
+    private readonly Stack<IAsyncDisposable> _processes = [];
+    private readonly int[] _ports = Scratch.FreePorts(2);
+    private Kubernetes? _client;
+
+    /// <summary>Starts both servers, or skips the test by name.</summary>
+    public Task StartAsync()
+    {
+        var apiServer = KubernetesTools.Require("kube-apiserver");
+        Assert.SkipWhen(EtcdServer.Binary is null, "etcd is not on the PATH");
+        return LaunchAsync(apiServer);
+    }
+
+    public static ResourceDescriptor ResourceOf(JsonObject document) =>
+        KindTable.Served.Get(GroupVersionKind.From(document.Text("apiVersion"), document.Text("kind")));
+
+    /// <summary>Sends the same request to both servers. A PATCH is a merge patch, or a JSON patch if it is a list.
+    /// </summary>
+    public async Task<(Response Real, Response Ours)> SendAsync(HttpMethod method, string path, JsonNode? body)
+    {
+        var json = body?.ToJsonString();
+        var type = method != HttpMethod.Patch ? "application/json"
+            : body is JsonArray ? "application/json-patch+json"
+            : "application/merge-patch+json";
+        var both = await Task.WhenAll(_ports.Select(port => SendAsync(port, method, path, json, type)));
+        return (both[0], both[1]);
+    }
+
+    public async Task CreateAsync(JsonObject document)
+    {
+        var (real, ours) = await SendAsync(HttpMethod.Post, ResourceOf(document).Path(Namespace), document);
+        // Our controllers may have been faster.
+        Assert.True(real.IsSuccess && (ours.IsSuccess || ours.Code == 409), $"{document}\nreal: {real}\nours: {ours}");
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _client?.Dispose();
+        foreach (var process in _processes) await process.DisposeAsync();
+        _scratch.Dispose();
+    }
+
+    private async Task LaunchAsync(string apiServer)
+    {
+        var etcd = await EtcdServer.StartAsync(_scratch["etcd"]);
+        _processes.Push(etcd);
+        var ours = BinaryProcess.Start(
+            _scratch.Folder, $"server --name s --data s --listen 127.0.0.1:{_ports[1]}".Split(' '));
+        _processes.Push(ours);
+        await ours.WaitForLineAsync("Ready: ", StartTimeout);
+        var real = BinaryProcess.Start(apiServer, _scratch.Folder, null, $"""
+            --etcd-servers={etcd.Url} --bind-address=127.0.0.1 --advertise-address=127.0.0.1 --secure-port={_ports[0]}
+            --endpoint-reconciler-type=none --service-cluster-ip-range=10.96.0.0/16 --allow-privileged
+            --tls-cert-file=s/pki/server.crt --tls-private-key-file=s/pki/server.key --client-ca-file=s/pki/ca.crt
+            --service-account-key-file=s/pki/server.crt --service-account-signing-key-file=s/pki/server.key
+            --service-account-issuer=https://kubernetes.default.svc
+            """.Split(' ', '\n'));
+        _processes.Push(real);
+        await real.WaitForLineAsync("Serving securely", StartTimeout);
+        _client = new(KubernetesClientConfiguration.BuildConfigFromConfigFile(_scratch["s/kubeconfig"]));
+        await Eventually.BecomesAsync(
+            () => SendAsync(_ports[0], HttpMethod.Get, "/api/v1/namespaces/default/services/kubernetes", null, ""),
+            response => response.IsSuccess, StartTimeout);
+        await CreateAsync(Seeds.Parse($"{{apiVersion: v1, kind: Namespace, metadata: {{name: {Namespace}}}}}"));
+        await CreateAsync(Seeds.Parse("{apiVersion: v1, kind: ServiceAccount, metadata: {name: default}}"));
+        // Only our server starts with a default StorageClass.
+        await SendAsync(HttpMethod.Delete, "/apis/storage.k8s.io/v1/storageclasses/local", null);
+    }
+
+    private async Task<Response> SendAsync(int port, HttpMethod method, string path, string? json, string type)
+    {
+        using var request = new HttpRequestMessage(method, $"https://127.0.0.1:{port}{path}");
+        if (json is not null) request.Content = new StringContent(json, new MediaTypeHeaderValue(type));
+        using var response = await _client!.HttpClient.SendAsync(request);
+        return new((int)response.StatusCode, JsonNode.Parse(await response.Content.ReadAsStringAsync())!.AsObject());
+    }
+}
