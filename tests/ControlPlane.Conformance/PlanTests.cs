@@ -17,7 +17,7 @@ public sealed class PlanTests
             metadata: {labels: {app: web}}
             spec:
               nodeSelector: {controlplane.dev/simulated: "true"}
-              hostIPC: true
+              hostUsers: false
               containers:
               - name: web
                 image: busybox
@@ -44,7 +44,7 @@ public sealed class PlanTests
         // The server warns of the template, and again of the pod that is made from it to ask. The user hears it once.
         var before = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.Folder, null,
             ["plan", "-f", file, "--kubeconfig", scratch["data/kubeconfig"]]);
-        Assert.Single(before.Error.Split('\n'), line => line.Contains(".hostIPC: has no effect here"));
+        Assert.Single(before.Error.Split('\n'), line => line.Contains(".hostUsers: has no effect"));
 
         await RunAsync("apply", "-f", file);
         await Eventually.BecomesAsync(RunningAsync, nodes => nodes == "2 2", Patience);

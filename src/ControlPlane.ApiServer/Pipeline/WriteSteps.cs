@@ -39,7 +39,7 @@ internal static class WriteSteps
         Prepare(context, draft);
         Validate(draft);
         Allow(context, draft, view);
-        Warn(draft);
+        Warn(draft, view);
         return Encode(draft.Document, draft.Resource);
     }
 
@@ -215,9 +215,11 @@ internal static class WriteSteps
         if (rules.NamesKinds) draft.Condition = NameAdmission.Admit(draft.Document, context.Values, view, context.Now);
     }
 
-    private static void Warn(Draft draft)
+    private static void Warn(Draft draft, StoreView view)
     {
-        if (draft.Subresource is null) KindTable.RulesOf(draft.Resource).Warn(draft.Document, draft.Request.Warnings);
+        if (draft.Subresource is not null) return;
+        KindTable.RulesOf(draft.Resource).Warn(draft.Document, draft.Request.Warnings);
+        new NodeFeatureWarnings(view, draft.Request.Warnings).Add(draft.Document, draft.Resource);
     }
 
     private static void Stamp(PipelineContext context, JsonObject metadata)

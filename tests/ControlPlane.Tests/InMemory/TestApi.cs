@@ -7,8 +7,10 @@ using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Clients;
 using ControlPlane.ApiServer.Pipeline;
+using ControlPlane.ApiServer.Security;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Replica;
 using ControlPlane.Store;
@@ -54,6 +56,17 @@ internal sealed class TestApi : ApiGate
 
         ids.Restart();
         TakeChanges();
+    }
+
+    /// <summary>The warnings that a dry run of a create in the namespace <c>default</c> draws.</summary>
+    public async Task<List<string>> WarningsOfAsync(ResourceDescriptor resource, JsonObject document)
+    {
+        var request = new WriteRequest(Caller.Server, FieldValidation.Strict, DryRun: true, []);
+        var pipeline = new ApiPipeline(
+            _store, KindTable.Served, TimeProvider.System, new CountedIds(), new(), NullLogger.Instance);
+        (document["apiVersion"], document["kind"]) = (resource.Kind.ApiVersion, resource.Kind.Kind);
+        await pipeline.CreateAsync(resource, "default", () => document.DeepClone().AsObject(), request, default);
+        return request.Warnings;
     }
 
     public long Revision => _store.Latest.Revision.Value;

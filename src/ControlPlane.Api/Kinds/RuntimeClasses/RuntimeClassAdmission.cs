@@ -12,7 +12,7 @@ public static class RuntimeClassAdmission
     /// <summary>The pod annotation that carries the handler, so that agents need not read RuntimeClasses.</summary>
     public const string HandlerAnnotation = "controlplane.dev/runtime-handler";
 
-    private static readonly ResourceDescriptor Resource = ResourceFacts.Of("node.k8s.io", "v1", "runtimeclasses");
+    public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("node.k8s.io", "v1", "runtimeclasses");
 
     /// <summary>The runtime handler of a pod, or "" for the default one. A <c>runtimeClassName</c> without a
     /// RuntimeClass is itself the handler.</summary>

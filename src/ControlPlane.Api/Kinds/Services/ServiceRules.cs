@@ -92,8 +92,6 @@ internal sealed class ServiceRules() : KindRules(hasStatus: true)
 
     public override void Warn(JsonObject document, ICollection<string> warnings)
     {
-        warnings.Add("spec: the cluster IP answers on machines whose pods run images; other programs connect to the "
-            + "addresses in the service's endpoints");
         if (document.Text("spec", "type") == "LoadBalancer")
         {
             warnings.Add("spec.type: this cluster has no load balancer that gives out addresses; point one of yours at "

@@ -211,8 +211,6 @@ public class KindRulesTests
     }
 
     [Theory]
-    [InlineData("""{"securityContext":{"runAsUser":1,"fsGroupChangePolicy":"Always"},"containers":[{"name":"c","image":"b","command":["x"]}]}""", "spec.securityContext.fsGroupChangePolicy: has no effect here")]
-    [InlineData("""{"containers":[{"name":"c","image":"b","command":["x"],"resources":{"limits":{"memory":"1Gi"}}}]}""", "spec.containers[0].resources.limits: enforced only where the pod runs its image")]
     [InlineData("""{"volumes":[{"name":"v","nfs":{}}],"containers":[{"name":"c","image":"b","command":["x"]}]}""", "spec.volumes[0].nfs: this kind of volume is not supported here")]
     [InlineData("""{"containers":[{"name":"c","image":"b","command":["x"],"env":[{"name":"A","value":"1"},{"name":"A","value":"2"}]}]}""", "spec.containers[0].env[1]: hides previous definition of \"A\", which may be dropped when using apply")]
     public void What_is_kept_without_effect_is_said_once(string spec, string warning)

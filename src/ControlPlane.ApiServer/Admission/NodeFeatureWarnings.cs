@@ -1,0 +1,137 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.RuntimeClasses;
+using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Storage;
+using ControlPlane.Store.States;
+
+namespace ControlPlane.ApiServer.Admission;
+
+/// <summary>Warns of the fields of pods and Services that none of this cluster's nodes can honour, judging by their
+/// <see cref="RuntimeLabels"/>. Without real nodes, or with a node of unknown features, it warns of nothing.</summary>
+internal sealed class NodeFeatureWarnings(StoreView view, ICollection<string> warnings)
+{
+    // Bounds the work for each write. A larger cluster is assumed to have every feature.
+    private const int NodesReadMax = 32;
+
+    private static readonly byte[] Start = ObjectKeys.Prefix(Node.Resource, null);
+    private static readonly byte[] End = ObjectKeys.EndOf(Start);
+    private static readonly string[][] TemplatePaths =
+        [["spec", "template"], ["spec", "jobTemplate", "spec", "template"], ["template"]];
+
+    /// <summary>Adds the warnings for a document that is being written.</summary>
+    public void Add(JsonObject document, ResourceDescriptor resource)
+    {
+        if (resource.Group is not ("" or "apps" or "batch")) return;
+        if (resource.Plural == "services") AddOfService(document);
+        else if (resource.Plural == "pods") AddOfPod(document, null);
+        else if (Array.Find(TemplatePaths, path => document.Object(path) is not null) is { } found)
+        {
+            AddOfPod(document.Object(found)!, string.Join('.', found));
+        }
+    }
+
+    private void AddOfService(JsonObject service)
+    {
+        if (service.Text("spec", "clusterIP") is "" or "None") return;
+        if (AnyNode(node => node is { Runtime: not "process", IsRootless: false })) return;
+        warnings.Add("spec.clusterIP: has no effect: no node runs images as root; connect to the addresses in the "
+            + "service's endpoints");
+    }
+
+    private void AddOfPod(JsonObject pod, string? templatePath)
+    {
+        if (pod.Object("spec") is not { } spec) return;
+        var path = templatePath is null ? "spec" : $"{templatePath}.spec";
+        var choice = pod.Text("metadata", "annotations", RuntimeLabels.Runtime);
+        bool RunsImages(NodeRuntime node) =>
+            node.Runtime == "oci" || choice == "images" || (choice != "process" && node.Runtime == "images");
+        Need images = new(RunsImages, choice == "process"
+            ? $"the annotation {RuntimeLabels.Runtime} asks for host processes" : "no node runs images");
+        Need root = new(node => !node.IsRootless, "no agent runs as root");
+
+        if (spec.TextOrNull("runtimeClassName") is { } name && HandlerOf(name) is not ("runc" or "crun"))
+        {
+            Require($"{path}.runtimeClassName", new Need(node => node.Runtime == "oci", "no agent has --runtime oci"));
+        }
+
+        if (spec.Count("hostAliases") > 0) Require($"{path}.hostAliases", images);
+        if (spec.Count("dnsConfig") > 0) Require($"{path}.dnsConfig", images);
+        if (spec.Object("securityContext") is { Count: > 0 } security)
+        {
+            if (security.Count("sysctls") > 0) Require($"{path}.securityContext.sysctls", images, root);
+            if (security.Has("fsGroup")) Require($"{path}.securityContext.fsGroup", root);
+            if (security.Count("supplementalGroups") > 0) Require($"{path}.securityContext.supplementalGroups", root);
+            if (security.Text("supplementalGroupsPolicy") == "Strict")
+            {
+                Require($"{path}.securityContext.supplementalGroupsPolicy",
+                    new Need(node => node.Runtime != "oci", "all agents have --runtime oci"));
+            }
+        }
+
+        AddOfPart(spec, path);
+        foreach (var list in (ReadOnlySpan<string>)["initContainers", "containers"])
+        {
+            foreach (var (index, container) in spec.Items(list).Index())
+            {
+                AddOfPart(container, $"{path}.{list}[{index}]");
+            }
+        }
+
+        // The pod and its containers have these fields in common.
+        void AddOfPart(JsonObject part, string at)
+        {
+            if (part.Object("resources", "limits") is { } limits && (limits.Has("cpu") || limits.Has("memory")))
+            {
+                Require($"{at}.resources.limits", root);
+            }
+
+            foreach (var (field, value) in part.Object("securityContext") ?? [])
+            {
+                var restricts = field switch
+                {
+                    "capabilities" => value.Count("drop") > 0,
+                    "readOnlyRootFilesystem" => value.Flag() == true,
+                    "allowPrivilegeEscalation" => value.Flag() == false,
+                    "seccompProfile" => value.Text("type") == "RuntimeDefault",
+                    _ => false,
+                };
+                if (restricts) Require($"{at}.securityContext.{field}", images);
+            }
+        }
+    }
+
+    private string HandlerOf(string runtimeClass) =>
+        view.Find(RuntimeClassAdmission.Resource, null, runtimeClass) is { } record
+            ? StoredObjects.ToDocument(record).Text("handler") : runtimeClass;
+
+    private void Require(string path, params Need[] needs)
+    {
+        if (Array.Find(needs, need => !AnyNode(need.IsMetBy)) is { } unmet)
+        {
+            warnings.Add($"{path}: has no effect: {unmet.WhyNot}");
+        }
+    }
+
+    private bool AnyNode(Func<NodeRuntime, bool> qualifies)
+    {
+        var (count, hasRealNode) = (0, false);
+        foreach (var record in view.Range(Start, End))
+        {
+            if (++count > NodesReadMax) return true;
+            var labels = JsonSearch.Find(record.Value.Span, "metadata"u8, "labels"u8);
+            if (!JsonSearch.Find(labels, "controlplane.dev/simulated"u8).IsEmpty) continue;
+            var runtime = JsonSearch.TextOf(JsonSearch.Find(labels, "controlplane.dev/runtime"u8));
+            var isRootless = JsonSearch.TextOf(JsonSearch.Find(labels, "controlplane.dev/rootless"u8)) == "true";
+            if (runtime.Length == 0 || qualifies(new(runtime, isRootless))) return true;
+            hasRealNode = true;
+        }
+
+        return !hasRealNode;
+    }
+
+    private readonly record struct NodeRuntime(string Runtime, bool IsRootless);
+
+    private sealed record Need(Func<NodeRuntime, bool> IsMetBy, string WhyNot);
+}
