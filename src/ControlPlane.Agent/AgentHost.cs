@@ -318,6 +318,17 @@ public sealed class AgentHost : IAsyncDisposable
         Logger = options.Logger,
     };
 
+    private static ImmutableDictionary<string, string> LabelsOf(AgentOptions options)
+    {
+        var runtime = options.Runtime == AgentRuntime.Oci ? "oci"
+            : options.Runtime is AgentRuntime.Auto or AgentRuntime.Images && ImageAbility.Missing() is null ? "images"
+            : "process";
+
+        // Also when it is false: a label that the agent leaves out stays on the node.
+        return options.Labels.SetItem(RuntimeLabels.Runtime, runtime)
+            .SetItem(RuntimeLabels.Rootless, Rootless.IsActive ? "true" : "false");
+    }
+
     private static ImmutableArray<NodeIdentity> Identities(AgentOptions options)
     {
         var version = typeof(AgentHost).Assembly.GetName().Version?.ToString(3) ?? "0.0.0";
@@ -327,7 +338,7 @@ public sealed class AgentHost : IAsyncDisposable
         {
             var runtime = options.Runtime == AgentRuntime.Oci ? "oci" : "process";
             return [new(name, address, options.Capacity ?? MachineFacts.Capacity(options.DataDirectory),
-                MachineFacts.SystemInfo(runtime, version), options.Labels) { Taints = options.Taints }];
+                MachineFacts.SystemInfo(runtime, version), LabelsOf(options)) { Taints = options.Taints }];
         }
 
         var info = MachineFacts.SystemInfo("simulated", version);

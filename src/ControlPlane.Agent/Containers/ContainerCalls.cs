@@ -216,6 +216,13 @@ internal static class ContainerCalls
     private static void Execute(
         CallList calls, IReadOnlyList<string> words, IReadOnlyDictionary<string, string> variables)
     {
+        // glibc's posix_spawn leaves its two internal signals ignored, and execve would keep that.
+        const int actionBytes = 32;
+        foreach (var signal in (ReadOnlySpan<int>)[32, 33])
+        {
+            calls.Try(SystemCall.SetSignalAction, signal, calls.Bytes(new byte[actionBytes]), 0, sizeof(long));
+        }
+
         var arguments = calls.Texts([.. words]);
         var environment = calls.Texts([.. variables.Select(pair => $"{pair.Key}={pair.Value}")]);
         var program = words[0];

@@ -12,19 +12,21 @@ internal static class ContainerExec
 {
     /// <summary>Starts the program.</summary>
     /// <param name="program">The pid of the container's own program.</param>
+    /// <param name="stem">See <see cref="ContainerRun"/>.</param>
     /// <param name="streams">Three descriptors: what it reads, what it writes, and its errors.</param>
     /// <param name="hasTerminal">They are a terminal.</param>
     /// <returns>The pid of the process that waits for the program, which ends with it; and the exit code (128 + signal
     /// for a signal), or an <see cref="IOException"/> when the program is not there.</returns>
     /// <exception cref="IOException">The container has ended.</exception>
-    public static (int Child, Task<int> Ended) Start(
-        int program, IReadOnlyList<string> words, ContainerRights rights, ReadOnlySpan<int> streams, bool hasTerminal)
+    public static (int Child, Task<int> Ended) Start(int program, string stem,
+        IReadOnlyList<string> words, ContainerRights rights, ReadOnlySpan<int> streams, bool hasTerminal)
     {
         var process = string.Create(CultureInfo.InvariantCulture, $"/proc/{program}");
-        var variables = VariablesOf(program);
+        var (saved, user, folder) = ExecSettings.Load(stem) ?? new(VariablesOf(program),
+            UserIn(File.ReadAllLines($"{process}/status")),
+            new FileInfo($"{process}/cwd").LinkTarget is ['/', ..] target ? target : "/");
+        var variables = new Dictionary<string, string>(saved);
         if (hasTerminal) variables.TryAdd("TERM", "xterm");
-        var folder = new FileInfo($"{process}/cwd").LinkTarget is { } target && target.StartsWith('/') ? target : "/";
-        var user = UserIn(File.ReadAllLines($"{process}/status"));
         foreach (var stream in streams)
         {
             // Otherwise the program could not open /dev/stdout or its terminal by name.

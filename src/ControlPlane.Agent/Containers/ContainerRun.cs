@@ -10,6 +10,7 @@ namespace ControlPlane.Agent.Containers;
 /// <code>
 /// &lt;attempt&gt;.run   the program's pid, then its status when it has ended: eight bytes each
 /// &lt;attempt&gt;.log   the program's output
+/// &lt;attempt&gt;.exec  see ExecSettings
 /// &lt;attempt&gt;.root/ what the container writes: removed at its end
 /// </code></summary>
 internal static unsafe class ContainerRun
@@ -29,6 +30,7 @@ internal static unsafe class ContainerRun
             Directory.CreateDirectory(Path.Combine(start.Writable, folder));
         }
 
+        new ExecSettings(start.Variables, start.User, start.WorkingDirectory).Save(stem);
         var calls = ContainerCalls.Start(start);
         var opened = new List<int>();
         int Opened(int descriptor, string what)

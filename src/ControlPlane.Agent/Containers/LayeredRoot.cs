@@ -58,7 +58,7 @@ internal sealed class LayeredRoot(IReadOnlyList<string> layers)
             if (type == FileStatus.DirectoryType)
             {
                 merged.Add(layer);
-                var opaque = UserNamespace.IsRootless ? "user.overlay.opaque" : "trusted.overlay.opaque";
+                var opaque = LayerPrivileges.IsRootless ? "user.overlay.opaque" : "trusted.overlay.opaque";
                 if (FileCalls.GetAttribute(layer + path, opaque) == "y") break;
                 continue;
             }

@@ -1,3 +1,4 @@
+using ControlPlane.Agent.Layers;
 using ControlPlane.Agent.Linux;
 using static ControlPlane.Agent.Containers.CommonCalls;
 
@@ -45,7 +46,7 @@ internal static class RootCalls
         var writable = start.Writable.Replace("\\", "\\\\").Replace(",", "\\,");
         Mount(calls, "overlay", root, "overlay", NoDevices,
             $"lowerdir={string.Join(':', start.Layers.Reverse())},upperdir={writable}/upper,workdir={writable}/work"
-                + (isRootless ? ",userxattr" : ""));
+                + (LayerPrivileges.IsRootless ? ",userxattr" : ""));
         KeepVolumes(calls, mounts, isBidirectional: false);
         KeepProc(calls);
         var oldRoot = Open(calls, "/", PathOnly);

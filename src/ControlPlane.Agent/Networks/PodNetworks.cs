@@ -180,6 +180,8 @@ internal sealed class PodNetworks
     /// <summary>Makes a network with a pair of links. It ends with its thread.</summary>
     private static string? TryOut()
     {
+        // The trial would succeed in a user namespace, which has no rights over the host's network.
+        if (UserNamespace.IsRootless) return "it runs without root";
         try
         {
             return NetworkThread.Run<string?>(() =>

@@ -30,7 +30,8 @@ internal static class NodeFit
         return rejection is null ? null : rejection with { Message = $"Pod was rejected: {rejection.Message}" };
     }
 
-    private static PodRejection? CheckResources(Pod pod, Node node, IReadOnlyCollection<Pod> others)
+    /// <summary>The part of <see cref="Check"/> that a resize repeats.</summary>
+    public static PodRejection? CheckResources(Pod pod, Node node, IReadOnlyCollection<Pod> others)
     {
         // As in the kubelet, a resource that the node does not list is not checked.
         var allocatable = node.Status.Allocatable ?? node.Status.Capacity;

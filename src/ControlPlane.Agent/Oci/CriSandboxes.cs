@@ -4,6 +4,7 @@ using ControlPlane.Agent.Networks;
 using ControlPlane.Agent.Processes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.RuntimeClasses;
 
 namespace ControlPlane.Agent.Oci;
 
@@ -80,7 +81,8 @@ internal sealed class CriSandboxes(CriClient cri, CriConfigs configs, string dat
         return (await cri.AskAsync(cri.Runtime.ListPodSandboxAsync, ours, cancellationToken)).Items;
     }
 
-    private static string HandlerOf(Pod pod) => pod.Spec.RuntimeClassName ?? "";
+    private static string HandlerOf(Pod pod) =>
+        RuntimeClassAdmission.HandlerOf(pod.Metadata, pod.Spec.RuntimeClassName);
 
     private string NoteOf(string uid) => Path.Combine(new PodDirectory(data, uid).Network, "sandbox");
 }

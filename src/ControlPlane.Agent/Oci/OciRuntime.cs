@@ -132,6 +132,16 @@ internal sealed class OciRuntime : IMachineRuntime
 
     public int? SessionOf(Pod pod, int container, int attempt) => _runs.PidOf(StemOf(pod, container, attempt));
 
+    public async Task ResizeAsync(Pod pod, int container, int attempt, CancellationToken cancellationToken)
+    {
+        if (_runs.IdOf(StemOf(pod, container, attempt)) is not { } id) return;
+
+        // An update does not change the OOM score.
+        var limits = CriConfigs.LimitsOf(pod, pod.Spec.ContainerAt(container), oomScore: 0);
+        await _cri.AskAsync(
+            _cri.Runtime.UpdateContainerResourcesAsync, new ResizeRun { Id = id, Limits = limits }, cancellationToken);
+    }
+
     public async Task<long> WrittenBytesAsync(Pod pod, int container, int attempt, CancellationToken cancellationToken)
     {
         var logs = DirectoryOf(pod).WrittenBytes(pod.Spec.ContainerAt(container).Name);

@@ -59,8 +59,8 @@ internal sealed class ContainerEntry(ProcessRuntime runtime, TimeProvider time) 
 
             int[] streams = hasTerminal ? [given[0], given[0], given[0]] : [.. given];
             var (child, ended) = inImage is { } inside
-                ? ContainerExec.Start(
-                    inside, command, ContainerRights.Of(pod, pod.Spec.ContainerAt(container)), streams, hasTerminal)
+                ? ContainerExec.Start(inside, runtime.StemOf(pod, container, attempt),
+                    command, ContainerRights.Of(pod, pod.Spec.ContainerAt(container)), streams, hasTerminal)
                 : StartBeside(pod, container, attempt, parent, command, streams, hasTerminal ? terminal : null);
             void Kill() => _ = Native.Kill(inImage is null ? -child : child, Native.SigKill);
             return hasTerminal ? new(own[0], own[0], null, true, ended, Kill)

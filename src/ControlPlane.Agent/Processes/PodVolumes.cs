@@ -97,8 +97,8 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
         {
             throw new CannotRunException(
                 $"container {container.Name} mounts {string.Join(", ", mounts.Select(one => one.Mount.Target))}: "
-                    + "the process runtime can mount only as root and with util-linux's unshare; run the agent "
-                    + "as root, or do without volumes");
+                    + "the process runtime can mount only as root or in a user namespace, with util-linux's unshare; "
+                    + "run the agent as root, or do without volumes");
         }
 
         mounts = [.. mounts.OrderBy(one => one.Mount.Target.Length)];

@@ -17,8 +17,11 @@ internal sealed record RunAs(uint User, uint Group, IReadOnlyList<uint> Groups)
     {
         var user = container.SecurityContext?.RunAsUser ?? pod.Spec.SecurityContext?.RunAsUser;
         var group = container.SecurityContext?.RunAsGroup ?? pod.Spec.SecurityContext?.RunAsGroup;
-        var own = Native.EffectiveUserId();
+        var own = UserNamespace.Owner?.User ?? Native.EffectiveUserId();
         RequireAllowed(pod, container, user ?? own);
+
+        // In a nested user namespace the agent's only UID appears as the wanted one, by default the real one.
+        if (UserNamespace.Owner is { } owner) return new((uint)(user ?? own), (uint)(group ?? owner.Group), []);
         if (user is null && group is null || (own == user && group is null)) return null;
         if (own != 0 || !File.Exists(Switcher))
         {
@@ -53,7 +56,10 @@ internal sealed record RunAs(uint User, uint Group, IReadOnlyList<uint> Groups)
     }
 
     /// <summary>The words to put before the program's own command line.</summary>
-    public IReadOnlyList<string> Prefix =>
+    public IReadOnlyList<string> Prefix => UserNamespace.IsRootless
+        ? [Shim.UnsharePath ?? "unshare", "--user", $"--map-user={User}", $"--map-group={Group}", "--"] : SwitchPrefix;
+
+    private IReadOnlyList<string> SwitchPrefix =>
     [
         Switcher,
         string.Create(CultureInfo.InvariantCulture, $"--reuid={User}"),

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using ControlPlane.Agent.Environments;
 using ControlPlane.Agent.Pods;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Processes;
@@ -24,7 +25,7 @@ internal sealed class RuntimeChoice(ImageUse use, Lazy<string?> missing)
 {
     /// <summary>The annotation by which a pod says it: <c>images</c> or <c>process</c>. Other clusters ignore
     /// it.</summary>
-    public const string Annotation = "controlplane.dev/runtime";
+    public const string Annotation = RuntimeLabels.Runtime;
 
     // By uid: whether a pod that an earlier agent has started ran its images.
     private readonly ConcurrentDictionary<string, bool> _begun = new();

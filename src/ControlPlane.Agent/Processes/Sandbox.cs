@@ -14,6 +14,10 @@ internal sealed record Sandbox(IReadOnlyList<BindMount> Mounts, IReadOnlyList<Bi
 {
     private const string Temporary = "/tmp";
 
+    /// <summary>Targets that are replaced, before all <see cref="Mounts"/>, by a tmpfs with bind mounts of their
+    /// entries. It is assembled at the source, an empty directory.</summary>
+    public IReadOnlyList<BindMount> Shadows { get; init; } = [];
+
     /// <summary>Nothing is hidden: the agent may not mount.</summary>
     public static readonly Sandbox None = new([], [], "");
 
@@ -64,13 +68,31 @@ internal sealed record Sandbox(IReadOnlyList<BindMount> Mounts, IReadOnlyList<Bi
         }
 
         var isWorkReachable = covers.Exists(cover => IsBelow(directory.Work, cover.Target));
-        return new([.. mounts, .. covers], onMachine, isWorkReachable ? directory.Work : "");
+
+        // A rootless agent cannot create a mount point in /srv. The container gets a writable copy of that directory.
+        var shadows = onMachine.Select(mount => UnwritableParentOf(mount.Target)).OfType<string>().Distinct()
+            .OrderBy(parent => parent.Length).ToList();
+        onMachine.RemoveAll(mount => UnwritableParentOf(mount.Target) is not null);
+        return new([.. mounts, .. covers], onMachine, isWorkReachable ? directory.Work : "")
+        {
+            Shadows = [.. shadows.Select(
+                (parent, index) => new BindMount(directory.Cover(covers.Count + index), parent, IsReadOnly: false))],
+        };
+    }
+
+    /// <summary>The nearest existing directory above a missing path, if the agent may not write to it.</summary>
+    private static string? UnwritableParentOf(string path)
+    {
+        const int mayWrite = 2;
+        if (Path.Exists(path)) return null;
+        while (!Path.Exists(path)) path = Path.GetDirectoryName(path)!;
+        return Native.Access(path, mayWrite) == 0 ? null : path;
     }
 
     private static bool TryMount()
     {
         if (Native.EffectiveUserId() != 0 || Shim.UnsharePath is not { } unshare) return false;
-        string[] words = ["--mount", Shim.Shell, "-c", "mount --bind / /"];
+        string[] words = ["--mount", Shim.Shell, "-c", "mount --rbind / /"];
         var start = new ProcessStartInfo(unshare, words) { RedirectStandardError = true };
         using var trial = Process.Start(start);
         trial?.WaitForExit();

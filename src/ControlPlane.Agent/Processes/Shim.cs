@@ -40,11 +40,29 @@ internal static class Shim
     // would be killed by its next write.
     private const string ReaderScript = "until cat; do sleep 1; done";
 
-    // Runs inside the new mount namespace; every triple is source, target, "ro" or "rw". The working directory and the
-    // program follow "--". --rbind takes along what was mounted below the source before.
+    // Runs inside the new mount namespace; every triple is source, target, and "shadow", "ro" or "rw". The working
+    // directory and the program follow "--". --rbind takes along what was mounted below the source before.
     private const string MountScript =
         """
         path=$PATH; PATH=/usr/sbin:/usr/bin:/sbin:/bin
+        shadow() (
+          mount -t tmpfs -o mode=755 shadow "$1" && mount --make-unbindable "$1" && cd "$1" || exit
+          for entry in "${2%/}"/* "${2%/}"/.[!.]*; do
+            name=./${entry##*/}
+            if [ -L "$entry" ]; then cp -P "$entry" "$name"
+            elif [ -d "$entry" ]; then mkdir "$name" && mount --rbind "$entry" "$name"
+            elif [ -e "$entry" ]; then : >"$name" && mount --bind "$entry" "$name"
+            fi
+          done
+          mount --make-private "$1"
+          if [ "$2" != / ]; then mount -n --move "$1" "$2"
+          else mkdir .old && pivot_root . .old && umount -n -l /.old && rmdir /.old
+          fi
+        )
+        while [ "$3" = shadow ] && [ "$1" != -- ]; do
+          shadow "$1" "$2" && cd "$PWD" || exit 126
+          shift 3
+        done
         while [ "$1" != -- ]; do
           if [ -d "$1" ]; then mkdir -p "$2"; else mkdir -p "${2%/*}"; [ -e "$2" ] || : >"$2"; fi &&
           mount --rbind "$1" "$2" || exit 126
@@ -77,8 +95,10 @@ internal static class Shim
     /// variables name (<c>BASH_ENV</c>).</param>
     /// <param name="cgroups">The files by which the program joins its cgroup. The shim stays outside, so it survives
     /// an OOM kill and records the exit code.</param>
-    public static List<string> Arguments(string stem, IReadOnlyList<string> program, IReadOnlyList<BindMount> mounts,
-        string workingDirectory, string shell, IReadOnlyList<string> cgroups, int oomScore)
+    /// <param name="shadows">See <see cref="Sandbox.Shadows"/>.</param>
+    public static List<string> Arguments(string stem, IReadOnlyList<string> program, IReadOnlyList<BindMount> shadows,
+        IReadOnlyList<BindMount> mounts, string workingDirectory, string shell, IReadOnlyList<string> cgroups,
+        int oomScore)
     {
         Invariant.That(program[0].Contains('/'));
         var start = ScriptPrefix(shell);
@@ -96,6 +116,7 @@ internal static class Shim
             var unshare = UnsharePath ?? throw new InvalidOperationException("mounts without unshare");
             var propagation = mounts.Any(mount => mount.Propagation != MountPropagation.None) ? "slave" : "private";
             arguments.AddRange([unshare, "--mount", $"--propagation={propagation}", .. start, MountScript, "mounts"]);
+            foreach (var shadow in shadows) arguments.AddRange([shadow.Source, shadow.Target, "shadow"]);
             foreach (var mount in mounts)
             {
                 arguments.AddRange([mount.Source, mount.Target, mount.IsReadOnly ? "ro" : "rw"]);

@@ -2,6 +2,7 @@ using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Running;
 
@@ -38,16 +39,48 @@ internal sealed class PodAdmitter(IResourceClient client, string nodeName)
         return TryAdmit(actor, node);
     }
 
+    /// <summary>Allocates the resources of an admitted pod's spec, unless a resize asks for more than is free.
+    /// </summary>
+    /// <returns>The same state if nothing changed.</returns>
+    public PodState Allocate(PodActor actor, Pod pod, PodState state, DateTimeOffset now)
+    {
+        if (state.IsOver) return state;
+        var isNew = state.ObservedGeneration != pod.Metadata.Generation;
+        if (isNew) state = state with { ObservedGeneration = pod.Metadata.Generation };
+        lock (_admitted)
+        {
+            PendingResize? pending = null;
+            if (InPlaceResize.IsRequested(pod, state))
+            {
+                if (isNew || state.ResizedAt is null) state = state with { ResizedAt = PodMachine.WholeSeconds(now) };
+                var since = state.ResizedAt!.Value;
+                pending = _node is not { } node ? new("Deferred", "The agent has not read its node yet", since)
+                    : NodeFit.CheckResources(pod, node, []) is { } never ? new("Infeasible", never.Message, since)
+                    : NodeFit.CheckResources(pod, node, OthersOf(actor)) is { } later
+                        ? new("Deferred", later.Message, since) : null;
+            }
+
+            if (pending is null) state = InPlaceResize.Allocate(pod, state);
+            else if (pending != state.PendingResize) state = state with { PendingResize = pending };
+            actor.AllocatedSpec = InPlaceResize.AsAllocated(pod, state).Spec;
+            return state;
+        }
+    }
+
     private PodRejection? TryAdmit(PodActor actor, Node node)
     {
         lock (_admitted)
         {
-            var others = _admitted.Values
-                .Where(other => other != actor && other.State is not { IsOver: true })
-                .Select(other => other.Pod).Where(pod => !pod.IsFinished && !pod.Metadata.IsBeingDeleted).ToList();
-            var rejection = NodeFit.Check(actor.Pod, node, others);
+            var rejection = NodeFit.Check(actor.Pod, node, OthersOf(actor));
             if (rejection is null) _admitted[actor.Uid] = actor;
             return rejection;
         }
     }
+
+    private List<Pod> OthersOf(PodActor actor) =>
+    [
+        .. _admitted.Values.Where(other => other != actor && other.State is not { IsOver: true })
+            .Select(other => other.AllocatedSpec is { } spec ? other.Pod with { Spec = spec } : other.Pod)
+            .Where(pod => !pod.IsFinished && !pod.Metadata.IsBeingDeleted),
+    ];
 }

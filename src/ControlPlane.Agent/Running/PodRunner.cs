@@ -174,6 +174,8 @@ internal sealed class PodRunner : IAsyncDisposable
         var state = actor.Unsaved ?? actor.State ?? await BeginAsync(actor, pod, cancellationToken);
         while (actor.TryTake(out var input)) state = Fold(pod, state, input!);
         state = ObserveDeletion(actor, pod, state);
+        state = _admitter?.Allocate(actor, pod, state, _time.GetUtcNow()) ?? state;
+        pod = InPlaceResize.AsAllocated(pod, state);
 
         for (var mustDecide = true; mustDecide;)
         {
@@ -200,6 +202,10 @@ internal sealed class PodRunner : IAsyncDisposable
                         state = Fold(pod, state, answer);
                         mustDecide = true;
                         break;
+                    case PodAction.Resize resize:
+                        state = Fold(pod, state, await ResizeAsync(pod, resize, cancellationToken));
+                        mustDecide = true;
+                        break;
                     case PodAction.Signal { IsKill: true } kill:
                         _runtime.Signal(pod, kill.Container, kill.Attempt, isKill: true);
                         break;
@@ -218,6 +224,21 @@ internal sealed class PodRunner : IAsyncDisposable
             _actors.Remove(actor.Uid);
             _admitter?.Release(actor.Uid);
             _runtime.Forget(pod);
+        }
+    }
+
+    // Only a machine's pods have allocated resources, and so only they are resized.
+    private async Task<PodInput> ResizeAsync(Pod pod, PodAction.Resize resize, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await ((IMachineRuntime)_runtime).ResizeAsync(pod, resize.Container, resize.Attempt, cancellationToken);
+            return new PodInput.Resized(resize.Container, resize.Attempt, null);
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+        {
+            return new PodInput.Resized(resize.Container, resize.Attempt,
+                $"cannot resize container {pod.Spec.ContainerAt(resize.Container).Name}: {failure.Message}");
         }
     }
 

@@ -17,6 +17,10 @@ internal interface IMachineRuntime : IContainerRuntime, IAsyncDisposable
     /// <exception cref="IOException">It could not be measured.</exception>
     Task<long> WrittenBytesAsync(Pod pod, int container, int attempt, CancellationToken cancellationToken);
 
+    /// <summary>Gives a running container the requests and limits of the pod's spec.</summary>
+    /// <exception cref="IOException">The kernel or containerd rejected them.</exception>
+    Task ResizeAsync(Pod pod, int container, int attempt, CancellationToken cancellationToken);
+
     /// <summary>Takes the networks of all pods away, whose containers have ended. The next agent makes them
     /// anew.</summary>
     void ReleaseAll();

@@ -174,6 +174,23 @@ public abstract class ContainerTests(AgentRuntime runtime) : RuntimeTests(runtim
     }
 
     [Fact(Explicit = true)]
+    public async Task A_probe_has_the_variables_user_and_directory_of_the_spec_whatever_the_program_changed()
+    {
+        Node.Start("p", """
+            containers:
+            - script: cd /; exec env -i /sbin/su web -s /sbin/sh -c 'echo > /tmp/switched; exec /sbin/sleep 999'
+              workingDir: /etc
+              env: [{name: A, value: kept}]
+              readinessProbe:
+                exec: {command: [sh, -c, '[ -e /tmp/switched -a "$A $PWD $USER$(id -u)" = "kept /etc 0" ]']}
+                periodSeconds: 1
+                timeoutSeconds: 20
+            """);
+        await Agent.UntilAsync(
+            "p", now => now.Items("containerStatuses").Any(one => one.Flag("ready") == true), "ready");
+    }
+
+    [Fact(Explicit = true)]
     public async Task A_pod_is_ready_only_when_its_readiness_gates_are_true()
     {
         Node.Start("p", "{readinessGates: [{conditionType: example.com/routed}], containers: [{script: sleep 999}]}");

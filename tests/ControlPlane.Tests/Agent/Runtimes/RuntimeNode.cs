@@ -8,6 +8,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Tests.Agent.Images;
 using ControlPlane.Tests.Agent.Registries;
+using ControlPlane.Tests.Agent.Streams;
 
 namespace ControlPlane.Tests.Agent.Runtimes;
 
@@ -40,6 +41,12 @@ internal sealed class RuntimeNode : IAsyncDisposable
 
     public TestAgent Agent { get; private set; } = null!;
 
+    /// <summary>The server's end of the agent's streams, for exec and attach.</summary>
+    public FakeStreams Streams { get; } = new();
+
+    /// <summary>A port on which something listens on the host's loopback.</summary>
+    public string RegistryPort => _address.Split(':')[1];
+
     /// <summary>Why this machine cannot run such a node, or null.</summary>
     public static string? Missing(AgentRuntime runtime) => ImageSupport.Missing()
         ?? (TestImage.FindProgram("busybox") is null ? "busybox is not installed" : null)
@@ -52,7 +59,7 @@ internal sealed class RuntimeNode : IAsyncDisposable
         var pause = node.AddImage("pause", Busybox(new() { ["Cmd"] = new JsonArray("sleep", "100000") }));
         node.AddImage("busybox", Busybox([]));
         if (runtime == AgentRuntime.Oci) node._containerd = await TestContainerd.StartAsync(pause);
-        node.Agent = new(change: options => options with
+        node.Agent = new(change: options => node.Streams.Attach(options) with
         {
             Runtime = runtime,
             ContainerdSocket = node._containerd?.Socket,
@@ -144,5 +151,6 @@ internal sealed class RuntimeNode : IAsyncDisposable
         if (_containerd is not null) await _containerd.DisposeAsync();
         if (_server is not null) await _server.DisposeAsync();
         _registry.Dispose();
+        Streams.Dispose();
     }
 }

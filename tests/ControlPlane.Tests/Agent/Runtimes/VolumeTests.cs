@@ -67,12 +67,13 @@ public abstract class VolumeTests(AgentRuntime runtime) : RuntimeTests(runtime)
     {
         Node.Create(ConfigMap.Resource, "settings", "data: {k: one}");
         Node.Create(Secret.Resource, "tls", "stringData: {key: secret}");
-        Assert.Equal("one secret secret one ..data/k\n440 7\n640\ndefault\nread-only\n", await Node.RunAsync("p", """
+        const string expected = "one secret secret one ..data/k\n440 7\n640\n444\ndefault\nread-only\n";
+        Assert.Equal(expected, await Node.RunAsync("p", """
             securityContext: {runAsUser: 101, fsGroup: 7}
             containers:
             - script: |
                 echo $(cat /x/k) $(cat /x/tls/key) $(cat /x/deep/file) $(cat /x/tls/own/k) $(readlink /x/k)
-                stat -Lc '%a %g' /x/tls/key; stat -Lc %a /x/tls/own/k
+                stat -Lc '%a %g' /x/tls/key; stat -Lc %a /x/tls/own/k /x/k
                 echo $(cat /var/run/secrets/kubernetes.io/serviceaccount/*)
                 touch /x/new 2>/dev/null || echo read-only
               volumeMounts:
@@ -82,7 +83,7 @@ public abstract class VolumeTests(AgentRuntime runtime) : RuntimeTests(runtime)
               - {name: items, mountPath: /x/tls/own}
               - {name: token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount}
             volumes:
-            - {name: config, configMap: {name: settings}}
+            - {name: config, configMap: {name: settings, defaultMode: 292}}
             - {name: tls, secret: {secretName: tls, defaultMode: 256}}
             - {name: items, configMap: {name: settings, items: [{key: k, path: k, mode: 384}]}}
             - name: token

@@ -1,0 +1,196 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Harness;
+using ControlPlane.Tests.Agent.Images;
+using ControlPlane.Tests.Agent.Registries;
+
+namespace ControlPlane.Conformance;
+
+/// <summary>A new user's first steps without root. When the tests run as root, all commands run as UID 65534.
+/// </summary>
+public sealed class RootlessTests : IAsyncLifetime
+{
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(180);
+    private static readonly string[] Dev = ["dev", "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0"];
+    private static readonly string[] AsUser = !Environment.IsPrivilegedProcess ? []
+        : ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"];
+
+    private readonly Scratch _scratch = new();
+    private readonly int _port = Scratch.FreePorts(1)[0];
+    private string _binary = BinaryProcess.BinaryPath;
+
+    private string Home => _scratch["home"];
+
+    private Dictionary<string, string> Variables => new()
+    {
+        ["HOME"] = Home,
+        ["DOTNET_CLI_HOME"] = Home,
+        ["NUGET_PACKAGES"] = $"{Home}/packages",
+        ["TMPDIR"] = Home,
+        ["KUBECONFIG"] = $"{Home}/.controlplane/kubeconfig",
+        ["CONTROLPLANE_RUNTIME"] = "auto",
+        ["DOTNET_CLI_TELEMETRY_OPTOUT"] = "1",
+    };
+
+    public async ValueTask InitializeAsync()
+    {
+        File.SetUnixFileMode(_scratch.Folder, (UnixFileMode)0x1ed);
+        File.SetUnixFileMode(Directory.CreateDirectory(Home).FullName, (UnixFileMode)0x1ff);
+        var trial = await TryAsync(null, "unshare", "-Urm", "mount", "-t", "tmpfs", "trial", "/tmp");
+        Assert.SkipUnless(trial.ExitCode == 0, $"this machine does not allow user namespaces: {trial.Error}");
+        if ((await TryAsync(null, "test", "-x", _binary)).ExitCode == 0) return;
+
+        // The checkout is in a directory that only root may enter.
+        await BinaryProcess.RunAsync("cp", Home, null, ["-r", Path.GetDirectoryName(_binary)!, _scratch["bin"]]);
+        _binary = Path.Combine(_scratch["bin"], Path.GetFileName(_binary));
+    }
+
+    public ValueTask DisposeAsync()
+    {
+        _scratch.Dispose();
+        return ValueTask.CompletedTask;
+    }
+
+    [SlowFact(budgetSeconds: 60)]
+    public async Task The_quick_start_runs_and_says_what_is_missing_with_and_without_a_user_namespace()
+    {
+        var inside = await TryAsync(null, [_binary, .. Dev, "--demo", "--until-complete"]);
+        Assert.True(inside.ExitCode == 0 && inside.Output.Contains("Hello from ControlPlane"), $"{inside}");
+        Assert.Contains("Note: No pod network", inside.Error);
+        Assert.DoesNotContain("No images", inside.Error);
+
+        var outside = await TryAsync(
+            null, [_binary, .. Dev, "--demo", "--until-complete", "--data", "other", "--user-namespace", "false"]);
+        Assert.True(outside.ExitCode == 0 && outside.Output.Contains("Hello from ControlPlane"), $"{outside}");
+        Assert.Contains("Note: No images and no volumes", outside.Error);
+    }
+
+    [SlowFact(budgetSeconds: 120)]
+    public async Task A_Deployment_runs_its_image_with_volumes_and_a_host_process_gets_its_mounts()
+    {
+        Assert.SkipWhen(TestImage.FindProgram("nginx") is null, "nginx is not installed");
+        using var registry = new FakeRegistry();
+        registry.Add("web:1", TestImage.Of(new JsonObject(),
+        [
+            TestImage.Layer(TestImage.Text("gone/file", "x"), TestImage.Text("etc/removed", "x")),
+            TestImage.Programs("nginx", "sh", "id", "ls", "cat"),
+            TestImage.Layer(TestImage.Text("gone/.wh..wh..opq", ""), TestImage.Text("etc/.wh.removed", "")),
+        ]));
+        var (server, address) = await registry.ServeAsync();
+        await using var serving = server;
+        await using var dev = await StartDevAsync();
+        await RunAsync($$$"""
+            apiVersion: v1
+            kind: ConfigMap
+            metadata: {name: site}
+            data:
+              index.html: first page
+              nginx.conf: |
+                daemon off; pid /var/lib/nginx/pid; error_log stderr; events {}
+                http { access_log /dev/stdout; server { listen 127.0.0.1:{{{_port}}}; root /site; } }
+            ---
+            apiVersion: apps/v1
+            kind: Deployment
+            metadata: {name: web}
+            spec:
+              selector: {matchLabels: {app: web}}
+              template:
+                metadata: {labels: {app: web}}
+                spec:
+                  shareProcessNamespace: true
+                  initContainers:
+                  - name: root
+                    image: {{{address}}}/web:1
+                    command: [sh, -c, 'id -u > /dev/shm/id; [ ! -e /gone/file -a ! -e /etc/removed ]']
+                  containers:
+                  - name: nginx
+                    image: {{{address}}}/web:1
+                    command: [nginx, -e, stderr, -c, /site/nginx.conf]
+                    securityContext: {runAsUser: 101, readOnlyRootFilesystem: true}
+                    resources: {limits: {memory: 100Mi}}
+                    readinessProbe:
+                      exec: {command: [sh, -c, '[ $(id -u)$(cat /dev/shm/id) = 1010 ]']}
+                      periodSeconds: 1
+                      timeoutSeconds: 30
+                    volumeMounts: [{name: site, mountPath: /site}, {name: state, mountPath: /var/lib/nginx}]
+                  volumes:
+                  - {name: site, configMap: {name: site}}
+                  - name: state
+                    ephemeral:
+                      volumeClaimTemplate:
+                        spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi} } }
+            ---
+            apiVersion: v1
+            kind: Pod
+            metadata: {name: host, annotations: {controlplane.dev/runtime: process}}
+            spec:
+              restartPolicy: Never
+              containers:
+              - name: main
+                image: unused
+                command: [sh, -c, 'echo $(cat /rootless-site/index.html) $(ls /srv/rootless) $(id -u)']
+                volumeMounts: [{name: site, mountPath: /rootless-site}, {name: site, mountPath: /srv/rootless/page}]
+              volumes: [{name: site, configMap: {name: site}}]
+            """, "apply", "-f", "-");
+        await UntilAsync("1/1", "get", "deployment", "web");
+        await UntilPageAsync("first page");
+        await UntilAsync("Completed", "get", "pod", "host");
+        var user = await TryAsync(null, "id", "-u");
+        Assert.Equal($"first page page {user.Output}", await RunAsync(null, "logs", "host"));
+        await UntilAsync("LimitsNotEnforced", "get", "events");
+
+        await UntilAsync("Bound", "get", "pvc");
+        await RunAsync(null, "delete", "deployment", "web");
+        await Eventually.BecomesAsync(() => RunAsync(null, "get", "pvc,pv", "-o", "name"), all => all == "", Timeout);
+    }
+
+    [SlowFact(budgetSeconds: 300)]
+    [Trait("Suite", "Long")]
+    public async Task The_plugin_tutorial_serves_its_page()
+    {
+        Assert.SkipUnless(File.Exists("/usr/bin/python3"), "python3, which serves the site, is not installed");
+        await using var dev = await StartDevAsync();
+        await RunAsync(null, "plugin", "new", "website");
+        await using var plugin = Start("dotnet", "run", "website.cs", "-p:UseSharedCompilation=false");
+        try
+        {
+            await plugin.WaitForLineAsync("Website installed; watching", Timeout);
+            await RunAsync("{apiVersion: example.dev/v1, kind: Website, metadata: {name: hello}, "
+                + $"spec: {{html: Hello, port: {_port}}} }}", "apply", "-f", "-");
+            await UntilAsync("true", "get", "websites");
+            await UntilPageAsync("<h1>Hello</h1>");
+        }
+        finally
+        {
+            plugin.KillTree();
+        }
+    }
+
+    private async Task<BinaryProcess> StartDevAsync()
+    {
+        var dev = Start([_binary, .. Dev]);
+        await dev.WaitForLineAsync("Ready: ", Timeout);
+        return dev;
+    }
+
+    private BinaryProcess Start(params string[] words) =>
+        BinaryProcess.Start("env", Home, Variables, [.. AsUser, .. words]);
+
+    private Task<Finished> TryAsync(string? input, params string[] words) =>
+        BinaryProcess.RunAsync("env", Home, Variables, [.. AsUser, .. words], Timeout, input);
+
+    private async Task<string> RunAsync(string? input, params string[] arguments)
+    {
+        var result = await TryAsync(input, [_binary, .. arguments]);
+        Assert.True(result.ExitCode == 0, $"{result}");
+        return result.Output;
+    }
+
+    // The events are part of the text, so that a timeout shows them.
+    private Task<string> UntilAsync(string text, params string[] arguments) => Eventually.BecomesAsync(
+        async () => $"{await RunAsync(null, arguments)}\f{await RunAsync(null, "get", "events")}",
+        output => output.Split('\f')[0].Contains(text), TimeSpan.FromSeconds(60));
+
+    private Task<string> UntilPageAsync(string text) => Eventually.BecomesAsync(
+        async () => (await TryAsync(null, "curl", "-s", "--noproxy", "*", $"http://127.0.0.1:{_port}")).Output,
+        page => page.Contains(text), Timeout);
+}
