@@ -34,7 +34,6 @@ internal sealed class CronJobRules() : KindRules(hasStatus: true, hasGeneration:
         CheckTimeZone(spec, errors);
         Checks.NotNegative(spec, "startingDeadlineSeconds", "spec", errors);
         if (!spec.TryGetText(out _, "concurrencyPolicy")) errors.Required("spec.concurrencyPolicy");
-        else Checks.OneOf(spec, "concurrencyPolicy", "spec", errors, "Allow", "Forbid", "Replace");
         Checks.NotNegative(spec, "successfulJobsHistoryLimit", "spec", errors);
         Checks.NotNegative(spec, "failedJobsHistoryLimit", "spec", errors);
         CheckTemplate(spec, errors);

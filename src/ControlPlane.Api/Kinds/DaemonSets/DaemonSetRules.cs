@@ -58,7 +58,6 @@ internal sealed class DaemonSetRules() : PodSetRules("DaemonSet", hasReplicas: f
         var spec = document.Object("spec") ?? [];
         Checks.NotNegative(spec, "revisionHistoryLimit", "spec", errors);
         var strategy = spec.Object("updateStrategy") ?? [];
-        Checks.OneOf(strategy, "type", "spec.updateStrategy", errors, "OnDelete", "RollingUpdate");
         if (strategy.Object("rollingUpdate") is not { } limits) return;
         const string path = "spec.updateStrategy.rollingUpdate";
         var unavailable = Checks.CountOrPercentage(limits, "maxUnavailable", path, errors);

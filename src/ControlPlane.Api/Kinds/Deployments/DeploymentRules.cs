@@ -57,7 +57,6 @@ internal sealed class DeploymentRules() : PodSetRules("Deployment")
 
     private static void ValidateStrategy(JsonObject strategy, FieldErrors errors)
     {
-        Checks.OneOf(strategy, "type", "spec.strategy", errors, "Recreate", "RollingUpdate");
         var limits = strategy.Object("rollingUpdate");
         if (strategy.Text("type") == "Recreate" && limits is not null)
         {

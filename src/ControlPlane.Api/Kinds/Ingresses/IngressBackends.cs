@@ -20,7 +20,6 @@ internal static class IngressBackends
             errors.Required($"{path}.pathType", "pathType must be specified");
         }
 
-        Checks.OneOf(route, "pathType", path, errors, "Exact", "ImplementationSpecific", "Prefix");
         var address = route.Text("path");
         if (!address.StartsWith('/') && (address.Length > 0 || type is "Exact" or "Prefix"))
         {

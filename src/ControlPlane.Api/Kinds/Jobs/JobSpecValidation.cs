@@ -25,7 +25,6 @@ internal static class JobSpecValidation
         Checks.ProgramName(spec, "managedBy", path, ManagerLengthMax, errors);
         Checks.OneOf(spec, "completionMode", path, errors, "NonIndexed", "Indexed");
         if (spec.Has("podFailurePolicy")) Checks.OneOf(spec, "podReplacementPolicy", path, errors, "Failed");
-        else Checks.OneOf(spec, "podReplacementPolicy", path, errors, "Failed", "TerminatingOrFailed");
         CheckIndexes(spec, path, errors);
         CheckTemplate(spec, path, errors);
         CheckFailurePolicy(spec, path, errors);
@@ -127,7 +126,6 @@ internal static class JobSpecValidation
         {
             errors.Invalid($"{path}.action", $"\"{action}\"", "requires the backoffLimitPerIndex to be set");
         }
-        else Checks.OneOf(rule, "action", path, errors, "Count", "FailIndex", "FailJob", "Ignore");
 
         var codes = rule.Object("onExitCodes");
         var conditions = rule.Count("onPodConditions");
@@ -168,7 +166,6 @@ internal static class JobSpecValidation
         {
             errors.Required($"{path}.operator", "valid values: \"In\", \"NotIn\"");
         }
-        else Checks.OneOf(codes, "operator", path, errors, "In", "NotIn");
         var values = codes.At("values") as JsonArray ?? [];
         if (values.Count == 0) errors.Invalid($"{path}.values", "[]", "at least one value is required");
         if (values.Count > ExitCodesMax) errors.TooMany($"{path}.values", values.Count, ExitCodesMax);

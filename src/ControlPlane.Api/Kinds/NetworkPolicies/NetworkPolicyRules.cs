@@ -67,7 +67,6 @@ internal sealed class NetworkPolicyRules() : KindRules(hasGeneration: true)
 
     private static void CheckPort(JsonObject port, string path, FieldErrors errors)
     {
-        Checks.OneOf(port, "protocol", path, errors, "SCTP", "TCP", "UDP");
         Checks.Port(port, "port", path, errors);
         if (port.TextOrNull("port") is { } name && ValueSyntax.PortName(name) is { } nameProblem)
         {

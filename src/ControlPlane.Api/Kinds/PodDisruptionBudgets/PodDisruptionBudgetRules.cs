@@ -40,8 +40,6 @@ internal sealed class PodDisruptionBudgetRules() : KindRules(hasStatus: true, ha
                 errors.Invalid($"spec.{field}", $"\"{percentage}\"", "must not be greater than 100%");
             }
         }
-
-        Checks.OneOf(spec, "unhealthyPodEvictionPolicy", "spec", errors, "IfHealthyBudget", "AlwaysAllow");
     }
 
     public override void ValidateStatus(JsonObject document, FieldErrors errors) => ObjectCheck.Of(document, errors)

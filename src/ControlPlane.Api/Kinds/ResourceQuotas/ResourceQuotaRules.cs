@@ -76,7 +76,6 @@ internal sealed class ResourceQuotaRules() : KindRules(hasStatus: true)
         {
             var path = $"spec.scopeSelector.matchExpressions[{index++}]";
             AddScope(expression.Text("scopeName"), $"{path}.scopeName", scopes, errors);
-            Checks.OneOf(expression, "operator", path, errors, "In", "NotIn", "Exists", "DoesNotExist");
             var isAboutValues = expression.Text("operator") is "In" or "NotIn";
             if (isAboutValues && expression.Count("values") == 0)
             {

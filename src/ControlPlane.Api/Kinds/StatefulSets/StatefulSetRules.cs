@@ -50,7 +50,6 @@ internal sealed class StatefulSetRules() : PodSetRules("StatefulSet")
     {
         base.ValidateKind(document, errors);
         var spec = document.Object("spec") ?? [];
-        Checks.OneOf(spec, "podManagementPolicy", "spec", errors, "OrderedReady", "Parallel");
         Checks.NotNegative(spec["ordinals"], "start", "spec.ordinals", errors);
         var check = ObjectCheck.Of(document, errors).ChildOrEmpty("spec");
         if (check.Text("serviceName").Length > 0) check.Syntax("serviceName", ObjectNames.Dns1123LabelProblem);
@@ -91,7 +90,6 @@ internal sealed class StatefulSetRules() : PodSetRules("StatefulSet")
     private static void ValidateStrategy(JsonObject strategy, FieldErrors errors)
     {
         const string Path = "spec.updateStrategy";
-        Checks.OneOf(strategy, "type", Path, errors, "RollingUpdate", "OnDelete");
         if (strategy.Object("rollingUpdate") is not { } limits) return;
         if (strategy.Text("type") == "OnDelete")
         {

@@ -28,7 +28,6 @@ internal sealed class StorageClassRules : KindRules
         }
 
         Checks.OneOf(document, "reclaimPolicy", "", errors, "Delete", "Retain");
-        Checks.OneOf(document, "volumeBindingMode", "", errors, "Immediate", "WaitForFirstConsumer");
         var terms = new HashSet<string>(StringComparer.Ordinal);
         foreach (var term in ObjectCheck.Of(document, errors).Items("allowedTopologies"))
         {
