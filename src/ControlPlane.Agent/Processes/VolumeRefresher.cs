@@ -36,7 +36,7 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
         }
     }
 
-    /// <returns>The number of requests made. Pods of one namespace share them.</returns>
+    /// <returns>The number of objects polled. Pods of one namespace share the requests.</returns>
     private async Task<int> RefreshAsync(CancellationToken cancellationToken)
     {
         // Versions are noted before the first request: a container start in between writes newer content.
@@ -56,13 +56,17 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
             if (!fetched.TryGetValue(home, out var sources)) fetched[home] = sources = [];
             try
             {
-                foreach (var name in ProjectedFiles.SourcesOf(volume).Where(name => !sources.ContainsKey(name)))
+                var volumeLock = new PodDirectory(data, pod.Metadata.Uid).VolumeLock;
+                var files = await FilesOfAsync(pod, volume, sources, cancellationToken);
+                lock (volumeLock)
                 {
-                    sources[name] = await reader.ReadAsync(pod, name, cancellationToken);
+                    if (AtomicWriter.IsCurrent(path, files)) continue;
                 }
 
-                var files = ProjectedFiles.Of(pod, volume, node(), sources);
-                lock (new PodDirectory(data, pod.Metadata.Uid).VolumeLock)
+                // A change is read again for this pod. Otherwise its own offline copy would stay old, and an outage
+                // would bring the old content back.
+                files = await FilesOfAsync(pod, volume, [], cancellationToken);
+                lock (volumeLock)
                 {
                     if (!Directory.Exists(path) || AtomicWriter.VersionOf(path) != version) continue;
                     AtomicWriter.Write(path, files, pod.Spec.SecurityContext?.FsGroup);
@@ -82,6 +86,18 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
 
         _reported = errors;
         return fetched.Values.Sum(sources => sources.Count);
+    }
+
+    /// <param name="sources">The objects read so far. Missing ones are read and added.</param>
+    private async Task<Dictionary<string, VolumeFile>> FilesOfAsync(
+        Pod pod, Volume volume, Dictionary<SourceName, SourceData?> sources, CancellationToken cancellationToken)
+    {
+        foreach (var name in ProjectedFiles.SourcesOf(volume).Where(name => !sources.ContainsKey(name)))
+        {
+            sources[name] = await reader.ReadAsync(pod, name, cancellationToken);
+        }
+
+        return ProjectedFiles.Of(pod, volume, node(), sources);
     }
 
     private void Report(Pod pod, string message) => journal.Tell(

@@ -30,6 +30,13 @@ internal static class AtomicWriter
             File.ReadAllBytes(Path.Combine(root, path)), File.GetUnixFileMode(Path.Combine(root, path))));
     }
 
+    /// <summary>Whether the volume holds exactly these files.</summary>
+    public static bool IsCurrent(string volume, IReadOnlyDictionary<string, VolumeFile> files) =>
+        VersionOf(volume) is { } version
+            && files.All(file => Holds(Path.Combine(volume, version, file.Key), file.Value))
+            && PathsIn(Path.Combine(volume, version)).All(
+                path => files.ContainsKey(path) || IsMountPoint(volume, version, path));
+
     /// <summary>Makes the volume hold exactly these files. Touches nothing if it does already.</summary>
     /// <param name="files">By normalized relative path.</param>
     /// <param name="group">The pod's <c>fsGroup</c>, or null.</param>
@@ -37,9 +44,7 @@ internal static class AtomicWriter
     {
         var previous = VersionOf(volume);
         var version = previous;
-        if (version is null || !files.All(file => Holds(Path.Combine(volume, version, file.Key), file.Value))
-            || PathsIn(Path.Combine(volume, version)).Any(
-                path => !files.ContainsKey(path) && !IsMountPoint(volume, version, path)))
+        if (!IsCurrent(volume, files))
         {
             version = $"..{Guid.NewGuid():n}";
             CreateDirectory(volume);

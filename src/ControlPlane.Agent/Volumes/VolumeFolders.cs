@@ -1,3 +1,4 @@
+using ControlPlane.Agent.Linux;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 
 namespace ControlPlane.Agent.Volumes;
@@ -21,6 +22,9 @@ internal sealed class VolumeFolders(string data)
     public void Remove(PersistentVolume volume)
     {
         var path = PathOf(volume);
+
+        // A container with Bidirectional propagation may have left a mount of other files here.
+        MountTable.UnmountBelow(path);
         if (Directory.Exists(path)) Directory.Delete(path, recursive: true);
     }
 

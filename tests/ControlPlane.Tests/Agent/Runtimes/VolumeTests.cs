@@ -63,6 +63,40 @@ public abstract class VolumeTests(AgentRuntime runtime) : RuntimeTests(runtime)
     }
 
     [Fact(Explicit = true)]
+    public async Task A_restart_during_an_outage_keeps_the_updated_content_in_each_pod()
+    {
+        string[] pods = ["a", "b"];
+        Node.Create(ConfigMap.Resource, "settings", "data: {k: one}");
+        foreach (var pod in pods)
+        {
+            Node.Start(pod, """
+                restartPolicy: Always
+                containers:
+                - script: until rm /v/stop 2>/dev/null; do echo $(cat /m/k); sleep 0.1; done
+                  imagePullPolicy: IfNotPresent
+                  volumeMounts: [{name: m, mountPath: /m}, {name: v, mountPath: /v}]
+                volumes: [{name: m, configMap: {name: settings}}, {name: v, emptyDir: {}}]
+                """);
+        }
+
+        foreach (var pod in pods) await Node.UntilLogAsync(pod, "one");
+        Node.Patch(ConfigMap.Resource, "settings", "data: {k: two}");
+        foreach (var pod in pods) await Node.UntilLogAsync(pod, "two");
+
+        Agent.Api.IsAway = true;
+        try
+        {
+            foreach (var pod in pods) await File.WriteAllTextAsync($"{Node.DirectoryOf(pod)}/volumes/v/stop", "");
+            foreach (var pod in pods) await Node.UntilLogAsync(pod, "\n", attempt: 1);
+            Assert.All(pods, pod => Assert.StartsWith("two", Node.Log(pod, attempt: 1)));
+        }
+        finally
+        {
+            Agent.Api.IsAway = false;
+        }
+    }
+
+    [Fact(Explicit = true)]
     public async Task Mounts_nest_and_files_have_the_modes_that_the_pod_asks_for()
     {
         Node.Create(ConfigMap.Resource, "settings", "data: {k: one}");
