@@ -20,7 +20,8 @@ public sealed class RuntimeComparisonTests
         grep SigIgn /proc/1/status | tr -s '\t' ' '
         tail +2 /proc/self/limits | tr -s ' '
         echo host $(hostname) pid $$$$ directory $PWD oom $(cat /proc/self/oom_score_adj)
-        echo descriptors $(ls /proc/1/fd) $(for n in 0 1 2; do stat -Lc %F /proc/1/fd/$n; done)
+        ls /proc/self/fd | sed 's/^/descriptor /'
+        stat -Lc 'stream %n %F' /proc/self/fd/0 /proc/self/fd/1 /proc/self/fd/2
         sed 's/^/resolver /' /etc/resolv.conf
         grep -v 10.244 /etc/hosts | sed 's/^/hosts /'
         cd /sys/fs/cgroup; grep -s . memory/memory.limit_in_bytes cpu/cpu.shares cpu/cpu.cfs_* memory.max cpu.max
