@@ -54,10 +54,15 @@ internal sealed class MachineNetwork(
 
     /// <summary>Gives services their names, and lets packets to them go on to their pods.</summary>
     /// <exception cref="NetlinkException">The kernel refused; the rules are as they were.</exception>
-    public void SetServices(IReadOnlyList<Service> services, IReadOnlyList<EndpointSlice> slices)
+    public void SetServices(IReadOnlyList<Service> services, IReadOnlyList<EndpointSlice> slices,
+        Action<Service, Exception>? onFailure = null)
     {
         // First the rules: a connection that begins before them never reaches its service.
-        if (_range is { } range) _rules.Set("services", range, ServiceForwards.Of(services, slices, name));
+        if (_range is { } range)
+        {
+            _rules.Set("services", range, ServiceForwards.Of(services, slices, name, onFailure));
+        }
+
         _names.Set(new(services, slices));
         _cache.Save(services, slices);
     }
@@ -213,7 +218,8 @@ internal sealed class MachineNetwork(
                 if (_cache is { Services: { } services, Slices: { } slices })
                 {
                     _names.Set(new(services, slices));
-                    _rules.Recall("services", range, ServiceForwards.Of(services, slices, name));
+                    // The watch reports a failing service once the API responds.
+                    _rules.Recall("services", range, ServiceForwards.Of(services, slices, name, (_, _) => { }));
                 }
 
                 if (_cache.Nodes is { } nodes) SetNodes(nodes);

@@ -65,7 +65,9 @@ internal sealed class NetworkWatch(
         var nodes = Inform(Node.Resource, new(LabelSelector: $"{Node.SimulatedLabel}!=true"));
         Task SetServicesAsync()
         {
-            network.SetServices(All<Service>(services), All<EndpointSlice>(slices));
+            network.SetServices(All<Service>(services), All<EndpointSlice>(slices),
+            (service, error) => logger.LogError(error, "service {Namespace}/{Name} gets no forwarding rules",
+                service.Metadata.Namespace, service.Metadata.Name));
             return Task.CompletedTask;
         }
 

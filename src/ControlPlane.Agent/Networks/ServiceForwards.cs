@@ -10,39 +10,56 @@ namespace ControlPlane.Agent.Networks;
 internal static class ServiceForwards
 {
     /// <param name="node">The name of this node: a traffic policy <c>Local</c> leads to its pods only.</param>
-    public static ImmutableArray<Forward> Of(
-        IEnumerable<Service> services, IEnumerable<EndpointSlice> slices, string node)
+    /// <param name="onFailure">Gets a service that throws, which is left out. Null: the exception propagates.</param>
+    public static ImmutableArray<Forward> Of(IEnumerable<Service> services, IEnumerable<EndpointSlice> slices,
+        string node, Action<Service, Exception>? onFailure = null)
     {
         var byService = slices.ToLookup(slice => (slice.Metadata.Namespace, slice.ServiceName));
         var forwards = ImmutableArray.CreateBuilder<Forward>();
         foreach (var service in services)
         {
-            // Headless services, and names of others, have no address.
-            if (!IPAddress.TryParse(service.Spec.ClusterIP, out var address) || !IsIpv4(address)) continue;
-            var behind = byService[(service.Metadata.Namespace, service.Metadata.Name)].ToList();
-            foreach (var port in service.Spec.Ports)
+            try
             {
-                var protocol = Forward.ProtocolOf(port.Protocol);
-                Forward From(IPAddress? entry, int number, string? policy)
-                {
-                    var only = policy == "Local" ? node : null;
-                    var ready = TargetsOf(behind, port, only, IsReady);
-                    var draining = TargetsOf(behind, port, only, IsDraining);
-                    return new(entry, protocol, number, ready.IsEmpty ? draining : ready)
-                    {
-                        IsSticky = service.Spec.SessionAffinity == "ClientIP",
-                        Draining = protocol == Forward.Udp && !ready.IsEmpty ? draining : [],
-                        DropsPackets = only is not null && ready.IsEmpty && draining.IsEmpty
-                            && !TargetsOf(behind, port, null, one => IsReady(one) || IsDraining(one)).IsEmpty,
-                    };
-                }
-
-                forwards.Add(From(address, port.Port, service.Spec.InternalTrafficPolicy));
-                if (port.NodePort is > 0 and var own) forwards.Add(From(null, own, service.Spec.ExternalTrafficPolicy));
+                var behind = byService[(service.Metadata.Namespace, service.Metadata.Name)];
+                forwards.AddRange(Of(service, [.. behind], node));
+            }
+            catch (Exception error) when (onFailure is not null)
+            {
+                onFailure(service, error);
             }
         }
 
         return forwards.ToImmutable();
+    }
+
+    private static List<Forward> Of(Service service, List<EndpointSlice> behind, string node)
+    {
+        var forwards = new List<Forward>();
+
+        // Headless services, and names of others, have no address.
+        if (!IPAddress.TryParse(service.Spec.ClusterIP, out var address) || !IsIpv4(address)) return forwards;
+        foreach (var port in service.Spec.Ports)
+        {
+            var protocol = Forward.ProtocolOf(port.Protocol);
+            Forward From(IPAddress? entry, int number, string? policy)
+            {
+                var only = policy == "Local" ? node : null;
+                var ready = TargetsOf(behind, port, only, IsReady);
+                var draining = TargetsOf(behind, port, only, IsDraining);
+                return new(entry, protocol, number, ready.IsEmpty ? draining : ready)
+                {
+                    IsSticky = service.Spec.SessionAffinity == "ClientIP",
+                    Draining = protocol == Forward.Udp && !ready.IsEmpty ? draining : [],
+                    DropsPackets = only is not null && ready.IsEmpty && draining.IsEmpty
+                        && !TargetsOf(behind, port, null, one => IsReady(one) || IsDraining(one)).IsEmpty,
+                };
+            }
+
+            forwards.Add(From(address, port.Port, service.Spec.InternalTrafficPolicy));
+            if (port.NodePort is > 0 and var own) forwards.Add(From(null, own, service.Spec.ExternalTrafficPolicy));
+        }
+
+        return forwards;
     }
 
     private static bool IsReady(SliceEndpoint endpoint) => endpoint.Conditions?.Ready != false;
@@ -55,7 +72,7 @@ internal static class ServiceForwards
         List<EndpointSlice> slices, ServicePort port, string? node, Func<SliceEndpoint, bool> isUsable) =>
     [
         .. slices.SelectMany(slice => slice.Ports
-            .Where(own => (own.Name ?? "") == (port.Name ?? "") && own.Port is > 0)
+            .Where(own => (own.Name ?? "") == (port.Name ?? "") && own.Port is > 0 and <= IPEndPoint.MaxPort)
             .SelectMany(own => slice.Endpoints.Where(isUsable)
                 .Where(endpoint => node is null || endpoint.NodeName == node)
                 .SelectMany(endpoint => endpoint.Addresses.Take(1))

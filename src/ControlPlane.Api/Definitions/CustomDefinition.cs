@@ -13,14 +13,16 @@ public sealed class CustomDefinition
 
     private static readonly ImmutableArray<string> PartVerbs = ["get", "patch", "update"];
 
-    private CustomDefinition(JsonObject document, long revision)
+    private CustomDefinition(DefinitionOutline outline, long revision)
     {
+        var document = outline.Document;
+        HasChanged = document.Number("metadata", "generation") != 1;
         Revision = revision;
         Name = document.Text("metadata", "name");
         Fingerprint = $"{document.Text("metadata", "uid")}/{document.Number("metadata", "generation")}";
         IsTerminating = document.At("metadata", "deletionTimestamp") is not null;
         var versions = document.Items("spec", "versions").ToList();
-        var made = versions.ConvertAll(version => Make(document, version));
+        var made = versions.ConvertAll(version => Make(document, version, outline.SchemaOf(version)));
         Stored = made[Math.Max(0, versions.FindIndex(version => version.Flag("storage") == true))];
         Served = [.. made.Where((_, index) => versions[index].Flag("served") == true)];
     }
@@ -33,6 +35,9 @@ public sealed class CustomDefinition
 
     /// <summary>The revision that the definition was read at.</summary>
     public long Revision { get; }
+
+    /// <summary>Whether the spec may have changed since the definition was created.</summary>
+    internal bool HasChanged { get; }
 
     /// <summary>The definition is being deleted: its objects go first, and no new ones are made.</summary>
     public bool IsTerminating { get; }
@@ -47,12 +52,20 @@ public sealed class CustomDefinition
     /// <param name="revision">The revision of the definition's last change.</param>
     /// <returns>Null: its names are not accepted, so it is not served.</returns>
     public static CustomDefinition? Read(JsonObject document, long revision) =>
-        IsEstablished(document) && document.Count("spec", "versions") > 0 ? new(document, revision) : null;
+        Read(new DefinitionOutline(StoredForm.Encode(document)), revision);
+
+    /// <summary>Reads a stored definition without parsing or copying its schemas.</summary>
+    /// <param name="revision">The revision of the definition's last change.</param>
+    /// <returns>Null: its names are not accepted, so it is not served.</returns>
+    public static CustomDefinition? Read(DefinitionOutline outline, long revision) =>
+        IsEstablished(outline.Document) && outline.Document.Count("spec", "versions") > 0
+            ? new(outline, revision)
+            : null;
 
     /// <summary>Reads a definition as clients get it.</summary>
     /// <returns>Null: its names are not accepted, so it is not served.</returns>
     public static CustomDefinition? Read(ResourceObject definition) =>
-        Read(definition.ToDocument(), definition.ResourceVersion);
+        Read(new DefinitionOutline(definition.Content), definition.ResourceVersion);
 
     /// <summary>Whether two states of a definition make the same kind: then watches of its objects can go on.</summary>
     public static bool IsSame(JsonObject one, JsonObject other) =>
@@ -63,7 +76,7 @@ public sealed class CustomDefinition
     private static bool IsEstablished(JsonObject document) => document.Items("status", "conditions")
         .Any(condition => condition.Text("type") == "Established" && condition.Text("status") == "True");
 
-    private ResourceDescriptor Make(JsonObject document, JsonObject version)
+    private ResourceDescriptor Make(JsonObject document, JsonObject version, VersionSchema schema)
     {
         var names = document.Object("status", "acceptedNames");
         var kind = new GroupVersionKind(document.Text("spec", "group"), version.Text("name"), names.Text("kind"));
@@ -78,7 +91,7 @@ public sealed class CustomDefinition
             kind, names.Text("plural"), names.Text("singular"), document.Text("spec", "scope") == "Namespaced",
             [.. names.Texts("shortNames")], [.. names.Texts("categories")], Verbs, parts.ToImmutable())
         {
-            Custom = new CustomKind(this, kind, version),
+            Custom = new CustomKind(this, kind, version, schema),
         };
     }
 }

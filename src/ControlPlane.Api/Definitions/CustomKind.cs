@@ -17,19 +17,17 @@ public sealed class CustomKind : ICustomKind
         SchemaCatalog.BuiltIn.Get("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta");
 
     private readonly GroupVersionKind _kind;
-    private readonly StructuralSchema _schema;
     private readonly CustomDefinition _definition;
 
-    internal CustomKind(CustomDefinition definition, GroupVersionKind kind, JsonObject version)
+    internal CustomKind(CustomDefinition definition, GroupVersionKind kind, JsonObject version, VersionSchema schema)
     {
         _definition = definition;
         _kind = kind;
-        _schema = StructuralSchema.Of(version.At("schema", "openAPIV3Schema"));
-        SchemaDocument = version.Object("schema", "openAPIV3Schema") ?? [];
+        Schema = schema;
         var columns = PrinterColumn.AllOf(version);
         Columns = [new("Name", "string", "name", 0), .. columns.Select(column => column.Head)];
         Scale = ScalePaths.Of(version);
-        Rules = new CustomRules(_schema, version, columns);
+        Rules = new CustomRules(schema, version, columns);
     }
 
     /// <summary>The custom kind of a descriptor; null for a kind of the program.</summary>
@@ -46,8 +44,7 @@ public sealed class CustomKind : ICustomKind
     /// <summary>The fields behind <c>/scale</c>. Null: the kind has no such subresource.</summary>
     public ScalePaths? Scale { get; }
 
-    /// <summary>The schema as users wrote it. Not to be changed.</summary>
-    internal JsonObject SchemaDocument { get; }
+    internal VersionSchema Schema { get; }
 
     internal KindRules Rules { get; }
 
@@ -63,17 +60,38 @@ public sealed class CustomKind : ICustomKind
         var cleaner = new DocumentCleaner(_kind, patch);
         cleaner.CleanMember(document, "metadata", Metadata);
         var pruning = new StructuralPruning();
-        pruning.PruneResource(document, _schema);
+        pruning.PruneResource(document, Schema.Structure);
+        foreach (var (embedded, path) in pruning.Embedded)
+        {
+            // Under its full path, which the cleaner puts into its messages.
+            var holder = new JsonObject { [$"{path}.metadata"] = embedded["metadata"]!.DeepClone() };
+            cleaner.CleanMember(holder, $"{path}.metadata", Metadata);
+            embedded["metadata"] = holder.GetAt(0).Value!.DeepClone();
+        }
+
+        WholeNumbers.Normalize(document);
         DocumentReader.Report(
             [.. cleaner.Unknown, .. pruning.Unknown], _kind, validation, duplicates, warnings, cleaner, sent);
     }
 
     /// <summary>Whether an object may lack fields that have a default now: it was stored before the definition
     /// changed.</summary>
-    public bool MayLackDefaults(long revision) => _schema.HasDefaults && revision < _definition.Revision;
+    public bool MayLackDefaults(long revision) => MayPredateSchema(revision) && Schema.Structure.HasDefaults;
 
-    /// <summary>Fills in the fields that a document lacks.</summary>
-    public void FillIn(JsonObject document) => StructuralDefaults.Fill(document, _schema);
+    /// <summary>Whether an object of this revision may have been stored under another schema.</summary>
+    public bool MayPredateSchema(long revision) => _definition.HasChanged && revision < _definition.Revision;
+
+    /// <summary>Removes the fields that the schema does not know, as Kubernetes does when it reads an object.</summary>
+    /// <returns>Whether there were any.</returns>
+    public bool Prune(JsonObject document)
+    {
+        var pruning = new StructuralPruning();
+        pruning.PruneResource(document, Schema.Structure);
+        return pruning.HasPruned;
+    }
+
+    /// <summary>Fills in the fields that a document lacks, up to the size limit of an object.</summary>
+    public void FillIn(JsonObject document) => _ = StructuralDefaults.TryFill(document, Schema.Structure);
 
     /// <summary>A document of any version of the kind as one of this version: by the strategy "None", only apiVersion
     /// changes, and fields that this version does not know are left out.</summary>
@@ -81,7 +99,7 @@ public sealed class CustomKind : ICustomKind
     {
         var converted = (JsonObject)document.DeepClone();
         converted["apiVersion"] = _kind.ApiVersion;
-        new StructuralPruning().PruneResource(converted, _schema);
+        Prune(converted);
         return converted;
     }
 }

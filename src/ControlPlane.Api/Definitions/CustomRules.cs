@@ -13,24 +13,19 @@ internal sealed class CustomRules : KindRules
     private static readonly string[] Blocking =
     [
         "FieldValueNotSupported", "FieldValueRequired", "FieldValueTooLong", "FieldValueTooMany",
-        "FieldValueTypeInvalid",
+        "FieldValueTypeInvalid", "FieldValueForbidden",
     ];
 
-    private readonly StructuralSchema _schema;
+    private readonly VersionSchema _schema;
     private readonly ImmutableArray<PrinterColumn> _columns;
     private readonly string? _deprecation;
 
-    // Null: the kind has no rules, which most have not.
-    private readonly RuleTree? _rules;
-
     /// <param name="version">The version's part of the definition.</param>
-    public CustomRules(StructuralSchema schema, JsonObject version, ImmutableArray<PrinterColumn> columns)
+    public CustomRules(VersionSchema schema, JsonObject version, ImmutableArray<PrinterColumn> columns)
         : base(hasStatus: version.Object("subresources", "status") is not null, hasGeneration: true)
     {
         _schema = schema;
         _columns = columns;
-        // The definition was checked when it was written.
-        _rules = new RuleReader(new()).Read(version.Object("schema", "openAPIV3Schema") ?? []);
         SelectableFields =
             [.. version.Items("selectableFields").Select(field => field.Text("jsonPath").TrimStart('.'))];
         if (version.Flag("deprecated") == true)
@@ -41,7 +36,13 @@ internal sealed class CustomRules : KindRules
 
     public override ImmutableArray<string> SelectableFields { get; }
 
-    public override void Default(JsonObject document) => StructuralDefaults.Fill(document, _schema);
+    public override void Default(JsonObject document)
+    {
+        if (StructuralDefaults.TryFill(document, _schema.Structure)) return;
+        throw ApiErrors.TooLarge($"the defaults of the schema would add more than {StructuralDefaults.AddedBytesMax}"
+            + $" bytes to \"{Excerpt.Of(document.Text("metadata", "name"), 253)}\"; use fewer elements, or smaller"
+            + " defaults");
+    }
 
     public override void PrepareForCreate(JsonObject document, in WriteContext context)
     {
@@ -60,15 +61,15 @@ internal sealed class CustomRules : KindRules
 
     public override void ValidateDefined(JsonObject document, JsonObject? existing, FieldErrors errors)
     {
-        new StructuralValidation(errors).Check(document, _schema, existing);
-        if (_rules is null) return;
+        new StructuralValidation(errors).Check(document, _schema.Structure, existing);
+        if (_schema.Rules is not { } rules) return;
         // Rules rely on types and limits. As in Kubernetes, they wait until these are right.
         if (errors.All.Any(error => Blocking.Contains(error.Reason)))
         {
             errors.Invalid("<nil>", "\"null\"", "some validation rules were not checked because the object was invalid;"
                 + " correct the existing errors to complete validation");
         }
-        else new RuleValidation(errors).Check(_rules, document, existing);
+        else new RuleValidation(errors).Check(rules, document, existing);
     }
 
     public override void Warn(JsonObject document, ICollection<string> warnings)

@@ -9,7 +9,8 @@ namespace ControlPlane.Api.Definitions;
 
 /// <summary>Reads the validation rules of a structural schema, and finds the types of its values on the way.</summary>
 /// <param name="errors">Gets what is wrong with the rules.</param>
-internal sealed class RuleReader(FieldErrors errors)
+/// <param name="isStrict">Rejects what Kubernetes rejects and version 0.1 accepted. For new definitions.</param>
+internal sealed class RuleReader(FieldErrors errors, bool isStrict = false)
 {
     private const string Keyword = "x-kubernetes-validations";
 
@@ -107,7 +108,7 @@ internal sealed class RuleReader(FieldErrors errors)
         foreach (var entry in schema.Items(Keyword))
         {
             var place = $"{path}.{Keyword}[{rules.Count}]";
-            var rule = ValidationRule.Read(entry, type, errors, place);
+            var rule = ValidationRule.Read(entry, type, errors, place, isStrict);
             rules.Add(rule);
             if (!rule.UsesOld || fixedPart is null) continue;
             errors.Invalid($"{place}.rule", Fields.Show(entry.Text("rule")),

@@ -8,13 +8,26 @@ namespace ControlPlane.Api.Definitions;
 /// <summary>Checks an object against the validation rules of its kind. One use an object.</summary>
 internal sealed class RuleValidation(FieldErrors errors)
 {
+    private const int FailureStepCount = 200;
+
     // Kubernetes's limit for all rules of one object: about a second.
     private readonly Budget _budget = new(10_000_000);
     private readonly FieldPath _path = new();
+    private (string Place, string Type) _exhaustedAt = ("<nil>", "object");
 
     /// <param name="old">The object before. Null: it is new.</param>
-    public void Check(RuleTree rules, JsonObject document, JsonObject? old) =>
+    public void Check(RuleTree rules, JsonObject document, JsonObject? old)
+    {
         Walk(rules, document, new(document, old, null));
+        if (!_budget.IsSpent || ChangesOnlyMetadata(document, old)) return;
+        errors.Invalid(_exhaustedAt.Place, $"\"{_exhaustedAt.Type}\"",
+            "validation failed due to running out of cost budget, no further validation rules will be run");
+    }
+
+    // An object that has become too costly can still lose its finalizers.
+    private static bool ChangesOnlyMetadata(JsonObject document, JsonObject? old) =>
+        old is not null && old.Count == document.Count
+        && document.All(member => member.Key == "metadata" || JsonNode.DeepEquals(member.Value, old[member.Key]));
 
     private void Walk(RuleTree tree, JsonNode value, Change change)
     {
@@ -53,7 +66,10 @@ internal sealed class RuleValidation(FieldErrors errors)
         var old = change.Old is null ? null : JsonValues.Read(change.Old, tree.Type);
         foreach (var rule in tree.Rules)
         {
+            // Also a rule that is skipped or constant costs something: there may be thousands, on every element.
+            if (!_budget.Spend(1)) return;
             if ((rule.NeedsOld && old is null) || rule.Check(self, old, _budget) is not { } problem) continue;
+            _budget.Spend(FailureStepCount + (problem.Length / 10));
             // What broke a new rule before may stay as it is; a rule about changes always holds.
             if (!rule.UsesOld && change.IsNone) continue;
             var place = (_path + rule.Place).TrimStart('.');
@@ -61,8 +77,7 @@ internal sealed class RuleValidation(FieldErrors errors)
             if (place.Length == 0) place = "<nil>";
             rule.Report(errors, place, $"\"{tree.TypeName}\"", problem);
             if (!_budget.IsSpent) continue;
-            errors.Invalid(place, $"\"{tree.TypeName}\"",
-                "validation failed due to running out of cost budget, no further validation rules will be run");
+            _exhaustedAt = (place, tree.TypeName);
             return;
         }
     }

@@ -6,25 +6,56 @@ namespace ControlPlane.Api.Definitions;
 /// <summary>Fills in what a custom object leaves out and its schema has a default for.</summary>
 internal static class StructuralDefaults
 {
+    /// <summary>The limit of a stored object. A default inside a list is added once per element, so a small object
+    /// could otherwise grow to gigabytes before it is rejected.</summary>
+    public const int AddedBytesMax = 1536 * 1024;
+
     /// <summary>Idempotent. A null where the schema allows none counts as left out.</summary>
-    public static void Fill(JsonNode? node, StructuralSchema schema)
+    /// <returns>False if it stopped at <see cref="AddedBytesMax"/>, with only some defaults applied.</returns>
+    public static bool TryFill(JsonNode? node, StructuralSchema schema) => Fill(node, schema, new(AddedBytesMax));
+
+    private static bool Fill(JsonNode? node, StructuralSchema schema, Budget bytes)
     {
         if (node is JsonArray items && schema.Items is { } element)
         {
-            foreach (var item in items) Fill(item, element);
+            for (var i = 0; i < items.Count; i++)
+            {
+                if (items[i] is null && element is { IsNullable: false, Default: { } value })
+                {
+                    if (!bytes.Spend(element.DefaultSize)) return false;
+                    items[i] = value.DeepClone();
+                }
+
+                if (!Fill(items[i], element, bytes)) return false;
+            }
         }
 
-        if (node is not JsonObject members) return;
+        if (node is not JsonObject members) return true;
         members.RemoveAll((name, value) =>
-            value is null && (schema.Fields.GetValueOrDefault(name) ?? schema.Others) is { IsNullable: false });
+            value is null && FieldOf(schema, name) is { IsNullable: false, Default: null });
         foreach (var name in schema.Defaulted)
         {
-            if (!members.ContainsKey(name)) members[name] = schema.Fields[name].Default!.DeepClone();
+            if (members.ContainsKey(name)) continue;
+            if (!bytes.Spend(name.Length + "\"\":,".Length + schema.Fields[name].DefaultSize)) return false;
+            members[name] = schema.Fields[name].Default!.DeepClone();
         }
 
-        foreach (var (name, value) in members)
+        for (var i = 0; i < members.Count; i++)
         {
-            if ((schema.Fields.GetValueOrDefault(name) ?? schema.Others) is { } field) Fill(value, field);
+            var (name, member) = members.GetAt(i);
+            if (FieldOf(schema, name) is not { } field) continue;
+            if (member is null && field is { IsNullable: false, Default: { } value })
+            {
+                if (!bytes.Spend(field.DefaultSize)) return false;
+                members[name] = member = value.DeepClone();
+            }
+
+            if (!Fill(member, field, bytes)) return false;
         }
+
+        return true;
     }
+
+    private static StructuralSchema? FieldOf(StructuralSchema schema, string name) =>
+        schema.Fields.GetValueOrDefault(name) ?? schema.Others;
 }

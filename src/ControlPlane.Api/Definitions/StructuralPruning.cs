@@ -7,14 +7,26 @@ namespace ControlPlane.Api.Definitions;
 /// <summary>Removes the fields of a custom object that its schema does not know. One use a document.</summary>
 internal sealed class StructuralPruning
 {
+    // The search for a similar name compares with every field.
+    private const int SuggestedAmongMax = 200;
+
     private readonly FieldPath _path = new();
 
     /// <summary>The fields that were removed, in document order; the first 100.</summary>
     public List<UnknownField> Unknown { get; } = [];
 
+    /// <summary>The embedded resources that have metadata, with their paths.</summary>
+    public List<(JsonObject Resource, string Path)> Embedded { get; } = [];
+
+    /// <summary>Whether any field was removed.</summary>
+    public bool HasPruned { get; private set; }
+
     /// <summary>Prunes an object of the API: apiVersion, kind and metadata stay as they are.</summary>
     public void PruneResource(JsonObject document, StructuralSchema schema) =>
         Prune(document, schema, isResource: true);
+
+    /// <summary>Prunes any value, such as a default.</summary>
+    public void Prune(JsonNode? node, StructuralSchema schema) => Prune(node, schema, schema.IsResource);
 
     private void Prune(JsonNode? node, StructuralSchema schema, bool isResource)
     {
@@ -29,6 +41,7 @@ internal sealed class StructuralPruning
         }
 
         if (node is not JsonObject members) return;
+        if (isResource && _path.Depth > 0 && members["metadata"] is not null) Embedded.Add((members, _path.ToString()));
         var isPruned = false;
         foreach (var (name, value) in members)
         {
@@ -40,10 +53,11 @@ internal sealed class StructuralPruning
             }
             else if (!schema.KeepsUnknown)
             {
-                isPruned = true;
+                HasPruned = isPruned = true;
                 if (Unknown.Count < DocumentReader.ComplaintCountMax)
                 {
-                    Unknown.Add(new(_path.ToString(), Nearest.To(name, schema.Fields.Keys)));
+                    var nearest = schema.Fields.Count > SuggestedAmongMax ? null : Nearest.To(name, schema.Fields.Keys);
+                    Unknown.Add(new(_path.ToString(), nearest));
                 }
             }
 

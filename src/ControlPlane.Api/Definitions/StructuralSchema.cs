@@ -1,8 +1,10 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
+using System.Globalization;
+using System.Text.Json;
 using System.Text.Json.Nodes;
-using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Patterns;
 
 namespace ControlPlane.Api.Definitions;
 
@@ -10,10 +12,6 @@ namespace ControlPlane.Api.Definitions;
 /// The definition was checked when it was written, so what is malformed here is only left out.</summary>
 internal sealed class StructuralSchema
 {
-    // Patterns come from users. This engine takes time in proportion to the text, whatever the pattern, and takes the
-    // patterns that Kubernetes takes.
-    private const RegexOptions PatternOptions = RegexOptions.NonBacktracking | RegexOptions.CultureInvariant;
-
     /// <summary><c>object</c>, <c>array</c>, <c>string</c>, <c>integer</c>, <c>number</c>, <c>boolean</c>; "" for any
     /// value.</summary>
     public string Type { get; private init; } = "";
@@ -40,6 +38,9 @@ internal sealed class StructuralSchema
     /// <summary>The value for a field that is left out. Copied before it is used.</summary>
     public JsonNode? Default { get; private init; }
 
+    /// <summary>The length of <see cref="Default"/> as JSON.</summary>
+    public int DefaultSize { get; private init; }
+
     /// <summary>The fields that have a default, in the order of the schema.</summary>
     public ImmutableArray<string> Defaulted { get; private init; } = [];
 
@@ -48,11 +49,14 @@ internal sealed class StructuralSchema
 
     public ImmutableArray<string> Required { get; private init; } = [];
 
-    public Regex? Pattern { get; private init; }
+    public Pattern? Pattern { get; private init; }
 
     public string Format { get; private init; } = "";
 
     public ImmutableArray<JsonNode?> Enumeration { get; private init; } = [];
+
+    /// <summary>The length of <see cref="Enumeration"/> as JSON.</summary>
+    public int EnumerationSize { get; private init; }
 
     /// <summary><c>set</c> or <c>map</c> for lists whose elements differ; else "".</summary>
     public string ListType { get; private init; } = "";
@@ -107,14 +111,16 @@ internal sealed class StructuralSchema
             Others = others,
             Items = items,
             Default = schema.At("default")?.DeepClone(),
+            DefaultSize = schema.At("default")?.ToJsonString().Length ?? 0,
             Defaulted = [.. (schema.Object("properties") ?? []).Select(field => field.Key)
                 .Where(name => fields[name].Default is not null)],
             HasDefaults = fields.Values.Append(others).Append(items)
                 .Any(inner => inner is { HasDefaults: true } or { Default: not null }),
             Required = [.. schema.Texts("required")],
-            Pattern = PatternOf(schema.Text("pattern")),
+            Pattern = schema.Text("pattern") is { Length: > 0 } pattern ? Pattern.ParseStored(pattern) : null,
             Format = schema.Text("format"),
             Enumeration = [.. (schema.At("enum") as JsonArray ?? []).Select(value => value?.DeepClone())],
+            EnumerationSize = schema.At("enum")?.ToJsonString().Length ?? 0,
             ListType = schema.Text("x-kubernetes-list-type"),
             ListMapKeys = [.. schema.Texts("x-kubernetes-list-map-keys")],
             AllOf = [.. schema.Items("allOf").Select(Of)],
@@ -131,24 +137,10 @@ internal sealed class StructuralSchema
     /// <summary>Any value, kept as it is.</summary>
     public static StructuralSchema Anything { get; } = new() { KeepsUnknown = true, IsNullable = true };
 
-    /// <summary>A pattern, compiled; null for "" and for one that cannot be read.</summary>
-    public static Regex? PatternOf(string pattern)
-    {
-        try
-        {
-            return pattern.Length == 0 ? null : new Regex(pattern, PatternOptions);
-        }
-        catch (Exception exception) when (exception is ArgumentException or NotSupportedException)
-        {
-            // Refused where definitions are checked.
-            return null;
-        }
-    }
-
     /// <summary>A number of JSON, fractions included; null for anything else.</summary>
     public static double? NumberOf(JsonNode? node) =>
-        node is JsonValue value && value.GetValueKind() == System.Text.Json.JsonValueKind.Number
-            && double.TryParse(value.ToJsonString(), System.Globalization.CultureInfo.InvariantCulture, out var number)
-            ? number
-            : null;
+        node is not JsonValue value || value.GetValueKind() != JsonValueKind.Number ? null
+        : value.TryGetValue(out double number)
+            || double.TryParse(value.ToJsonString(), CultureInfo.InvariantCulture, out number) ? number
+        : null;
 }

@@ -1,43 +1,99 @@
 using System.Collections.Immutable;
 using System.Globalization;
+using System.Runtime.InteropServices;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Expressions;
+using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Definitions;
 
-/// <summary>Checks a value of a custom object against its schema, in a real server's words.</summary>
+/// <summary>Checks a value of a custom object against its schema, in a real server's words. The work can grow with the
+/// size of the schema times the size of the value, so every keyword is charged to a budget.</summary>
 internal sealed class StructuralValidation
 {
+    /// <summary>The budget of one object: about a second. The largest objects of ordinary schemas need a tenth.
+    /// </summary>
+    public const long StepCountMax = 5_000_000;
+
+    // Formatting the path and the message, and looking for an equal error.
+    private const int ErrorStepCount = 200;
+
     private readonly FieldErrors _errors;
     private readonly string _root;
     private readonly FieldPath _path = new();
+    private readonly Budget _budget;
+
+    // Inside anyOf, oneOf or not, where only the verdict counts and the first failure decides it.
+    private bool _isProbing;
+    private bool _hasProbeFailed;
 
     /// <param name="errors">Gets what is wrong.</param>
     /// <param name="root">The place of the value that is checked. "": it is the whole object.</param>
-    public StructuralValidation(FieldErrors errors, string root = "")
+    /// <param name="budget">Shared with other checks. Null: one of its own.</param>
+    public StructuralValidation(FieldErrors errors, string root = "", Budget? budget = null)
     {
         _errors = errors;
         _root = root;
+        _budget = budget ?? new(StepCountMax);
     }
 
     private string Place => _root.Length == 0 ? _path.ToString()
         : _path.Depth == 0 ? _root
         : $"{_root}.{_path}";
 
-    /// <summary>Whether a value fits; says nothing of what is wrong with it.</summary>
-    public static bool Fits(JsonNode? value, StructuralSchema schema)
-    {
-        var errors = new FieldErrors();
-        new StructuralValidation(errors).Check(value, schema);
-        return !errors.Any;
-    }
+    private bool IsOver => _budget.IsSpent || _hasProbeFailed;
 
     /// <param name="old">The value before. What is as it was is right, whatever the schema says now: else an object
     /// could not be changed at all, nor deleted, once its schema is stricter. Null: the value is new.</param>
     public void Check(JsonNode? value, StructuralSchema schema, JsonNode? old = null)
     {
+        Visit(value, schema, old);
+        if (!_budget.IsSpent) return;
+        _errors.Forbidden(_root.Length == 0 ? "<nil>" : _root, "validation against the schema exceeded its cost budget;"
+            + " make the object smaller, or use fewer allOf, anyOf, oneOf, enum and pattern keywords in lists");
+    }
+
+    /// <summary>Notes a failure.</summary>
+    /// <returns>Whether the caller is to report it.</returns>
+    private bool Fail()
+    {
+        _hasProbeFailed = _isProbing;
+        return !_isProbing && _budget.Spend(ErrorStepCount);
+    }
+
+    private bool Fits(JsonNode? value, StructuralSchema schema)
+    {
+        if (IsOver) return false;
+        var wasProbing = _isProbing;
+        _isProbing = true;
+        Visit(value, schema, null);
+        var fits = !_hasProbeFailed;
+        (_isProbing, _hasProbeFailed) = (wasProbing, false);
+        return fits;
+    }
+
+    private string Show(JsonNode? value)
+    {
+        var shown = Fields.Show(value);
+        _budget.Spend(shown.Length);
+        return shown;
+    }
+
+    private static int SizeOf(JsonNode? value) => value switch
+    {
+        JsonObject members => members.Count,
+        JsonArray items => items.Count,
+        JsonValue scalar when scalar.TryGetValue(out JsonElement raw) => JsonMarshal.GetRawUtf8Value(raw).Length / 32,
+        JsonValue scalar when scalar.TryGetValue(out string? text) => text.Length / 32,
+        _ => 0,
+    };
+
+    private void Visit(JsonNode? value, StructuralSchema schema, JsonNode? old)
+    {
+        if (IsOver || !_budget.Spend(1 + SizeOf(value))) return;
         if (old is not null && JsonNode.DeepEquals(value, old)) return;
         if (value is null && schema.IsNullable) return;
         if (!HasType(value, schema)) return;
@@ -63,6 +119,7 @@ internal sealed class StructuralValidation
 
     private bool HasType(JsonNode? value, StructuralSchema schema)
     {
+        if (schema is { Type: "", IsIntOrString: false }) return true;
         var given = TypeOf(value);
         if (schema.IsIntOrString)
         {
@@ -71,17 +128,16 @@ internal sealed class StructuralValidation
             return false;
         }
 
-        if (schema.Type.Length == 0 || schema.Type == given || (schema.Type == "number" && given == "integer"))
-        {
-            return true;
-        }
-
+        if (schema.Type == given || (schema.Type == "number" && given == "integer")) return true;
         Type(schema.Type, given);
         return false;
     }
 
-    private void Type(string wanted, string given) => _errors.TypeInvalid(
-        Place, $"\"{given}\"", $"{Place} in body must be of type {wanted}: \"{given}\"");
+    private void Type(string wanted, string given)
+    {
+        if (!Fail()) return;
+        _errors.TypeInvalid(Place, $"\"{given}\"", $"{Place} in body must be of type {wanted}: \"{given}\"");
+    }
 
     private static string TypeOf(JsonNode? value) => value switch
     {
@@ -91,7 +147,7 @@ internal sealed class StructuralValidation
         _ => value.GetValueKind() switch
         {
             JsonValueKind.String => "string",
-            JsonValueKind.Number => StructuralSchema.NumberOf(value) is { } number && double.IsInteger(number)
+            JsonValueKind.Number => JsonNumbers.TryRead(value, out _) || WholeNumbers.TryRead(value, out _)
                 ? "integer"
                 : "number",
             _ => "boolean",
@@ -101,17 +157,20 @@ internal sealed class StructuralValidation
     private void CheckEnumeration(JsonNode? value, StructuralSchema schema)
     {
         if (schema.Enumeration.IsEmpty) return;
+        var stepCount = ((long)schema.Enumeration.Length * (1 + SizeOf(value))) + (schema.EnumerationSize / 32);
+        if (!_budget.Spend(stepCount)) return;
         foreach (var allowed in schema.Enumeration)
         {
             if (JsonNode.DeepEquals(allowed, value)) return;
         }
 
+        if (!Fail() || !_budget.Spend(schema.EnumerationSize)) return;
         _errors.NotSupported(Place, Words(value), [.. schema.Enumeration.Select(Words)]);
     }
 
-    private static string Words(JsonNode? value) => value?.GetValueKind() == JsonValueKind.String
+    private string Words(JsonNode? value) => value?.GetValueKind() == JsonValueKind.String
         ? value.GetValue<string>()
-        : Fields.Show(value);
+        : Show(value);
 
     private void CheckObject(JsonObject members, StructuralSchema schema, JsonObject? old)
     {
@@ -120,14 +179,15 @@ internal sealed class StructuralValidation
             Says(members, $"should have at least {Number(min)} properties");
         }
 
-        if (schema.Limits.TryGetValue("maxProperties", out var max) && members.Count > max)
+        if (schema.Limits.TryGetValue("maxProperties", out var max) && members.Count > max && Fail())
         {
             _errors.TooMany(Place, members.Count, (int)Math.Min(max, int.MaxValue));
         }
 
         foreach (var name in schema.Required)
         {
-            if (members.ContainsKey(name)) continue;
+            if (IsOver || !_budget.Spend(1 + (name.Length / 32))) return;
+            if (members.ContainsKey(name) || !Fail()) continue;
             _path.Push(name);
             _errors.Required(Place);
             _path.Pop();
@@ -135,23 +195,49 @@ internal sealed class StructuralValidation
 
         foreach (var (name, value) in members)
         {
+            if (IsOver || !_budget.Spend(name.Length / 32)) return;
             if ((schema.Fields.GetValueOrDefault(name) ?? schema.Others) is not { } field) continue;
             _path.Push(name);
-            Check(value, field, old?[name]);
+            Visit(value, field, old?[name]);
             _path.Pop();
         }
 
-        if (schema.IsResource) CheckEnvelope(members);
+        if (schema.IsResource && !_isProbing) CheckEnvelope(members);
     }
 
     private void CheckEnvelope(JsonObject embedded)
     {
-        foreach (var name in (ReadOnlySpan<string>)["apiVersion", "kind"])
+        if (!_budget.Spend(ErrorStepCount / 4)) return;
+        var prefix = Place;
+        var (apiVersion, kind) = (embedded.Text("apiVersion"), embedded.Text("kind"));
+        if (apiVersion.Length == 0) _errors.Required($"{prefix}.apiVersion", "must not be empty");
+        else if (apiVersion.AsSpan().Count('/') > 1)
         {
-            _path.Push(name);
-            if (embedded.Text(name).Length == 0) _errors.Required(Place, "must not be empty");
-            _path.Pop();
+            Invalid("apiVersion", apiVersion, $"unexpected GroupVersion string: {Excerpt.Of(apiVersion, 60)}");
         }
+
+        if (kind.Length == 0) _errors.Required($"{prefix}.kind", "must not be empty");
+        else if (ObjectNames.Dns1035LabelProblem(kind.ToLowerInvariant()) is { } problem)
+        {
+            Invalid("kind", kind, $"may have mixed case, but should otherwise match: {problem}");
+        }
+
+        if (embedded.Object("metadata") is not { } metadata) return;
+        CheckName("name", ObjectNames.PathSegmentProblem);
+        CheckName("generateName", name => ObjectNames.PathSegmentProblem(name + "a"));
+        CheckName("namespace", ObjectNames.Dns1123LabelProblem);
+        MetadataValidation.ValidateLabels(metadata.Object("labels"), $"{prefix}.metadata.labels", _errors);
+        MetadataValidation.ValidateAnnotations(
+            metadata.Object("annotations"), $"{prefix}.metadata.annotations", _errors);
+
+        void CheckName(string field, Func<string, string?> problemOf)
+        {
+            if (metadata.Text(field) is not { Length: > 0 } name || problemOf(name) is not { } problem) return;
+            Invalid($"metadata.{field}", name, problem);
+        }
+
+        void Invalid(string field, string value, string problem) =>
+            _errors.Invalid($"{prefix}.{field}", Show(value), problem);
     }
 
     private void CheckArray(JsonArray items, StructuralSchema schema, JsonNode? old)
@@ -161,19 +247,21 @@ internal sealed class StructuralValidation
             Says(items, $"should have at least {Number(min)} items");
         }
 
-        if (schema.Limits.TryGetValue("maxItems", out var max) && items.Count > max)
+        if (schema.Limits.TryGetValue("maxItems", out var max) && items.Count > max && Fail())
         {
             _errors.TooMany(Place, items.Count, (int)Math.Min(max, int.MaxValue));
         }
 
+        if (!_budget.Spend(10L * schema.ListMapKeys.Length * (items.Count + SizeOf(old)))) return;
         var before = ByKey(old, schema.ListMapKeys);
         var seen = new HashSet<string>(StringComparer.Ordinal);
-        for (var i = 0; i < items.Count; i++)
+        for (var i = 0; i < items.Count && !IsOver; i++)
         {
             _path.Push(i);
             var key = KeyOf(items[i], schema);
-            if (schema.Items is { } element) Check(items[i], element, before.GetValueOrDefault(key ?? ""));
-            if (key is not null && !seen.Add(key)) _errors.Duplicate(Place, key);
+            if (key is not null) _budget.Spend(5 + (key.Length / 4));
+            if (schema.Items is { } element) Visit(items[i], element, before.GetValueOrDefault(key ?? ""));
+            if (key is not null && !seen.Add(key) && Fail()) _errors.Duplicate(Place, key);
             _path.Pop();
         }
     }
@@ -200,30 +288,42 @@ internal sealed class StructuralValidation
 
     private void CheckText(string text, StructuralSchema schema)
     {
-        var length = text.EnumerateRunes().Count();
+        var length = text.Length;
+        if (schema.Limits.Count > 0)
+        {
+            foreach (var letter in text) length -= char.IsLowSurrogate(letter) ? 1 : 0;
+        }
+
         if (schema.Limits.TryGetValue("minLength", out var min) && length < min)
         {
             Says(text, $"should be at least {Number(min)} chars long");
         }
 
-        if (schema.Limits.TryGetValue("maxLength", out var max) && length > max)
+        if (schema.Limits.TryGetValue("maxLength", out var max) && length > max && Fail())
         {
             _errors.TooLong(Place, (int)Math.Min(max, int.MaxValue));
         }
 
-        if (schema.Pattern is { } pattern && !pattern.IsMatch(text)) Says(text, $"should match '{pattern}'");
-        if (!TextFormats.Fits(text, schema.Format))
+        if (schema.Pattern is { } pattern && !pattern.IsMatch(text, _budget) && Fail())
         {
-            _errors.TypeInvalid(Place, Fields.Show(text),
-                $"{Place} in body must be of type {schema.Format}: {Fields.Show(text)}");
+            _budget.Spend(pattern.ToString().Length);
+            _errors.Invalid(Place, Show(text), $"{Place} in body should match '{pattern}'");
+        }
+
+        if (schema.Format.Length == 0 || !_budget.Spend(10 + (text.Length / 2))) return;
+        if (!TextFormats.Fits(text, schema.Format) && Fail())
+        {
+            _errors.TypeInvalid(Place, Show(text), $"{Place} in body must be of type {schema.Format}: {Show(text)}");
         }
     }
 
     private void CheckNumber(JsonValue value, StructuralSchema schema)
     {
+        if (schema.Limits.Count == 0) return;
         var number = StructuralSchema.NumberOf(value)!.Value;
+        long? whole = JsonNumbers.TryRead(value, out var exact) ? exact : null;
         if (schema.Limits.TryGetValue("minimum", out var min)
-            && (schema.ExcludesMinimum ? number <= min : number < min))
+            && (schema.ExcludesMinimum ? CompareTo(min) <= 0 : CompareTo(min) < 0))
         {
             Says(value, schema.ExcludesMinimum
                 ? $"should be greater than {Number(min)}"
@@ -231,49 +331,70 @@ internal sealed class StructuralValidation
         }
 
         if (schema.Limits.TryGetValue("maximum", out var max)
-            && (schema.ExcludesMaximum ? number >= max : number > max))
+            && (schema.ExcludesMaximum ? CompareTo(max) >= 0 : CompareTo(max) > 0))
         {
             Says(value, schema.ExcludesMaximum
                 ? $"should be less than {Number(max)}"
                 : $"should be less than or equal to {Number(max)}");
         }
 
-        if (schema.Limits.TryGetValue("multipleOf", out var factor) && factor > 0
-            && !double.IsInteger(number / factor))
+        if (schema.Limits.TryGetValue("multipleOf", out var factor) && factor > 0 && !IsMultipleOf(factor))
         {
             Says(value, $"should be a multiple of {Number(factor)}");
         }
 
-        if (schema.Format == "int32" && number is < int.MinValue or > int.MaxValue)
-        {
-            Says(value, "must be of type int32: use a number from -2147483648 to 2147483647");
-        }
+        // A double cannot tell large integers apart.
+        int CompareTo(double limit) => whole is { } integer && double.IsInteger(limit)
+            ? ((Int128)integer).CompareTo(Int128.CreateSaturating(limit))
+            : number.CompareTo(limit);
+
+        // 0.3 / 0.1 is not 3 in binary.
+        bool IsMultipleOf(double step) => whole is { } integer && double.IsInteger(step)
+            ? integer % Int128.CreateSaturating(step) == 0
+            : Math.Abs((number / step) - Math.Round(number / step)) <= 1e-9 * Math.Abs(number / step);
     }
 
     private void CheckAlternatives(JsonNode? value, StructuralSchema schema)
     {
-        foreach (var also in schema.AllOf) Check(value, also);
-        if (!schema.AnyOf.IsEmpty && !schema.AnyOf.Any(one => Fits(value, one)))
+        foreach (var also in schema.AllOf)
         {
-            _errors.Invalid(Place, Fields.Show(value), $"\"{Place}\" must validate at least one schema (anyOf)");
+            if (IsOver) return;
+            Visit(value, also, null);
         }
 
-        var fitting = schema.OneOf.Count(one => Fits(value, one));
-        if (!schema.OneOf.IsEmpty && fitting != 1)
+        if (IsOver || (schema is { AnyOf.IsEmpty: true, OneOf.IsEmpty: true, Not: null })) return;
+        if (!schema.AnyOf.IsEmpty && CountFitting(value, schema.AnyOf, enough: 1) == 0 && Fail())
+        {
+            _errors.Invalid(Place, Show(value), $"\"{Place}\" must validate at least one schema (anyOf)");
+        }
+
+        if (!schema.OneOf.IsEmpty && CountFitting(value, schema.OneOf, int.MaxValue) is not 1 and var fitting && Fail())
         {
             var found = fitting == 0 ? "Found none valid" : $"Found {fitting} valid alternatives";
-            _errors.Invalid(Place, Fields.Show(value),
-                $"\"{Place}\" must validate one and only one schema (oneOf). {found}");
+            _errors.Invalid(Place, Show(value), $"\"{Place}\" must validate one and only one schema (oneOf). {found}");
         }
 
-        if (schema.Not is { } excluded && Fits(value, excluded))
+        if (schema.Not is { } excluded && Fits(value, excluded) && Fail())
         {
-            _errors.Invalid(Place, Fields.Show(value), $"\"{Place}\" must not validate the schema (not)");
+            _errors.Invalid(Place, Show(value), $"\"{Place}\" must not validate the schema (not)");
         }
     }
 
-    private void Says(JsonNode value, string problem) =>
-        _errors.Invalid(Place, Fields.Show(value), $"{Place} in body {problem}");
+    private int CountFitting(JsonNode? value, ImmutableArray<StructuralSchema> alternatives, int enough)
+    {
+        var count = 0;
+        for (var i = 0; i < alternatives.Length && count < enough && !IsOver; i++)
+        {
+            if (Fits(value, alternatives[i])) count++;
+        }
+
+        return count;
+    }
+
+    private void Says(JsonNode value, string problem)
+    {
+        if (Fail()) _errors.Invalid(Place, Show(value), $"{Place} in body {problem}");
+    }
 
     private static string Number(double number) => number.ToString(CultureInfo.InvariantCulture);
 }

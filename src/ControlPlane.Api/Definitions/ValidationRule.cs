@@ -21,7 +21,7 @@ internal sealed class ValidationRule
     private readonly Expression? _messageExpression;
     private readonly bool _isOldOptional;
 
-    private ValidationRule(JsonObject entry, CelType type, FieldErrors errors, string path)
+    private ValidationRule(JsonObject entry, CelType type, FieldErrors errors, string path, bool isStrict)
     {
         _text = entry.Text("rule").Trim();
         _message = entry.Text("message").Trim();
@@ -30,10 +30,11 @@ internal sealed class ValidationRule
         var old = _isOldOptional ? CelType.Optional(type) : type;
         (string, CelType)[] variables = [("self", type), ("oldSelf", old)];
         if (_text.Length == 0) errors.Required($"{path}.rule", "rule is not specified");
-        else _rule = Compile(entry, "rule", CelType.Bool, variables, errors, path);
+        else _rule = Compile(entry, "rule", CelType.Bool, variables, errors, path, isStrict);
         if (entry.Text("messageExpression").Length > 0)
         {
-            _messageExpression = Compile(entry, "messageExpression", CelType.String, variables, errors, path);
+            _messageExpression =
+                Compile(entry, "messageExpression", CelType.String, variables, errors, path, isStrict);
         }
 
         UsesOld = _rule?.Used.Contains("oldSelf") == true || _messageExpression?.Used.Contains("oldSelf") == true;
@@ -54,7 +55,7 @@ internal sealed class ValidationRule
     /// <param name="type">The type of the value that it is about.</param>
     /// <param name="errors">Gets what is wrong with it.</param>
     /// <param name="path">Its place in the definition.</param>
-    public static ValidationRule Read(JsonObject entry, CelType type, FieldErrors errors, string path)
+    public static ValidationRule Read(JsonObject entry, CelType type, FieldErrors errors, string path, bool isStrict)
     {
         CheckText(entry, "message", errors, path);
         CheckText(entry, "fieldPath", errors, path);
@@ -69,7 +70,7 @@ internal sealed class ValidationRule
             errors.NotSupported($"{path}.reason", reason, Reasons);
         }
 
-        return new(entry, type, errors, path);
+        return new(entry, type, errors, path, isStrict);
     }
 
     /// <summary>Checks a value.</summary>
@@ -151,10 +152,10 @@ internal sealed class ValidationRule
     }
 
     private static Expression? Compile(JsonObject entry, string name, CelType wanted,
-        (string Name, CelType Type)[] variables, FieldErrors errors, string path)
+        (string Name, CelType Type)[] variables, FieldErrors errors, string path, bool isStrict)
     {
         var text = entry.Text(name).Trim();
-        var expression = Expression.Compile(text, variables, out var fault);
+        var expression = Expression.Compile(text, variables, out var fault, isStrict);
         if (expression is null)
         {
             errors.Invalid($"{path}.{name}", Fields.Show(text),

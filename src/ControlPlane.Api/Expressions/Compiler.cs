@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Patterns;
 
 namespace ControlPlane.Api.Expressions;
 
@@ -7,8 +8,13 @@ namespace ControlPlane.Api.Expressions;
 internal sealed class Compiler
 {
     private readonly List<(string Name, CelType Type)> _variables;
+    private readonly bool _isStrict;
 
-    public Compiler(IEnumerable<(string Name, CelType Type)> variables) => _variables = [.. variables];
+    // Inside the arguments of format(), whose lists may mix types.
+    private bool _isFormatting;
+
+    public Compiler(IEnumerable<(string Name, CelType Type)> variables, bool isStrict) =>
+        (_variables, _isStrict) = ([.. variables], isStrict);
 
     /// <summary>The first mistake; null: there is none.</summary>
     public Fault? Fault { get; private set; }
@@ -62,6 +68,8 @@ internal sealed class Compiler
         "optional_type" => CelType.Optional(CelType.Dyn),
         "google.protobuf.Timestamp" => CelType.Of(CelKind.Timestamp),
         "google.protobuf.Duration" => CelType.Of(CelKind.Duration),
+        "net.IP" => CelType.Of(CelKind.Ip),
+        "net.CIDR" => CelType.Of(CelKind.Cidr),
         "duration" or "timestamp" or "dyn" or "quantity" or "ip" or "cidr" or "url" or "format" or "semver" => null,
         _ => CelType.Named(name),
     };
@@ -113,6 +121,7 @@ internal sealed class Compiler
     {
         if (CompileAll(list.Items) is not { } items) return null;
         var types = items.Select((item, index) => list.Optional.Contains(index) ? Inner(item.Type) : item.Type);
+        if (!IsHomogeneous(list, types)) return null;
         return new(Codes.List([.. items.Select(item => item.Code)], list.Optional), CelType.List(OneOf(types)));
     }
 
@@ -122,8 +131,22 @@ internal sealed class Compiler
         var keys = parts.Where((_, index) => index % 2 == 0).Select(part => part.Type);
         var values = parts.Where((_, index) => index % 2 == 1)
             .Select((part, index) => map.Optional.Contains(index) ? Inner(part.Type) : part.Type);
+        if (!IsHomogeneous(map, keys) || !IsHomogeneous(map, values)) return null;
         return new(Codes.Map([.. parts.Select(part => part.Code)], map.Optional),
             CelType.Map(OneOf(keys), OneOf(values)));
+    }
+
+    private bool IsHomogeneous(Syntax literal, IEnumerable<CelType> types)
+    {
+        if (!_isStrict || _isFormatting) return true;
+        foreach (var (first, other) in types.Zip(types.Skip(1)))
+        {
+            if (first.Kind == other.Kind && first.Takes(other, [])) continue;
+            Fail(literal, $"expected type '{first}' but found '{other}': wrap each element in dyn() to mix types");
+            return false;
+        }
+
+        return true;
     }
 
     private static CelType Inner(CelType type) => type.Kind == CelKind.Optional ? type.Element : CelType.Dyn;
@@ -170,9 +193,11 @@ internal sealed class Compiler
                 + (near is null ? ": there is no such function" : $": did you mean '{near}'?"));
         }
 
-        return CompileAll(isMethod ? [call.On!, .. call.Arguments] : call.Arguments) is { } arguments
-            ? Choose(call, functions, arguments)
-            : null;
+        var wasFormatting = _isFormatting;
+        _isFormatting |= call.Name == "format";
+        var arguments = CompileAll(isMethod ? [call.On!, .. call.Arguments] : call.Arguments);
+        _isFormatting = wasFormatting;
+        return arguments is { } compiled ? Choose(call, functions, compiled) : null;
     }
 
     private Typed? Choose(CallSyntax call, ImmutableArray<Function> functions, ImmutableArray<Typed> arguments)
@@ -183,6 +208,7 @@ internal sealed class Compiler
         {
             var bound = new Dictionary<string, CelType>();
             if (function.Parameters.Length != arguments.Length
+                || (function.IsForDynOnly && arguments[^1].Type.Kind != CelKind.Dyn)
                 || !function.Parameters.Zip(arguments).All(pair => pair.First.Takes(pair.Second.Type, bound)))
             {
                 continue;
@@ -201,6 +227,19 @@ internal sealed class Compiler
                 + (functions.Length > 4 ? " …" : ""));
         }
 
+        if (_isStrict && fitting.All(function => function.Replacement is not null))
+        {
+            return Fail(call, $"Kubernetes has no function {fitting[0].Signature}: {fitting[0].Replacement}");
+        }
+
+        if (_isStrict && call is { On: null, Arguments: [LiteralSyntax { Value: string text }] }
+            && ((call.Name == "duration" && !TextOfTime.TryReadDuration(text, out _))
+                || (call.Name == "timestamp" && !Timestamps.TryParse(text, out _))))
+        {
+            return Fail(call, $"invalid {call.Name} argument: write it as in duration('1h30m') or"
+                + " timestamp('2026-01-02T03:04:05Z')");
+        }
+
         var codes = arguments.Select(argument => argument.Code).ToArray();
         return TryPrepare(call, fitting[0], codes) ? new(Codes.Call(fitting.ToImmutable(), [.. codes]), result) : null;
     }
@@ -215,10 +254,12 @@ internal sealed class Compiler
             return true;
         }
 
-        if (PatternFunctions.Compile(text) is not { } pattern)
+        var problem = $"longer than {PatternFunctions.LengthMax} characters";
+        if (text.Length > PatternFunctions.LengthMax
+            || (_isStrict ? Pattern.Parse(text, out problem) : Pattern.ParseStored(text)) is not { } pattern)
         {
-            Fail(literal, $"invalid matches argument: use a regular expression in RE2's syntax, of at most"
-                + $" {PatternFunctions.LengthMax} letters");
+            Fail(literal, "invalid matches argument: use a regular expression in RE2's syntax"
+                + (_isStrict ? $" ({problem})" : ""));
             return false;
         }
 
@@ -241,6 +282,12 @@ internal sealed class Compiler
     private Typed? CompileCondition(CallSyntax call)
     {
         if (CompileAll(call.Arguments) is not [var condition, var yes, var no]) return null;
+        if (_isStrict && !yes.Type.Takes(no.Type, []) && !no.Type.Takes(yes.Type, []))
+        {
+            return Fail(call, $"found no matching overload for '_?_:_' applied to '({condition.Type}, {yes.Type},"
+                + $" {no.Type})': both branches must have one type");
+        }
+
         return condition.Type.Kind is CelKind.Bool or CelKind.Dyn
             ? new(Codes.Condition(condition.Code, yes.Code, no.Code), yes.Type.Or(no.Type))
             : Fail(call, $"expected type 'bool' but found '{condition.Type}'");
@@ -262,7 +309,8 @@ internal sealed class Compiler
     {
         _ when call.On is null => false,
         ("all" or "exists" or "exists_one" or "existsOne", 2 or 3) => true,
-        ("map", 2 or 3) or ("filter", 2) or ("transformList" or "transformMap", 3 or 4) => true,
+        ("map", 2 or 3) or ("filter", 2) => true,
+        ("transformList" or "transformMap" or "transformMapEntry", 3 or 4) => true,
         ("optMap" or "optFlatMap", 2) => true,
         _ => false,
     };
@@ -288,7 +336,7 @@ internal sealed class Compiler
         _variables.RemoveRange(slot, nameCount);
         if (body is not { } parts) return null;
         if (call.Name is "optMap" or "optFlatMap") return CompileOptional(call, range, parts[0], slot);
-        var isTransform = call.Name is "map" or "transformList" or "transformMap";
+        var isTransform = call.Name is "map" or "transformList" or "transformMap" or "transformMapEntry";
         var test = isTransform && parts.Length == 1 ? null : parts[0];
         if (test is not null && test.Type.Kind is not (CelKind.Bool or CelKind.Dyn))
         {
@@ -302,6 +350,9 @@ internal sealed class Compiler
             "exists_one" or "existsOne" => new(loops.ExistsOne(test!.Code), CelType.Bool),
             "filter" => new(loops.ToList(test!.Code, null), CelType.List(elementType)),
             "transformMap" => new(loops.ToMap(test?.Code, parts[^1].Code), CelType.Map(types.Index, parts[^1].Type)),
+            "transformMapEntry" => parts[^1].Type.Kind is CelKind.Map or CelKind.Dyn
+                ? new(loops.MergeMaps(test?.Code, parts[^1].Code), parts[^1].Type)
+                : Fail(call.Arguments[^1], $"expected a map but found '{parts[^1].Type}'"),
             _ => new(loops.ToList(test?.Code, parts[^1].Code), CelType.List(parts[^1].Type)),
         };
     }

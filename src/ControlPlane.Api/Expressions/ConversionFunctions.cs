@@ -45,7 +45,12 @@ internal static class ConversionFunctions
         Function.Of<string>("double(string) -> double", text => double.TryParse(
             text, NumberStyles.Float, CultureInfo.InvariantCulture, out var number)
             ? number
-            : Wrong(text, "double")),
+            : text.ToLowerInvariant() switch
+            {
+                "inf" or "+inf" => double.PositiveInfinity,
+                "-inf" => double.NegativeInfinity,
+                _ => Wrong(text, "double"),
+            }),
         Function.Of<byte[]>("bytes(bytes) -> bytes", bytes => bytes),
         Function.Of<string>("bytes(string) -> bytes", text => Utf8.GetBytes(text)),
         Function.Of<TimeSpan>("duration(duration) -> duration", duration => duration),
@@ -59,8 +64,9 @@ internal static class ConversionFunctions
             : new Problem("timestamp overflow")),
         .. new[]
         {
-            "string", "bool", "int", "uint", "double", "duration", "timestamp", "bytes", "quantity", "ip", "cidr",
+            "string", "bool", "int", "uint", "double", "duration", "timestamp", "bytes", "ip", "cidr",
         }.Select(type => Function.Of<object>($"string({type}) -> string", Show)),
+        Function.Of<object>("string(quantity) -> string", Show).Legacy("use the string that it was parsed from"),
     ];
 
     private static Problem Wrong(string text, string type) =>
@@ -70,7 +76,7 @@ internal static class ConversionFunctions
     public static object Show(object value) => value switch
     {
         bool flag => flag ? "true" : "false",
-        double number => number.ToString(CultureInfo.InvariantCulture),
+        double number => ShowDouble(number),
         TimeSpan duration => TextOfTime.Write(duration),
         DateTimeOffset time => TextOfTime.Write(time),
         byte[] bytes => Utf8.GetString(bytes) is var text && text.Contains('\uFFFD')
@@ -81,6 +87,22 @@ internal static class ConversionFunctions
         Rules.NetworkRange range => $"{range.Address.ToText()}/{range.PrefixLength}",
         _ => Convert.ToString(value, CultureInfo.InvariantCulture) ?? "",
     };
+
+    // Go's %g: the shortest digits that identify the number, with an exponent from 1e6 and below 1e-4.
+    private static string ShowDouble(double number)
+    {
+        if (!double.IsFinite(number)) return double.IsNaN(number) ? "NaN" : number > 0 ? "+Inf" : "-Inf";
+        var shortest = Math.Abs(number).ToString(CultureInfo.InvariantCulture);
+        var sign = double.IsNegative(number) ? "-" : "";
+        if (Math.Abs(number) is 0 or (>= 1e-4 and < 1e6)) return sign + shortest;
+        if (shortest.Contains('E')) return sign + shortest.ToLowerInvariant();
+
+        // .NET uses an exponent below 1e-4 too, but only from 1e15 upwards.
+        var exponent = shortest.Split('.')[0].Length - 1;
+        var digits = shortest.Replace(".", "", StringComparison.Ordinal).TrimEnd('0');
+        var mantissa = digits.Length > 1 ? digits.Insert(1, ".") : digits;
+        return string.Create(CultureInfo.InvariantCulture, $"{sign}{mantissa}e+{exponent:00}");
+    }
 
     private static object TypeOf(object? value) => Values.KindOf(value) switch
     {

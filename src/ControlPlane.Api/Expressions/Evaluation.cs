@@ -1,3 +1,5 @@
+using ControlPlane.Api.Documents;
+
 namespace ControlPlane.Api.Expressions;
 
 /// <summary>One run of an expression.</summary>

@@ -1,3 +1,5 @@
+using ControlPlane.Api.Documents;
+
 namespace ControlPlane.Api.Expressions;
 
 /// <summary>An expression in Google's Common Expression Language (CEL), ready to run. Immutable.</summary>
@@ -21,11 +23,12 @@ internal sealed class Expression
 
     /// <summary>Reads an expression and checks its types.</summary>
     /// <returns>Null: it is wrong, and <paramref name="fault"/> says what and where.</returns>
+    /// <param name="isStrict">Rejects what Kubernetes rejects and version 0.1 accepted. For new definitions.</param>
     public static Expression? Compile(
-        string text, IEnumerable<(string Name, CelType Type)> variables, out Fault? fault)
+        string text, IEnumerable<(string Name, CelType Type)> variables, out Fault? fault, bool isStrict = false)
     {
         if (Parser.Parse(text, out fault) is not { } syntax) return null;
-        var compiler = new Compiler(variables);
+        var compiler = new Compiler(variables, isStrict);
         var whole = compiler.Compile(syntax);
         fault = compiler.Fault;
         return whole is null ? null : new(whole, compiler);

@@ -16,11 +16,10 @@ internal static class FormatFunctions
         new("qualifiedName", ObjectNames.QualifiedNameProblem),
         new("labelValue", ObjectNames.LabelValueProblem),
         new("uri", text => WebUrl.TryParse(text) is null ? "must be an absolute URL or path" : null),
-        new("uuid", text => Guid.TryParseExact(text, "D", out _) ? null : "does not match the UUID format"),
-        new("byte", text => System.Buffers.Text.Base64.IsValid(text) ? null : "invalid base64"),
-        new("date", text => text.Length == 10 && TextOfTime.TryReadTimestamp(text, out _) ? null : "invalid date"),
-        new("datetime",
-            text => text.Length > 10 && TextOfTime.TryReadTimestamp(text, out _) ? null : "invalid datetime"),
+        new("uuid", text => TextFormats.Fits(text, "uuid") ? null : "does not match the UUID format"),
+        new("byte", text => TextFormats.Fits(text, "byte") ? null : "invalid base64"),
+        new("date", text => TextFormats.Fits(text, "date") ? null : "invalid date"),
+        new("datetime", text => TextFormats.Fits(text, "datetime") ? null : "invalid datetime"),
     ];
 
     public static IEnumerable<Function> All =>

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Expressions;
 
@@ -42,6 +43,13 @@ internal sealed class Function
     /// <summary>The index of the parameter that is a regular expression; -1: there is none.</summary>
     public int PatternIndex { get; private init; } = -1;
 
+    /// <summary>Set for a function that only version 0.1 had: what to write instead. Stored definitions may call it.
+    /// </summary>
+    public string? Replacement { get; private init; }
+
+    /// <summary>Takes a <c>dyn</c> only, although the value may have the type of the parameter.</summary>
+    public bool IsForDynOnly { get; private init; }
+
     public static Function Of<T>(string signature, Func<T, object?> body) =>
         new(signature, (values, _) => body((T)values[0]!));
 
@@ -58,6 +66,11 @@ internal sealed class Function
     public static Function Comparing(string signature, Func<object?[], Budget, object?> body) => new(signature, body);
 
     public Function Quick() => new(Signature, _body) { IsQuick = true };
+
+    public Function Legacy(string replacement) => new(Signature, _body) { Replacement = replacement };
+
+    /// <summary>See <see cref="IsForDynOnly"/>, which concerns the last parameter.</summary>
+    public Function ForDynOnly() => new(Signature, _body) { IsQuick = true, IsForDynOnly = true };
 
     /// <param name="index">The place of the pattern among the parameters.</param>
     public Function WithPattern(int index) => new(Signature, _body) { PatternIndex = index };

@@ -51,7 +51,7 @@ internal static class JsonValues
         CelKind.Bytes => Convert.TryFromBase64String(text, new byte[text.Length], out var byteCount)
             ? Convert.FromBase64String(text)[..byteCount]
             : null,
-        CelKind.Duration => TextOfTime.TryReadDuration(text, out var duration) ? duration : null,
+        CelKind.Duration => TextOfTime.TryReadSchemaDuration(text, out var duration) ? duration : null,
         CelKind.Timestamp => TextOfTime.TryReadTimestamp(text, out var time) ? time : null,
         _ => text,
     };

@@ -1,3 +1,5 @@
+using ControlPlane.Api.Documents;
+
 namespace ControlPlane.Api.Expressions;
 
 /// <summary>Functions on lists and maps.</summary>

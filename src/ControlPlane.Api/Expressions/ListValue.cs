@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Expressions;
 

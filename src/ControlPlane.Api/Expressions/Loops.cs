@@ -73,6 +73,31 @@ internal sealed class Loops(Code range, int slot, bool hasTwo)
         return problem is null ? MapValue.Of(members) : problem;
     };
 
+    /// <summary>The union of the maps that are made of the elements. A key may occur once.</summary>
+    /// <param name="test">Null: each passes.</param>
+    public Code MergeMaps(Code? test, Code transform)
+    {
+        var collect = ToList(test, transform);
+        return run =>
+        {
+            var collected = collect(run);
+            if (collected is not ListValue maps) return collected;
+            var members = new Dictionary<object, object?>();
+            foreach (var item in maps.Items())
+            {
+                if (item is not MapValue map) return Problem.NoOverload;
+                if (!run.Budget.Spend(map.Count)) return Problem.TooCostly;
+                foreach (var key in map.Keys)
+                {
+                    if (!map.TryGet(key, out var value) || members.TryAdd(key, value)) continue;
+                    return new Problem($"insert failed: key {key} already exists");
+                }
+            }
+
+            return MapValue.Of(members);
+        };
+    }
+
     // One step an element, with the variables set.
     private IEnumerable<int> Steps(Evaluation run, Action<Problem> fail)
     {

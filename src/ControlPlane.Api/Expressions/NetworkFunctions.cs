@@ -8,7 +8,7 @@ internal static class NetworkFunctions
 {
     public static IEnumerable<Function> All =>
     [
-        Function.Of<string>("isIP(string) -> bool", text => NetworkAddress.TryParse(text, out _)),
+        Function.Of<string>("isIP(string) -> bool", text => ReadAddress(text) is NetworkAddress),
         Function.Of<string>("ip(string) -> ip", text => ReadAddress(text)),
         Function.Of<string>("ip.isCanonical(string) -> bool",
             text => ReadAddress(text) is NetworkAddress address ? address.ToText() == text : ReadAddress(text)),
@@ -22,7 +22,7 @@ internal static class NetworkFunctions
             && address != new NetworkAddress(uint.MaxValue, 32) && !IsLoopback(address) && !IsLinkLocal(address)
             && !Starts(address, 0xE, 4) && !Starts(address, 0xFF, 8, isSix: true)),
 
-        Function.Of<string>("isCIDR(string) -> bool", text => NetworkRange.TryParse(text, out _)),
+        Function.Of<string>("isCIDR(string) -> bool", text => ReadRange(text) is NetworkRange),
         Function.Of<string>("cidr(string) -> cidr", text => ReadRange(text)),
         Function.Of<NetworkRange, NetworkAddress>("(cidr).containsIP(ip) -> bool",
             (range, address) => range.Has(address)),
@@ -49,12 +49,17 @@ internal static class NetworkFunctions
     ];
 
     private static object ReadAddress(string text) => NetworkAddress.TryParse(text, out var address)
+        && !IsMapped(address)
         ? address
         : new Problem($"IP Address '{Excerpt.Of(text, 60)}' parse error during conversion from string");
 
     private static object ReadRange(string text) => NetworkRange.TryParse(text, out var range)
+        && !IsMapped(range.Address)
         ? range
         : new Problem($"network address parse error during conversion from string: '{Excerpt.Of(text, 60)}'");
+
+    // An IPv4-mapped IPv6 address, which Kubernetes rejects as ambiguous.
+    private static bool IsMapped(NetworkAddress address) => Starts(address, 0xFFFF, 96, isSix: true);
 
     private static bool HasRange(NetworkRange range, NetworkRange other) =>
         other.PrefixLength >= range.PrefixLength && range.Has(other.Address);

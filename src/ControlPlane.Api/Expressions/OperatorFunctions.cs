@@ -1,3 +1,5 @@
+using ControlPlane.Api.Documents;
+
 namespace ControlPlane.Api.Expressions;
 
 /// <summary>Arithmetic, comparisons and indexes.</summary>
@@ -15,7 +17,8 @@ internal static class OperatorFunctions
         Function.Of<long, long>("_/_(int, int) -> int",
             (a, b) => b == 0 ? new Problem("division by zero") : Int((Int128)a / b)),
         Function.Of<long, long>("_%_(int, int) -> int",
-            (a, b) => b == 0 ? new Problem("modulus by zero") : Int((Int128)a % b)),
+            (a, b) => b == 0 ? new Problem("modulus by zero")
+                : a == long.MinValue && b == -1 ? new Problem("integer overflow") : Int((Int128)a % b)),
         Function.Of<long>("-_(int) -> int", a => Int(-(Int128)a)),
         Function.Of<ulong, ulong>("_+_(uint, uint) -> uint", (a, b) => Uint((Int128)a + b)),
         Function.Of<ulong, ulong>("_-_(uint, uint) -> uint", (a, b) => Uint((Int128)a - b)),
@@ -58,6 +61,11 @@ internal static class OperatorFunctions
         Function.Of<object?, MapValue>("@in(K, map(K, V)) -> bool", (key, map) => map.TryGet(key, out _)).Quick(),
 
         Function.Of<ListValue, object>("_[_](list(A), int) -> A", (list, index) => Item(list, (long)index)).Quick(),
+        Function.Of<ListValue, ulong>("_[_](list(A), uint) -> A",
+            (list, index) => Item(list, long.CreateSaturating(index))).ForDynOnly(),
+        Function.Of<ListValue, double>("_[_](list(A), double) -> A", (list, index) => double.IsInteger(index)
+            ? Item(list, long.CreateSaturating(index))
+            : new Problem($"unsupported index value {ConversionFunctions.Show(index)} in list")).ForDynOnly(),
         Function.Of<MapValue, object?>("_[_](map(K, V), K) -> V",
             (map, key) => map.TryGet(key, out var value) ? value : Problem.NoKey(key)).Quick(),
         Function.Of<ListValue, long>("_[?_](list(A), int) -> optional(A)",

@@ -1,3 +1,5 @@
+using ControlPlane.Api.Documents;
+
 namespace ControlPlane.Api.Expressions;
 
 /// <summary>Functions on values that may be missing.</summary>
@@ -16,6 +18,12 @@ internal static class OptionalFunctions
             (one, other) => one.HasValue ? one : other).Quick(),
         Function.Of<Optional, object?>("(optional(A)).orValue(A) -> A",
             (optional, other) => optional.HasValue ? optional.Value : other).Quick(),
+        Function.Of<ListValue>("(list(A)).first() -> optional(A)",
+            list => list.Count == 0 ? Optional.None : Optional.Of(list[0])).Quick(),
+        Function.Of<ListValue>("(list(A)).last() -> optional(A)",
+            list => list.Count == 0 ? Optional.None : Optional.Of(list[list.Count - 1])).Quick(),
+        Function.Of<ListValue>("optional.unwrap(list(optional(A))) -> list(A)", Unwrap),
+        Function.Of<ListValue>("(list(optional(A))).unwrapOpt() -> list(A)", Unwrap),
         Function.Comparing("_[?_](optional(list(A)), int) -> optional(A)", IndexOptional).Quick(),
         Function.Comparing("_[?_](optional(map(K, V)), K) -> optional(V)", IndexOptional).Quick(),
         Function.Comparing("_[_](optional(list(A)), int) -> optional(A)", IndexOptional).Quick(),
@@ -29,6 +37,10 @@ internal static class OptionalFunctions
         return FunctionTable.Find("_[?_]", isMethod: false).FirstOrDefault(function => function.Fits(inner))
             ?.Call(inner, budget) ?? Problem.NoOverload;
     }
+
+    private static object Unwrap(ListValue list) => list.Items().All(item => item is Optional)
+        ? ListValue.Of([.. list.Items().Cast<Optional>().Where(item => item.HasValue).Select(item => item.Value)])
+        : Problem.NoOverload;
 
     private static bool IsZero(object? value) => value switch
     {

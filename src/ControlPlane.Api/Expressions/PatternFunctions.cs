@@ -1,69 +1,44 @@
-using System.Text.RegularExpressions;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Patterns;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>Functions with regular expressions. Their time is in proportion to the text, whatever the
-/// pattern.</summary>
+/// <summary>Functions with regular expressions.</summary>
 internal static class PatternFunctions
 {
     /// <summary>Longer patterns are refused.</summary>
     public const int LengthMax = 2_000;
 
-    // About what it takes to compile a pattern that is not known before.
-    private const int CompileStepCount = 2_000;
-
-    private const RegexOptions Options = RegexOptions.NonBacktracking | RegexOptions.CultureInvariant;
+    // About what it takes to parse a pattern that is not known before.
+    private const int ParseStepCount = 2_000;
 
     public static IEnumerable<Function> All =>
     [
-        With("(string).matches(string) -> bool", (text, pattern, _) => pattern.IsMatch(text)),
-        With("matches(string, string) -> bool", (text, pattern, _) => pattern.IsMatch(text)),
-        With("(string).find(string) -> string", (text, pattern, _) => pattern.Match(text).Value),
-        With("(string).findAll(string) -> list(string)", (text, pattern, _) => FindAll(text, pattern, -1)),
+        With("(string).matches(string) -> bool", (text, pattern, _, budget) => pattern.IsMatch(text, budget)),
+        With("matches(string, string) -> bool", (text, pattern, _, budget) => pattern.IsMatch(text, budget)),
+        With("(string).find(string) -> string",
+            (text, pattern, _, budget) => pattern.Matches(text, budget).FirstOrDefault("")),
+        With("(string).findAll(string) -> list(string)",
+            (text, pattern, _, budget) => FindAll(text, pattern, -1, budget)),
         With("(string).findAll(string, int) -> list(string)",
-            (text, pattern, values) => FindAll(text, pattern, (long)values[2]!)),
+            (text, pattern, values, budget) => FindAll(text, pattern, (long)values[2]!, budget)),
     ];
 
-    /// <summary>Compiles a pattern.</summary>
-    /// <returns>Null: it cannot be read, or it would take too much memory.</returns>
-    public static Regex? Compile(string pattern)
-    {
-        if (pattern.Length > LengthMax) return null;
-        try
-        {
-            return new(pattern, Options);
-        }
-        catch (Exception exception) when (exception is ArgumentException or NotSupportedException)
-        {
-            // The library has no other way to say that a pattern is wrong.
-            return null;
-        }
-    }
-
-    private static Function With(string signature, Func<string, Regex, object?[], object?> body) =>
+    private static Function With(string signature, Func<string, Pattern, object?[], Budget, object?> body) =>
         Function.Comparing(signature, (values, budget) =>
         {
             if (values[0] is not string text) return Problem.NoOverload;
-            var pattern = values[1] as Regex;
-            if (pattern is null)
+            if (values[1] is Pattern constant) return body(text, constant, values, budget);
+            if (!budget.Spend(ParseStepCount)) return Problem.TooCostly;
+            var (source, problem) = ((string)values[1]!, "expression too large");
+            if (source.Length > LengthMax || Pattern.Parse(source, out problem) is not { } pattern)
             {
-                if (!budget.Spend(CompileStepCount)) return Problem.TooCostly;
-                pattern = Compile((string)values[1]!);
+                return new Problem($"error parsing regexp: {problem}");
             }
 
-            return pattern is null
-                ? new Problem($"error parsing regexp: {Documents.Excerpt.Of((string)values[1]!, 60)}")
-                : body(text, pattern, values);
+            return budget.Spend(pattern.Size) ? body(text, pattern, values, budget) : Problem.TooCostly;
         }).WithPattern(1);
 
-    private static ListValue FindAll(string text, Regex pattern, long countMax)
-    {
-        var found = new List<object?>();
-        for (var match = pattern.Match(text); match.Success && found.Count != countMax; match = match.NextMatch())
-        {
-            found.Add(match.Value);
-        }
-
-        return ListValue.Of(found);
-    }
+    private static ListValue FindAll(string text, Pattern pattern, long countMax, Budget budget) => ListValue.Of(
+        [.. pattern.Matches(text, budget).Take(countMax is < 0 or > int.MaxValue ? int.MaxValue : (int)countMax)]);
 }

@@ -11,8 +11,8 @@ internal static class QuantityFunctions
         Function.Of<string>("quantity(string) -> quantity", text => Quantity.TryParse(text, out var quantity)
             ? quantity
             : new Problem($"quantities must look like 500m, 2 or 1.5Gi, not {Documents.Excerpt.Of(text, 60)}")),
-        Function.Of<Quantity>("(quantity).sign() -> int",
-            quantity => quantity.IsZero ? 0L : quantity.IsNegative ? -1L : 1L),
+        Function.Of<Quantity>("sign(quantity) -> int", Sign),
+        Function.Of<Quantity>("(quantity).sign() -> int", Sign).Legacy("write sign(q)"),
         Function.Of<Quantity>("(quantity).isInteger() -> bool", quantity => IsWhole(quantity)),
         Function.Of<Quantity>("(quantity).asInteger() -> int", quantity => IsWhole(quantity)
             ? quantity.Value
@@ -29,6 +29,8 @@ internal static class QuantityFunctions
         Function.Of<Quantity, Quantity>("(quantity).compareTo(quantity) -> int",
             (one, other) => (long)Math.Sign(one.CompareTo(other))),
     ];
+
+    private static object Sign(Quantity quantity) => quantity.IsZero ? 0L : quantity.IsNegative ? -1L : 1L;
 
     private static bool IsWhole(Quantity quantity) => quantity == Quantity.FromValue(quantity.Value);
 }

@@ -33,8 +33,9 @@ internal static class TextFunctions
         Function.Of<string>("(string).upperAscii() -> string", text => Map(text, char.IsAsciiLetterLower, -32)),
         Function.Of<string>("(string).trim() -> string", text => text.Trim()),
         Function.Of<string>("(string).reverse() -> string",
-            text => string.Concat(text.EnumerateRunes().Reverse().Select(letter => letter.ToString()))),
-        Function.Of<string>("strings.quote(string) -> string", text => Documents.Fields.Show(text)),
+            text => string.Concat(text.EnumerateRunes().Reverse().Select(letter => letter.ToString())))
+            .Legacy("compare parts with substring() instead"),
+        Function.Of<string>("strings.quote(string) -> string", Quote),
         Function.Of<string, long>("(string).substring(int) -> string", (text, start) => Cut(text, start, Length(text))),
         Function.Of<string, long, long>("(string).substring(int, int) -> string", Cut),
         Function.Of<string, string, string>("(string).replace(string, string) -> string",
@@ -49,6 +50,20 @@ internal static class TextFunctions
 
     /// <summary>The text, or the problem that it is too long.</summary>
     public static object Bounded(StringBuilder text) => text.Length > LengthMax ? TooLong : text.ToString();
+
+    /// <summary>A string literal of CEL. Only quotes, backslashes and the named control characters are escaped.
+    /// </summary>
+    public static string Quote(string text)
+    {
+        var quoted = new StringBuilder().Append('"');
+        foreach (var letter in text)
+        {
+            if ("\a\b\f\n\r\t\v\\\"".IndexOf(letter) is not (>= 0 and var index)) quoted.Append(letter);
+            else quoted.Append('\\').Append("abfnrtv\\\""[index]);
+        }
+
+        return quoted.Append('"').ToString();
+    }
 
     private static long Length(string text)
     {
@@ -114,7 +129,7 @@ internal static class TextFunctions
         {
             var found = old.Length > 0 || count == 0
                 ? text.IndexOf(old, start, StringComparison.Ordinal)
-                : start < text.Length ? start + 1 : -1;
+                : start < text.Length ? start + (char.IsSurrogatePair(text, start) ? 2 : 1) : -1;
             if (found < 0) break;
             result.Append(text, start, found - start).Append(other);
             start = found + old.Length;

@@ -1,16 +1,17 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Expressions;
 
 /// <summary>Times and durations as text. They are kept to a tenth of a microsecond.</summary>
-internal static class TextOfTime
+internal static partial class TextOfTime
 {
     // The longer unit first: "ms" begins like "m".
     private static readonly (string Name, decimal TickCount)[] Units =
     [
-        ("ns", 0.01m), ("us", 10), ("µs", 10), ("ms", TimeSpan.TicksPerMillisecond), ("s", TimeSpan.TicksPerSecond),
-        ("m", TimeSpan.TicksPerMinute), ("h", TimeSpan.TicksPerHour),
+        ("ns", 0.01m), ("us", 10), ("µs", 10), ("μs", 10), ("ms", TimeSpan.TicksPerMillisecond),
+        ("s", TimeSpan.TicksPerSecond), ("m", TimeSpan.TicksPerMinute), ("h", TimeSpan.TicksPerHour),
     ];
 
     /// <summary>Reads a date, or a time with its zone.</summary>
@@ -50,6 +51,35 @@ internal static class TextOfTime
         return true;
     }
 
+    /// <summary>Reads a value of <c>format: duration</c>, which may also be <c>2d</c> or <c>1 week 3 days</c>. As in
+    /// Kubernetes, one known unit is enough and the rest is ignored.</summary>
+    public static bool TryReadSchemaDuration(string text, out TimeSpan duration)
+    {
+        if (TryReadDuration(text, out duration)) return true;
+        double? tickCount = null;
+        for (var match = Amount().Match(text); match.Success; match = match.NextMatch())
+        {
+            tickCount = match.Groups[2].Value.ToLowerInvariant() switch
+            {
+                "ns" or ['n', 'a', 'n', 'o', ..] => Add(match, 0.01),
+                "us" or "µs" or ['m', 'i', 'c', 'r', 'o', ..] => Add(match, TimeSpan.TicksPerMicrosecond),
+                "ms" or ['m', 'i', 'l', 'l', 'i', ..] => Add(match, TimeSpan.TicksPerMillisecond),
+                "s" or ['s', 'e', 'c', ..] => Add(match, TimeSpan.TicksPerSecond),
+                "m" or ['m', 'i', 'n', ..] => Add(match, TimeSpan.TicksPerMinute),
+                "h" or "hr" or ['h', 'o', 'u', 'r', ..] => Add(match, TimeSpan.TicksPerHour),
+                "d" or ['d', 'a', 'y', ..] => Add(match, TimeSpan.TicksPerDay),
+                "w" or "wk" or ['w', 'e', 'e', 'k', ..] => Add(match, 7 * TimeSpan.TicksPerDay),
+                _ => tickCount,
+            };
+        }
+
+        duration = new(long.CreateSaturating(tickCount ?? 0));
+        return tickCount is not null;
+
+        double Add(Match match, double unit) =>
+            (tickCount ?? 0) + (double.Parse(match.Groups[1].ValueSpan, CultureInfo.InvariantCulture) * unit);
+    }
+
     /// <summary>In seconds, as in <c>5400s</c>.</summary>
     public static string Write(TimeSpan duration) =>
         ((decimal)duration.Ticks / TimeSpan.TicksPerSecond).ToString("0.#######", CultureInfo.InvariantCulture) + "s";
@@ -66,4 +96,7 @@ internal static class TextOfTime
 
         return default;
     }
+
+    [GeneratedRegex(@"(?<![0-9])((?>[0-9]+))(?>\s*)([A-Za-zµ]+)")]
+    private static partial Regex Amount();
 }

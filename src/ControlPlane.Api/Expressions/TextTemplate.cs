@@ -63,14 +63,14 @@ internal static class TextTemplate
         ('s', _) => Show(value),
         ('d', long or ulong) => ConversionFunctions.Show(value),
         ('f', long or ulong or double) =>
-            Values.ToDouble(value).ToString("F" + precision, CultureInfo.InvariantCulture),
+            Values.ToDouble(value).ToString("N" + precision, CultureInfo.InvariantCulture),
         ('e', long or ulong or double) => Values.ToDouble(value).ToString(
             $"0.{new string('0', precision)}e+00", CultureInfo.InvariantCulture),
         ('b', bool flag) => flag ? "1" : "0",
-        ('b', long number) => InBase(number, 2),
-        ('o', long number) => InBase(number, 8),
-        ('x', long number) => InBase(number, 16),
-        ('X', long number) => InBase(number, 16).ToUpperInvariant(),
+        ('b', long or ulong) => InBase(value, 2),
+        ('o', long or ulong) => InBase(value, 8),
+        ('x', long or ulong) => InBase(value, 16),
+        ('X', long or ulong) => InBase(value, 16).ToUpperInvariant(),
         ('x', string text) => Convert.ToHexStringLower(Encoding.UTF8.GetBytes(text)),
         ('X', string text) => Convert.ToHexString(Encoding.UTF8.GetBytes(text)),
         ('x', byte[] bytes) => Convert.ToHexStringLower(bytes),
@@ -78,9 +78,10 @@ internal static class TextTemplate
         _ => new Problem($"error during formatting: no such overload for %{clause}"),
     };
 
-    private static string InBase(long number, int radix) => number < 0 && number != long.MinValue
-        ? "-" + Convert.ToString(-number, radix)
-        : Convert.ToString(number, radix);
+    // Convert prints the bits of a long as an unsigned number in these bases.
+    private static string InBase(object number, int radix) => number is long signed && signed < 0
+        ? "-" + Convert.ToString(unchecked(-signed), radix)
+        : Convert.ToString(unchecked((long)Values.ToWhole(number)), radix);
 
     /// <summary>Any value as text, as %s gives it.</summary>
     public static object Show(object? value)
@@ -95,12 +96,23 @@ internal static class TextTemplate
         foreach (var (key, member) in parts)
         {
             if (result.Length > 1) result.Append(", ");
-            if (isMap) result.Append(ConversionFunctions.Show(key!)).Append(": ");
-            if (Show(member) is not string text) return Show(member);
+            if (isMap) result.Append(ShowElement(key)).Append(':');
+            var shown = ShowElement(member);
+            if (shown is not string text) return shown;
             result.Append(text);
             if (TextFunctions.Bounded(result) is Problem tooLong) return tooLong;
         }
 
         return result.Append(isMap ? '}' : ']').ToString();
     }
+
+    // Inside a list or map, values are written as literals.
+    private static object ShowElement(object? value) => value switch
+    {
+        string text => TextFunctions.Quote(text),
+        double number => number.ToString("F6", CultureInfo.InvariantCulture),
+        TimeSpan => $"duration(\"{Show(value)}\")",
+        DateTimeOffset => $"timestamp(\"{Show(value)}\")",
+        _ => Show(value),
+    };
 }

@@ -1,4 +1,5 @@
-using System.Text.RegularExpressions;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Patterns;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Rules;
 
@@ -15,7 +16,7 @@ internal static class Values
         ulong => CelKind.Uint,
         double => CelKind.Double,
         // A pattern is compiled when it stands in the expression.
-        string or Regex => CelKind.String,
+        string or Pattern => CelKind.String,
         byte[] => CelKind.Bytes,
         TimeSpan => CelKind.Duration,
         DateTimeOffset => CelKind.Timestamp,
@@ -65,7 +66,7 @@ internal static class Values
     public static int? Compare(object? one, object? other) => (one, other) switch
     {
         (long left, long right) => left.CompareTo(right),
-        (string left, string right) => string.CompareOrdinal(left, right),
+        (string left, string right) => CompareByCodePoint(left, right),
         (bool left, bool right) => left.CompareTo(right),
         (byte[] left, byte[] right) => left.AsSpan().SequenceCompareTo(right),
         (TimeSpan left, TimeSpan right) => left.CompareTo(right),
@@ -77,6 +78,14 @@ internal static class Values
         (long or ulong, long or ulong) => ToWhole(one).CompareTo(ToWhole(other)),
         _ => null,
     };
+
+    // In UTF-16, surrogates sort below the last characters of the basic plane, although their code points are higher.
+    private static int CompareByCodePoint(string left, string right)
+    {
+        var at = left.AsSpan().CommonPrefixLength(right);
+        if (at == left.Length || at == right.Length) return left.Length.CompareTo(right.Length);
+        return (char.IsSurrogate(left[at]), left[at]).CompareTo((char.IsSurrogate(right[at]), right[at]));
+    }
 
     public static Int128 ToWhole(object? number) => number is ulong large ? large : (long)number!;
 

@@ -42,12 +42,14 @@ internal sealed partial record WebUrl(string Scheme, string Host, string Path, s
     private static string Unescape(string text) => Uri.UnescapeDataString(text.Replace('+', ' '));
 
     private const string Authority =
-        @"(?:[^/?#@\s]*@)?(?<host>\[[0-9A-Fa-f:.]+\](?::[0-9]*)?|[^/?#@:\[\]\s]*(?::[0-9]*)?)(?=[/?#]|$)";
+        @"(?:[^/?#\s]*@)?(?<host>\[[0-9A-Fa-f:.]+\](?::[0-9]*)?|[^/?#@:\[\]\s\\^`{|}]*(?::[0-9]*)?)(?=[/?#]|\z)";
 
     private const string SchemePart = @"(?<scheme>[A-Za-z][A-Za-z0-9+.\-]*):";
 
-    private const string Rest = @"(?<path>(?:[^?#%\x00-\x1f\x7f]|%[0-9A-Fa-f]{2})*)(?:\?(?<query>[^#\s]*))?(?:#\S*)?$";
+    private const string Rest = @"(?<path>(?:[^?#%\x00-\x1f\x7f]|%[0-9A-Fa-f]{2})*)"
+        + @"(?:\?(?<query>[^#\x00-\x1f\x7f]*))?(?:#[^\x00-\x1f\x7f]*)?\z";
 
-    [GeneratedRegex($"^(?:{SchemePart}(?://{Authority})?|(?=/)){Rest}")]
+    // After "scheme://" the authority must be valid: it cannot pass as a part of the path.
+    [GeneratedRegex($"^(?:{SchemePart}(?://{Authority}|(?!//))|(?=/)){Rest}")]
     private static partial Regex Form();
 }

@@ -9,6 +9,8 @@ namespace ControlPlane.Api.OpenApi;
 /// <summary>The published types of custom kinds.</summary>
 internal static class CustomTypes
 {
+    private const string PreservesUnknown = "x-kubernetes-preserve-unknown-fields";
+
     // Swagger 2.0 does not have these. A value that they describe is published as "anything".
     private static readonly string[] OnlyInV3 = ["allOf", "anyOf", "not", "nullable", "oneOf"];
 
@@ -18,45 +20,62 @@ internal static class CustomTypes
         ? SchemaCatalog.BuiltIn.NameOf(resource.Kind)!
         : string.Join('.', resource.Group.Split('.').Reverse().Append(resource.Version).Append(resource.Kind.Kind));
 
-    /// <summary>The type of a custom kind's objects, not yet rewritten.</summary>
-    public static JsonObject TypeOf(ResourceDescriptor resource, CustomKind kind, bool isV3)
+    /// <summary>The type of a custom kind's objects.</summary>
+    /// <param name="metadata">The schema of <c>metadata</c>, a reference in this version of OpenAPI.</param>
+    public static JsonObject TypeOf(ResourceDescriptor resource, JsonObject metadata, bool isV3)
     {
-        var envelope = new JsonObject
+        var type = CustomKind.Of(resource)!.Schema.ToDocument();
+        if (!isV3 && type.Flag(PreservesUnknown) == true)
         {
-            ["properties"] = new JsonObject
-            {
-                ["apiVersion"] = new JsonObject { ["type"] = "string" },
-                ["kind"] = new JsonObject { ["type"] = "string" },
-                ["metadata"] = new JsonObject { ["$ref"] = OpenApiOperations.Meta + "ObjectMeta" },
-            },
-            ["x-kubernetes-group-version-kind"] = new JsonArray(OpenApiTypes.Kind(resource.Kind)),
-        };
-        FieldDescriptions.AddTo(envelope, NameOf(resource));
-        var type = (JsonObject)kind.SchemaDocument.DeepClone();
-        if (!isV3) Simplify(type);
-        var properties = type.ObjectOrNew("properties");
-        foreach (var (name, field) in envelope.Object("properties")!) properties[name] = field!.DeepClone();
-        type["x-kubernetes-group-version-kind"] = envelope["x-kubernetes-group-version-kind"]!.DeepClone();
+            // Swagger 2.0 cannot say "and any other field", and kubectl rejects fields that a type does not list.
+            type = new() { ["type"] = "object" };
+        }
+        else
+        {
+            if (!isV3) Simplify(type, metadata);
+            AddEnvelope(type, metadata);
+        }
+
+        type["x-kubernetes-group-version-kind"] = new JsonArray(OpenApiTypes.Kind(resource.Kind));
         return type;
     }
 
-    private static void Simplify(JsonObject schema)
+    private static void AddEnvelope(JsonObject type, JsonObject metadata)
+    {
+        var properties = type.ObjectOrNew("properties");
+        foreach (var name in (ReadOnlySpan<string>)["apiVersion", "kind", "metadata"])
+        {
+            var field = name == "metadata" ? metadata.DeepClone() : new JsonObject { ["type"] = "string" };
+            field["description"] = FieldDescriptions.OfEveryKind(name);
+            properties[name] = field;
+        }
+    }
+
+    private static void Simplify(JsonObject schema, JsonObject metadata)
     {
         var isAnything = schema.Flag("nullable") == true || schema.Flag("x-kubernetes-int-or-string") == true
-            || schema.Flag("x-kubernetes-preserve-unknown-fields") == true;
+            || schema.Flag(PreservesUnknown) == true;
         foreach (var name in OnlyInV3) schema.Remove(name);
         if (isAnything)
         {
             foreach (var name in (string[])["type", "properties", "items", "additionalProperties"]) schema.Remove(name);
+            return;
+        }
+
+        // kubectl takes null for absent, so a nullable field cannot be required.
+        if (schema["required"] is JsonArray required)
+        {
+            required.RemoveAll(name => schema.Flag("properties", name.Text(), "nullable") == true);
         }
 
         foreach (var (_, field) in schema.Object("properties") ?? []) Inner(field);
         Inner(schema["items"]);
         Inner(schema["additionalProperties"]);
+        if (schema.Flag("x-kubernetes-embedded-resource") == true) AddEnvelope(schema, metadata);
 
-        static void Inner(JsonNode? node)
+        void Inner(JsonNode? node)
         {
-            if (node is JsonObject inner) Simplify(inner);
+            if (node is JsonObject inner) Simplify(inner, metadata);
         }
     }
 }

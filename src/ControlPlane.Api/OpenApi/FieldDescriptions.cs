@@ -15,6 +15,9 @@ internal static class FieldDescriptions
 
     private static readonly FrozenDictionary<string, JsonElement> Types = Read();
 
+    /// <summary>The description of a field that every kind has, such as <c>apiVersion</c>, or null.</summary>
+    public static string? OfEveryKind(string field) => Types[EveryKind].TextOrNull(field);
+
     /// <summary>Adds descriptions to a type's schema, which is changed in place.</summary>
     /// <param name="name">The type's name in the facts.</param>
     public static void AddTo(JsonObject schema, string name)
@@ -24,7 +27,7 @@ internal static class FieldDescriptions
         if (own.TextOrNull("") is { } about) schema.Insert(0, "description", about);
         foreach (var (field, node) in schema["properties"] as JsonObject ?? [])
         {
-            var text = own.TextOrNull(field) ?? (isKind ? Types[EveryKind].TextOrNull(field) : null);
+            var text = own.TextOrNull(field) ?? (isKind ? OfEveryKind(field) : null);
             if (text is not null) (node as JsonObject)?.Insert(0, "description", text);
         }
     }

@@ -1,6 +1,8 @@
+using System.Buffers;
 using System.Collections.Immutable;
-using System.Text;
+using System.Text.Json;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.OpenApi;
@@ -31,25 +33,33 @@ public static class OpenApiDocuments
         var paths = Paths(resources, operation => V3Operation(operation, types), V3Parameter);
         types.ReferTo(OpenApiOperations.Meta + "Status");
         types.ReferTo(OpenApiOperations.Meta + "WatchEvent");
-        return ToBytes(new()
+        var head = new JsonObject
         {
             ["openapi"] = "3.0.0",
             ["info"] = new JsonObject { ["title"] = Title, ["version"] = Version },
             ["paths"] = paths,
-            ["components"] = new JsonObject { ["schemas"] = types.ToDocument() },
-        });
+        };
+        return ToBytes(head, ["components", "schemas"], types, resources);
     }
 
     /// <summary>The v2 document, UTF-8 JSON.</summary>
-    public static byte[] V2(ResourceRegistry registry) => ToBytes(V2Document(registry));
+    public static byte[] V2(ResourceRegistry registry)
+    {
+        var types = new OpenApiTypes(isV3: false, registry.All);
+        return ToBytes(V2Head(registry, types), ["definitions"], types, registry.All);
+    }
 
     /// <summary>The v2 document as <c>application/com.github.proto-openapi.spec.v2@v1.0+protobuf</c>, which kubectl
     /// asks for up to 1.28.</summary>
-    public static byte[] V2Protobuf(ResourceRegistry registry) => OpenApiProtobuf.Encode(V2Document(registry));
-
-    private static JsonObject V2Document(ResourceRegistry registry)
+    public static byte[] V2Protobuf(ResourceRegistry registry)
     {
         var types = new OpenApiTypes(isV3: false, registry.All);
+        return OpenApiProtobuf.Encode(V2Head(registry, types), types);
+    }
+
+    // The document without its types, which are collected on the way.
+    private static JsonObject V2Head(ResourceRegistry registry, OpenApiTypes types)
+    {
         var paths = Paths(registry.All, operation => V2Operation(operation, types), V2Parameter);
         types.ReferTo(OpenApiOperations.Meta + "Status");
         types.ReferTo(OpenApiOperations.Meta + "WatchEvent");
@@ -58,7 +68,6 @@ public static class OpenApiDocuments
             ["swagger"] = "2.0",
             ["info"] = new JsonObject { ["title"] = Title, ["version"] = Version },
             ["paths"] = paths,
-            ["definitions"] = types.ToDocument(),
         };
     }
 
@@ -175,5 +184,29 @@ public static class OpenApiDocuments
 
     private static JsonArray Texts(IEnumerable<string> texts) => new([.. texts.Select(text => (JsonNode?)text)]);
 
-    private static byte[] ToBytes(JsonObject document) => Encoding.UTF8.GetBytes(document.ToJsonString());
+    /// <param name="place">The path of the object that holds the types.</param>
+    private static byte[] ToBytes(
+        JsonObject head, string[] place, OpenApiTypes types, IEnumerable<ResourceDescriptor> resources)
+    {
+        // A guess that spares most of the doubling of a buffer of many megabytes.
+        const int BytesPerResource = 32 * 1024;
+        var buffer = new ArrayBufferWriter<byte>(
+            resources.Sum(resource => BytesPerResource + (CustomKind.Of(resource)?.Schema.SizeBytes ?? 0)) + 1);
+        using (var writer = new Utf8JsonWriter(buffer))
+        {
+            writer.WriteStartObject();
+            foreach (var (name, value) in head) Write(writer, name, value!);
+            foreach (var name in place) writer.WriteStartObject(name);
+            foreach (var (name, type) in types.All) Write(writer, name, type);
+            for (var open = 0; open <= place.Length; open++) writer.WriteEndObject();
+        }
+
+        return buffer.WrittenSpan.ToArray();
+
+        static void Write(Utf8JsonWriter writer, string name, JsonNode value)
+        {
+            writer.WritePropertyName(name);
+            value.WriteTo(writer);
+        }
+    }
 }

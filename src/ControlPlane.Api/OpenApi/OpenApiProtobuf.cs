@@ -8,14 +8,20 @@ namespace ControlPlane.Api.OpenApi;
 /// documents have.</summary>
 internal static class OpenApiProtobuf
 {
-    public static byte[] Encode(JsonObject document)
+    public static byte[] Encode(JsonObject document, OpenApiTypes types)
     {
         var writer = new ProtobufWriter();
         writer.Text(1, document.TextOrNull("swagger"));
         writer.Message(2,
             info => info.Text(1, document.TextOrNull("info", "title")).Text(2, document.TextOrNull("info", "version")));
         writer.Message(8, paths => WriteNamed(paths, 2, document["paths"], WritePathItem));
-        writer.Message(9, definitions => WriteNamed(definitions, 1, document["definitions"], WriteSchema));
+        writer.Message(9, definitions =>
+        {
+            foreach (var (name, type) in types.All)
+            {
+                definitions.Message(1, pair => pair.Text(1, name).Message(2, inner => WriteSchema(inner, type)));
+            }
+        });
         return writer.Written.ToArray();
     }
 

@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 
@@ -15,23 +14,30 @@ internal sealed class OpenApiTypes(bool isV3, IReadOnlyList<ResourceDescriptor> 
     private readonly Dictionary<string, ResourceDescriptor> _custom =
         resources.Where(resource => resource.Custom is not null).ToDictionary(CustomTypes.NameOf);
 
-    private readonly SortedDictionary<string, JsonNode> _types = new(StringComparer.Ordinal);
+    // Custom types are built only while they are written: as trees they take tens of times their size.
+    private readonly SortedDictionary<string, Func<JsonObject>> _types = new(StringComparer.Ordinal);
 
-    /// <summary>By name.</summary>
-    public JsonObject ToDocument() => new(_types.Select(type => KeyValuePair.Create(type.Key, (JsonNode?)type.Value)));
+    /// <summary>By name. The caller should not keep them.</summary>
+    public IEnumerable<(string Name, JsonObject Type)> All => _types.Select(type => (type.Key, type.Value()));
 
     /// <summary>A reference to a type, which is added with everything it refers to.</summary>
     /// <param name="name">In the facts, or a fact's name and <c>List</c>.</param>
     public JsonObject ReferTo(string name)
     {
-        if (!_types.ContainsKey(name))
+        // Noted before it is filled: types refer to themselves.
+        if (_types.TryAdd(name, static () => []))
         {
-            // Noted before it is filled: types refer to themselves.
-            _types[name] = new JsonObject();
-            _types[name] = SchemaCatalog.BuiltIn.Contains(name) ? Rewrite(Fact(name))
-                : _custom.TryGetValue(name, out var resource)
-                    ? Rewrite(CustomTypes.TypeOf(resource, CustomKind.Of(resource)!, isV3))
-                : List(name);
+            if (_custom.TryGetValue(name, out var resource))
+            {
+                var metadata = ReferTo(OpenApiOperations.Meta + "ObjectMeta");
+                if (isV3) metadata = new() { ["allOf"] = new JsonArray(metadata) };
+                _types[name] = () => CustomTypes.TypeOf(resource, metadata, isV3);
+            }
+            else
+            {
+                var type = SchemaCatalog.BuiltIn.Contains(name) ? (JsonObject)Rewrite(Fact(name)) : List(name);
+                _types[name] = () => type;
+            }
         }
 
         return new() { ["$ref"] = (isV3 ? "#/components/schemas/" : "#/definitions/") + name };
@@ -65,19 +71,29 @@ internal sealed class OpenApiTypes(bool isV3, IReadOnlyList<ResourceDescriptor> 
         var kind = _custom.TryGetValue(element, out var custom)
             ? custom.Kind
             : SchemaCatalog.BuiltIn.Kinds.First(candidate => candidate.Value == element).Key;
+        var plural = resources.FirstOrDefault(resource => resource.Kind == kind)?.Plural ?? $"{kind.Kind} objects";
         return new()
         {
+            ["description"] = $"{kind.Kind}List holds a list of {plural}.",
             ["type"] = "object",
             ["required"] = new JsonArray("items"),
             ["properties"] = new JsonObject
             {
-                ["apiVersion"] = new JsonObject { ["type"] = "string" },
-                ["items"] = new JsonObject { ["type"] = "array", ["items"] = ReferTo(element) },
-                ["kind"] = new JsonObject { ["type"] = "string" },
+                ["apiVersion"] = Text("apiVersion"),
+                ["items"] = new JsonObject
+                {
+                    ["description"] = $"List of {plural}.",
+                    ["type"] = "array",
+                    ["items"] = ReferTo(element),
+                },
+                ["kind"] = Text("kind"),
                 ["metadata"] = ReferTo(OpenApiOperations.Meta + "ListMeta"),
             },
             ["x-kubernetes-group-version-kind"] = new JsonArray(Kind(kind with { Kind = kind.Kind + "List" })),
         };
+
+        static JsonObject Text(string field) =>
+            new() { ["description"] = FieldDescriptions.OfEveryKind(field), ["type"] = "string" };
     }
 
     public static JsonObject Kind(GroupVersionKind kind) =>

@@ -1,4 +1,6 @@
+using System.Text;
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
 using ControlPlane.ApiServer.Storage;
@@ -19,9 +21,11 @@ internal static class NameAdmission
     public static Compare Admit(JsonObject definition, ValueCheck values, StoreView view, DateTimeOffset now)
     {
         var (name, group) = (definition.Text("metadata", "name"), definition.Text("spec", "group"));
-        var others = view.Range(Start, End)
+        // A definition is named "plural.group".
+        var suffix = Encoding.UTF8.GetBytes($".{group}");
+        var others = view.Range(Start, End).Where(record => record.Key.Span.EndsWith(suffix))
             .Select(record => values.Check(CustomResourceDefinition.Resource, record)).OfType<Record>()
-            .Select(StoredObjects.ToDocument)
+            .Select(record => new DefinitionOutline(record.Value).Document)
             .Where(other => other.Text("spec", "group") == group && other.Text("metadata", "name") != name);
         NameClaims.Settle(definition, others, now);
         return new Compare.ModifiedRevision(Start, Comparison.Less, view.Revision.Next) { End = End };

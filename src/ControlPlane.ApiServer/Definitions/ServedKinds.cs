@@ -71,7 +71,7 @@ internal sealed class ServedKinds(ResourceRegistry builtIn, IReplicatedStore sto
 
     private CustomDefinition? Read(Record record) =>
         values.Check(CustomResourceDefinition.Resource, record) is { } whole
-            ? CustomDefinition.Read(StoredObjects.ToDocument(whole), record.Modified.Value)
+            ? CustomDefinition.Read(new DefinitionOutline(whole.Value), record.Modified.Value)
             : null;
 
     private static string NameOf(Record record) =>

@@ -42,7 +42,7 @@ internal sealed partial class ValueCheck(ILogger logger)
                 : null;
         }
 
-        return CustomKind.Of(resource) is { } custom && custom.MayLackDefaults(record.Modified.Value)
+        return CustomKind.Of(resource) is { } custom && custom.MayPredateSchema(record.Modified.Value)
             ? Complete(Find(resource, record), custom)
             : Find(resource, record);
     }
@@ -65,7 +65,9 @@ internal sealed partial class ValueCheck(ILogger logger)
     {
         if (record is null) return null;
         var document = StoredObjects.ToDocument(record);
-        custom.FillIn(document);
+        var hasDefaults = custom.MayLackDefaults(record.Modified.Value);
+        if (!custom.Prune(document) && !hasDefaults) return record;
+        if (hasDefaults) custom.FillIn(document);
         return record with { Value = StoredForm.Encode(document) };
     }
 

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Kinds.CustomResourceDefinitions;
@@ -15,6 +16,7 @@ internal sealed class CustomKinds : IController
     private readonly ControllerContext _context;
     private readonly Informer _definitions;
     private readonly SemaphoreSlim _changed = new(0);
+    private readonly ConditionalWeakTable<ResourceObject, StrongBox<CustomDefinition?>> _read = [];
     private volatile ImmutableSortedDictionary<string, Followed> _followed =
         ImmutableSortedDictionary.Create<string, Followed>(StringComparer.Ordinal);
     private Action<CacheChange> _follow = _ => { };
@@ -82,7 +84,7 @@ internal sealed class CustomKinds : IController
     private async Task UpdateAsync(CancellationToken cancellationToken)
     {
         var definitions = _definitions.Cache;
-        var wanted = definitions.All().Select(TryRead)
+        var wanted = definitions.All().Select(item => _read.GetValue(item, one => new(TryRead(one))).Value)
             .OfType<CustomDefinition>().ToDictionary(definition => definition.Name);
         var inherited = new Dictionary<string, IReadOnlyList<ResourceObject>>();
         foreach (var (name, followed) in _followed)

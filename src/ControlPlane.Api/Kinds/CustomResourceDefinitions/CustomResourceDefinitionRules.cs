@@ -25,7 +25,7 @@ internal sealed class CustomResourceDefinitionRules() : KindRules(hasStatus: tru
             names.DefaultText("listKind", kind + "List");
         }
 
-        spec.ObjectOrNew("conversion").DefaultText("strategy", "None");
+        spec.Default("conversion", new JsonObject { ["strategy"] = "None" });
         if (spec.Flag("preserveUnknownFields") == false) spec.Remove("preserveUnknownFields");
     }
 

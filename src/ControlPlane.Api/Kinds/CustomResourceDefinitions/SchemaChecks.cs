@@ -2,12 +2,14 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Patterns;
 
 namespace ControlPlane.Api.Kinds.CustomResourceDefinitions;
 
 /// <summary>Checks that a schema is structural: every value has a type, so that fields can be pruned and filled
 /// in.</summary>
-internal sealed class SchemaChecks(FieldErrors errors)
+/// <param name="budget">Shared by the patterns and defaults of all versions of a definition.</param>
+internal sealed class SchemaChecks(FieldErrors errors, Budget budget)
 {
     private static readonly string[] Types = ["array", "boolean", "integer", "number", "object", "string"];
 
@@ -25,7 +27,7 @@ internal sealed class SchemaChecks(FieldErrors errors)
         }
 
         // Rules look at types, so these have to be right first.
-        if (!errors.Any) new RuleReader(errors).Read(schema, path);
+        if (!errors.Any) new RuleReader(errors, isStrict: true).Read(schema, path);
     }
 
     private void Check(JsonObject schema, string path, string withoutType)
@@ -41,6 +43,11 @@ internal sealed class SchemaChecks(FieldErrors errors)
                 + " becomes quadratic; use x-kubernetes-list-type: set");
         }
 
+        if (schema.Flag("x-kubernetes-preserve-unknown-fields") == false)
+        {
+            errors.Invalid($"{path}.x-kubernetes-preserve-unknown-fields", "false", "must be true or undefined");
+        }
+
         CheckFields(schema, path);
         if (schema.Object("additionalProperties") is { } others)
         {
@@ -49,22 +56,55 @@ internal sealed class SchemaChecks(FieldErrors errors)
 
         CheckItems(schema, path);
         CheckType(schema, path, withoutType);
-        if (schema.Text("pattern") is { Length: > 0 } pattern && StructuralSchema.PatternOf(pattern) is null)
+        CheckPatterns(schema, path, isAlternative: false);
+        if (schema.At("default") is not { } value || budget.IsSpent) return;
+        var structure = StructuralSchema.Of(schema);
+        new StructuralValidation(errors, $"{path}.default", budget).Check(value, structure);
+        var pruning = new StructuralPruning();
+        pruning.Prune(value.DeepClone(), structure);
+        if (pruning.Unknown is [var unknown, ..])
         {
-            errors.Invalid(
-                $"{path}.pattern", Fields.Show(pattern), "must be a valid regular expression in RE2's syntax");
+            errors.Invalid($"{path}.default", Fields.Show(value), $"must not have unknown fields: {unknown.Path}");
+        }
+    }
+
+    // Check descends into the structure by itself, but not into alternatives.
+    private void CheckPatterns(JsonObject schema, string path, bool isAlternative)
+    {
+        if (schema.Text("pattern") is { Length: > 0 } text && !budget.IsSpent)
+        {
+            if (Pattern.Parse(text, out var problem) is not { } pattern)
+            {
+                errors.Invalid($"{path}.pattern", Fields.Show(text),
+                    $"must be a valid regular expression in RE2's syntax, but isn't: {problem}");
+            }
+            else if (!budget.Spend(2L * pattern.Size))
+            {
+                errors.Forbidden($"{path}.pattern", "the patterns of this definition are too large together; replace"
+                    + " counted repetitions such as {1,1000} by maxLength");
+            }
         }
 
-        if (schema.At("default") is { } value)
+        foreach (var keyword in (ReadOnlySpan<string>)["allOf", "anyOf", "oneOf"])
         {
-            new StructuralValidation(errors, $"{path}.default").Check(value, StructuralSchema.Of(schema));
+            foreach (var (i, inner) in schema.Items(keyword).Index()) Inner(inner, $"{keyword}[{i}]");
+        }
+
+        Inner(schema["not"], "not");
+        if (!isAlternative) return;
+        Inner(schema["items"], "items");
+        foreach (var (name, field) in schema.Object("properties") ?? []) Inner(field, $"properties[{name}]");
+
+        void Inner(JsonNode? node, string step)
+        {
+            if (node is JsonObject inner) CheckPatterns(inner, $"{path}.{step}", isAlternative: true);
         }
     }
 
     private void CheckFields(JsonObject schema, string path)
     {
         if (schema.Object("properties") is not { } properties) return;
-        if (schema.At("additionalProperties") is not null)
+        if (schema.At("additionalProperties") is not null && schema.Flag("additionalProperties") != true)
         {
             errors.Forbidden(
                 $"{path}.additionalProperties", "additionalProperties and properties are mutual exclusive");

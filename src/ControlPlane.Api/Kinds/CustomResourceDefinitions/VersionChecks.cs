@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Definitions;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Schemas;
@@ -9,6 +10,8 @@ namespace ControlPlane.Api.Kinds.CustomResourceDefinitions;
 internal sealed class VersionChecks(FieldErrors errors)
 {
     private static readonly string[] ColumnTypes = ["integer", "number", "string", "boolean", "date"];
+
+    private readonly Budget _budget = new(StructuralValidation.StepCountMax);
 
     public void Check(IReadOnlyList<JsonObject> versions)
     {
@@ -49,7 +52,7 @@ internal sealed class VersionChecks(FieldErrors errors)
             return;
         }
 
-        new SchemaChecks(errors).Check(schema, path);
+        new SchemaChecks(errors, _budget).Check(schema, path);
     }
 
     private void CheckColumns(JsonObject version, string path)
@@ -79,8 +82,14 @@ internal sealed class VersionChecks(FieldErrors errors)
     private void CheckSelectable(JsonObject version, string path)
     {
         var fields = version.Items("selectableFields").ToList();
+        var seen = new HashSet<string>();
         for (var i = 0; i < fields.Count; i++)
         {
+            if (!seen.Add(fields[i].Text("jsonPath")))
+            {
+                errors.Duplicate($"{path}.selectableFields[{i}].jsonPath", Fields.Show(fields[i]["jsonPath"]));
+            }
+
             CheckPath(fields[i], "jsonPath", $"{path}.selectableFields[{i}]", isWritable: true);
         }
     }

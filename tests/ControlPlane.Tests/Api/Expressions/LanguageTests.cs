@@ -81,11 +81,19 @@ public sealed class LanguageTests
             : fault;
         var isRight = (mark, found) switch
         {
-            (" =>", not (Problem or Fault)) => (string)TextTemplate.Show(found) == wanted,
+            (" =>", not (Problem or Fault)) => Display(found) == wanted,
             (" !! ", Problem problem) => problem.Text.Contains(wanted),
             (" ?? ", Fault mistake) => mistake.Text.Contains(wanted),
             _ => false,
         };
-        return isRight ? null : $"{line}   found: {(found is Problem or Fault ? found : TextTemplate.Show(found))}";
+        return isRight ? null : $"{line}   found: {(found is Problem or Fault ? found : Display(found))}";
     }
+
+    private static string Display(object? value) => value switch
+    {
+        ListValue list => $"[{string.Join(", ", list.Items().Select(Display))}]",
+        MapValue map => "{" + string.Join(", ", map.Keys.Select(key =>
+            $"{Display(key)}: {Display(map.TryGet(key, out var member) ? member : null)}").Order()) + "}",
+        _ => (string)TextTemplate.Show(value),
+    };
 }

@@ -53,6 +53,44 @@ public sealed class CustomKindTests(ServerFixture server) : IClassFixture<Server
     }
 
     [Fact]
+    public async Task A_field_that_the_schema_has_lost_is_pruned_on_read_and_blocks_no_write()
+    {
+        var definition = await DefineAsync("pruned.test");
+        const string Sites = "/apis/pruned.test/v1/namespaces/default/sites";
+        await OkAsync("POST", Sites, """{"metadata":{"name":"a"},"spec":{"html":"x","replicas":2}}""");
+        definition["spec"]!["versions"]![0]!["schema"]!["openAPIV3Schema"]!["properties"]!["spec"]!["properties"]!
+            .AsObject().Remove("replicas");
+        await OkAsync("PUT", $"{Definitions}/sites.pruned.test", definition.ToJsonString());
+
+        var read = await OkAsync("GET", $"{Sites}/a");
+        Assert.Equal("""{"html":"x","port":8080}""", read["spec"]!.ToJsonString());
+        Assert.Null((await OkAsync("GET", Sites))["items"]![0]!["spec"]!["replicas"]);
+        var written = await OkAsync("PUT", $"{Sites}/a?fieldValidation=Strict", read.ToJsonString());
+        Assert.Equal(1, (int)written["metadata"]!["generation"]!);
+        await OkAsync("PATCH", $"{Sites}/a?fieldValidation=Strict", """{"spec":{"html":"y"}}""",
+            "application/merge-patch+json");
+    }
+
+    [Fact]
+    public async Task OpenAPI_v2_lists_no_fields_of_a_kind_that_takes_any_and_describes_lists()
+    {
+        var definition = Definition("free.test", "sites", null);
+        definition["spec"]!["versions"]![0]!["schema"]!["openAPIV3Schema"] =
+            JsonNode.Parse("""{"type":"object","x-kubernetes-preserve-unknown-fields":true}""");
+        await OkAsync("POST", Definitions, definition.ToJsonString());
+
+        var types = (await OkAsync("GET", "/openapi/v2"))["definitions"]!;
+        Assert.Equal(
+            ["type", "x-kubernetes-group-version-kind"], types["test.free.v1.Site"]!.AsObject().Select(one => one.Key));
+        var list = types["io.k8s.api.core.v1.ServiceList"]!;
+        Assert.Equal("ServiceList holds a list of services.", (string?)list["description"]);
+        Assert.Equal("List of services.", (string?)list["properties"]!["items"]!["description"]);
+        var v3 = await OkAsync("GET", "/openapi/v3/apis/free.test/v1");
+        var site = v3["components"]!["schemas"]!["test.free.v1.Site"];
+        Assert.StartsWith("APIVersion defines", (string?)site!["properties"]!["apiVersion"]!["description"]);
+    }
+
+    [Fact]
     public async Task The_columns_are_those_of_the_definition()
     {
         await DefineAsync("columns.test");

@@ -1,7 +1,7 @@
-namespace ControlPlane.Api.Expressions;
+namespace ControlPlane.Api.Documents;
 
-/// <summary>The work that expressions may still do. A step takes about as long as reading a field, or ten letters.
-/// </summary>
+/// <summary>The work that the validation of an object may still do. A step takes about as long as reading a field, or
+/// ten characters.</summary>
 internal sealed class Budget(long stepCount)
 {
     public long Left { get; private set; } = stepCount;

@@ -1,0 +1,56 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Definitions;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Kinds.CustomResourceDefinitions;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Schemas;
+
+namespace ControlPlane.Tests.Api.Definitions;
+
+/// <summary>A custom kind whose objects have one field, <c>x</c>, without a server.</summary>
+internal sealed class OneFieldKind
+{
+    public OneFieldKind(string schema)
+    {
+        Definition = JsonNode.Parse("""
+            {"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition",
+            "metadata":{"name":"notes.a.test"},"spec":{"group":"a.test","scope":"Cluster",
+            "names":{"plural":"notes","kind":"Note"},"versions":[{"name":"v1",
+            "served":true,"storage":true,"schema":{"openAPIV3Schema":{"type":"object","properties":{"x":SCHEMA}}}}]}}
+            """.Replace("SCHEMA", schema))!.AsObject();
+        KindTable.RulesOf(CustomResourceDefinition.Resource).Default(Definition);
+        NameClaims.Settle(Definition, [], default);
+    }
+
+    public JsonObject Definition { get; }
+
+    /// <summary>What a server finds wrong with the definition when it is created.</summary>
+    public FieldErrors DefinitionErrors =>
+        ObjectValidation.Validate(Definition, null, CustomResourceDefinition.Resource, null);
+
+    /// <summary>The kind as served from the store, whether or not the definition would be accepted today.</summary>
+    public ResourceDescriptor Resource => field ??= CustomDefinition.Read(Definition, 1)!.Stored;
+
+    /// <summary>Prunes, defaults and validates a value.</summary>
+    /// <returns>The errors; empty if it is valid.</returns>
+    public string Check(string value, out JsonNode? stored)
+    {
+        var document = JsonNode.Parse(
+            """{"apiVersion":"a.test/v1","kind":"Note","metadata":{"name":"a"},"x":""" + value + "}")!.AsObject();
+        stored = null;
+        try
+        {
+            CustomKind.Of(Resource)!.Clean(document, null, FieldValidation.Ignore, [], []);
+            KindTable.RulesOf(Resource).Default(document);
+        }
+        catch (ApiException rejection)
+        {
+            return rejection.Message;
+        }
+
+        stored = document["x"];
+        var errors = ObjectValidation.Validate(document, null, Resource, null);
+        return string.Join('\n', errors.All.Select(error => $"{error.Field}: {error.Message}"));
+    }
+}
