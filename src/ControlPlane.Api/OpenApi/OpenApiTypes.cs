@@ -1,4 +1,5 @@
 using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 
@@ -13,6 +14,9 @@ internal sealed class OpenApiTypes(bool isV3, IReadOnlyList<ResourceDescriptor> 
 
     private readonly Dictionary<string, ResourceDescriptor> _custom =
         resources.Where(resource => resource.Custom is not null).ToDictionary(CustomTypes.NameOf);
+
+    private readonly Dictionary<string, ResourceDescriptor> _byListName =
+        resources.DistinctBy(CustomTypes.NameOf).ToDictionary(resource => CustomTypes.NameOf(resource) + "List");
 
     // Custom types are built only while they are written: as trees they take tens of times their size.
     private readonly SortedDictionary<string, Func<JsonObject>> _types = new(StringComparer.Ordinal);
@@ -54,6 +58,7 @@ internal sealed class OpenApiTypes(bool isV3, IReadOnlyList<ResourceDescriptor> 
 
         var type = (JsonObject)JsonNode.Parse(SchemaCatalog.BuiltIn.TextOf(name).Span)!;
         FieldDescriptions.AddTo(type, name);
+        DescribeList(type, name);
         // Types shared by all groups carry a remark in the facts; clients want every group version spelled out.
         if (type["x-kubernetes-group-version-kind"] is JsonValue)
         {
@@ -71,29 +76,37 @@ internal sealed class OpenApiTypes(bool isV3, IReadOnlyList<ResourceDescriptor> 
         var kind = _custom.TryGetValue(element, out var custom)
             ? custom.Kind
             : SchemaCatalog.BuiltIn.Kinds.First(candidate => candidate.Value == element).Key;
-        var plural = resources.FirstOrDefault(resource => resource.Kind == kind)?.Plural ?? $"{kind.Kind} objects";
-        return new()
+        var list = new JsonObject
         {
-            ["description"] = $"{kind.Kind}List holds a list of {plural}.",
             ["type"] = "object",
             ["required"] = new JsonArray("items"),
             ["properties"] = new JsonObject
             {
-                ["apiVersion"] = Text("apiVersion"),
-                ["items"] = new JsonObject
-                {
-                    ["description"] = $"List of {plural}.",
-                    ["type"] = "array",
-                    ["items"] = ReferTo(element),
-                },
-                ["kind"] = Text("kind"),
+                ["apiVersion"] = new JsonObject { ["type"] = "string" },
+                ["items"] = new JsonObject { ["type"] = "array", ["items"] = ReferTo(element) },
+                ["kind"] = new JsonObject { ["type"] = "string" },
                 ["metadata"] = ReferTo(OpenApiOperations.Meta + "ListMeta"),
             },
             ["x-kubernetes-group-version-kind"] = new JsonArray(Kind(kind with { Kind = kind.Kind + "List" })),
         };
+        DescribeList(list, name);
+        return list;
+    }
 
-        static JsonObject Text(string field) =>
-            new() { ["description"] = FieldDescriptions.OfEveryKind(field), ["type"] = "string" };
+    private void DescribeList(JsonObject type, string name)
+    {
+        if (!name.EndsWith("List", StringComparison.Ordinal) || type.Object("properties", "items") is not { } items)
+        {
+            return;
+        }
+
+        if (!_byListName.TryGetValue(name, out var resource)) return;
+        type["description"] = $"{resource.Kind.Kind}List holds a list of {resource.Plural}.";
+        items["description"] = $"List of {resource.Plural}.";
+        foreach (var field in (ReadOnlySpan<string>)["apiVersion", "kind"])
+        {
+            type.Object("properties", field)?.Default("description", FieldDescriptions.OfEveryKind(field)!);
+        }
     }
 
     public static JsonObject Kind(GroupVersionKind kind) =>

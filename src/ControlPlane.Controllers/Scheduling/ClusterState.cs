@@ -341,8 +341,13 @@ internal sealed class ClusterState
             return;
         }
 
-        // A pod that has its node asks for nothing any more; others may ask for it.
-        if (next.Neighbours.Sets.SequenceEqual(pod.Class.Neighbours.Sets)) return;
+        // Once a pod has its node, only its requests and the selections that it is in matter.
+        if (next.Neighbours.Sets.SequenceEqual(pod.Class.Neighbours.Sets)
+            && next.Requests.SequenceEqual(pod.Class.Requests))
+        {
+            return;
+        }
+
         var row = Nodes.RowOf(pod.NodeName);
         if (row != BestFit.None) pod.Leave(Nodes, row);
         if (pod.Queue.Node is { } queue)
@@ -438,6 +443,8 @@ internal sealed class ClusterState
         var (before, now) = (pod.Pod.As<Pod>().Metadata, item.As<Pod>().Metadata);
         pod.Renew(item);
         FollowLeaving(pod);
+        // The spec has changed, perhaps by a resize.
+        if (before.Generation != now.Generation) Reclassify(pod);
         // Its labels may be others, and when it is being deleted it counts no more for some.
         if (_classes.Neighbours.Count == 0) return;
         if (before.IsBeingDeleted != now.IsBeingDeleted || !(before.Labels ?? []).SequenceEqual(now.Labels ?? []))

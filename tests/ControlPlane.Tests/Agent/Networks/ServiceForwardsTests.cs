@@ -26,6 +26,16 @@ public sealed class ServiceForwardsTests
     }
 
     [Fact]
+    public void A_stored_slice_with_a_port_out_of_range_affects_no_other_service() => Assert.Equal(
+        ["10.96.0.7 6 80: ", "10.96.0.8 6 80: 10.244.0.3:8080"],
+        Texts(
+            [
+                Named("bad", "10.96.0.7", new ServicePort { Port = 80 }),
+                Named("web", "10.96.0.8", new ServicePort { Port = 80 }),
+            ],
+            Slice("bad", ("", 70_000), "10.244.0.2"), Slice("web", ("", 8080), "10.244.0.3")));
+
+    [Fact]
     public void Pods_that_are_not_ready_and_services_without_an_address_are_left_out()
     {
         var slice = Slice("web", ("", 80), "10.244.0.2", "fd00::1");

@@ -85,7 +85,7 @@ public sealed class OpenApiDocumentsTests
                 NodeName, (string?)types["io.k8s.api.core.v1.PodSpec"]!["properties"]!["nodeName"]!["description"]);
             Assert.Equal("What is to run, and where it may.",
                 (string?)types["io.k8s.api.core.v1.Pod"]!["properties"]!["spec"]!["description"]);
-            Assert.Equal("The kind of this object, such as Job.",
+            Assert.Equal("Kind is a string value representing the kind of this object, such as Job.",
                 (string?)types["io.k8s.api.core.v1.Namespace"]!["properties"]!["kind"]!["description"]);
         }
 

@@ -278,6 +278,22 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
         Assert.Equal(300, AskedCount("patch status of pods/ns/p"));
     }
 
+    [Fact]
+    public async Task A_resize_frees_capacity_for_a_pending_pod()
+    {
+        AddNode("n", cpu: 4);
+        Start();
+        AddPod("large", Given.Asking("4"));
+        await UntilBound("large");
+        AddPod("next", Given.Asking("3"));
+        await _api.Until(() => MessageOf(_api.Find<Pod>("ns", "next")!), "next does not fit");
+        var resized = _api.Find(new(Pod.Resource, "ns", "large"))!.ToDocument();
+        resized["spec"]!["containers"]![0]!["resources"]!["requests"]!["cpu"] = "1";
+        var spec = new JsonObject { ["containers"] = resized["spec"]!["containers"]!.DeepClone() };
+        _api.Patch(new(Pod.Resource, "ns", "large"), new() { ["spec"] = spec }, "resize");
+        await UntilBound("next");
+    }
+
     private void Start()
     {
         var informers = new InformerSet(_api, _time, NullLogger.Instance);
