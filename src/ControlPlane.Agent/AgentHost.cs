@@ -110,6 +110,11 @@ public sealed class AgentHost : IAsyncDisposable
             KeepsNamesOnly = true,
             OnInterrupted = interruption => options.Logger.LogWarning(
                 "watch of pods interrupted: {Reason}; pods run on, trying again", interruption.Message),
+            OnHandlerFailed = (change, error) =>
+            {
+                options.Logger.LogError(error, "pod {Pod} is skipped until its next change", change.Name);
+                if (change.New is { } pod) _journal.SyncFailed(pod, error);
+            },
         };
         _volumes = new(options.Client, _nodeNames, isSimulated ? null : new(options.DataDirectory), options.Time,
             options.Chance, options.Logger);

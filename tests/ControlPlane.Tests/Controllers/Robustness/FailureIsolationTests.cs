@@ -14,6 +14,7 @@ using ControlPlane.Api.Views;
 using ControlPlane.Controllers;
 using ControlPlane.Controllers.Scheduling;
 using ControlPlane.Harness;
+using ControlPlane.Tests.Agent;
 using ControlPlane.Tests.Controllers.Scheduling;
 using ControlPlane.Tests.InMemory;
 
@@ -73,6 +74,23 @@ public sealed class FailureIsolationTests : IAsyncDisposable
         await _api.Until(
             () => _api.All<Pod>().FirstOrDefault(pod => pod is { IsBound: true, Metadata.ControllerRef: not null }),
             "the ReplicaSet's pod is bound");
+    }
+
+    [Fact]
+    public async Task A_pod_that_cannot_be_read_does_not_stop_the_agent()
+    {
+        await using var agent = new TestAgent(_api, change: options => options with
+        {
+            Client = new CorruptingClient(_api),
+        });
+        await agent.Host.StartAsync(_stop.Token);
+        _api.AddPod("first", TestAgent.Sh("true"));
+        await agent.UntilAsync("first", "Succeeded");
+        _api.AddPod("unreadable", TestAgent.Sh("true"));
+        _api.AddPod("next", TestAgent.Sh("true"));
+        await agent.UntilAsync("next", "Succeeded");
+        await _api.Until(() => _api.All<Event>().FirstOrDefault(item =>
+            item is { Reason: "FailedSync", InvolvedObject.Name: "unreadable" }), "an event on the pod");
     }
 
     [Theory]
