@@ -36,6 +36,7 @@ internal sealed class NodeKeeper : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly TaskCompletionSource _accepted = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _registered = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<Node> _withoutRange = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile Pace _pace;
     private Task[] _workers = [];
     private int _registeredCount;
@@ -66,7 +67,7 @@ internal sealed class NodeKeeper : IAsyncDisposable
     {
         var workers = Math.Min(_nodes.Count, WorkersMax);
         _workers = [.. Enumerable.Range(0, workers)
-            .Select(worker => Task.Run(() => KeepAsync(worker, workers, _stopping.Token)))];
+            .Select(worker => Task.Run(() => KeepAsync(worker, workers, _stopping.Token))), RequestRangeAsync()];
     }
 
     /// <summary>A server has said after what silence it calls a node lost: from now on leases are renewed four times
@@ -94,6 +95,19 @@ internal sealed class NodeKeeper : IAsyncDisposable
         await _stopping.CancelAsync();
         await Task.WhenAll(_workers);
         _stopping.Dispose();
+    }
+
+    private async Task RequestRangeAsync()
+    {
+        try
+        {
+            var node = await _withoutRange.Task.WaitAsync(_stopping.Token);
+            _seen(await new PodRangeRequester(_client, _time, _options.Logger).RequestAsync(node, _stopping.Token));
+        }
+        catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
+        {
+            // The agent stops.
+        }
     }
 
     private async Task KeepAsync(int worker, int workers, CancellationToken cancellationToken)
@@ -263,6 +277,7 @@ internal sealed class NodeKeeper : IAsyncDisposable
         // A server may take the status of a new node at once, or want it separately.
         var registered = node.As<Node>();
         _seen(registered);
+        if (!kept.Identity.IsSimulated && registered.Spec.PodCIDR is null) _withoutRange.TrySetResult(registered);
         if (!isNew || registered.Status.Capacity is null)
         {
             await WriteStatusAsync(kept, isTransition: !registered.IsReady, cancellationToken);

@@ -3,6 +3,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
+using ControlPlane.Api.Kinds.Nodes;
 
 namespace ControlPlane.ApiServer.Admission;
 
@@ -13,9 +14,11 @@ namespace ControlPlane.ApiServer.Admission;
 /// with fixed numbers rarely meet one that was chosen here.</param>
 internal sealed record AddressPool(long First, int Count, int ReservedCount)
 {
-    /// <summary>The addresses of services, 10.96.0.0/12 as in most clusters, without the network's own and the
-    /// last.</summary>
-    public static AddressPool ClusterIps { get; } = new(NumberOf(IPAddress.Parse("10.96.0.1")), (1 << 20) - 2, 256);
+    /// <summary>The cluster IPs of a range, without the network's own address and the last. As in Kubernetes, a
+    /// sixteenth is reserved: at least 16 and at most 256, and none of a range of 16 or fewer.</summary>
+    public static AddressPool ClusterIpsOf(Ipv4Range range) => new(range.First + 1,
+        (int)Math.Clamp(range.Count - 2, 0, 1 << 24),
+        range.Count <= 16 ? 0 : (int)Math.Clamp(range.Count / 16, 16, 256));
 
     /// <summary>The ports that every node opens for a service.</summary>
     public static AddressPool NodePorts { get; } = new(30_000, 2_768, 86);
@@ -26,6 +29,7 @@ internal sealed record AddressPool(long First, int Count, int ReservedCount)
     /// <returns>Null: all are taken.</returns>
     public long? Choose(string name, IReadOnlySet<long> taken)
     {
+        if (Count == 0) return null;
         var open = Count - ReservedCount;
         var start =
             (int)(BinaryPrimitives.ReadUInt32LittleEndian(SHA256.HashData(Encoding.UTF8.GetBytes(name))) % (uint)open);
@@ -40,13 +44,6 @@ internal sealed record AddressPool(long First, int Count, int ReservedCount)
     }
 
     public static long NumberOf(IPAddress address) => BinaryPrimitives.ReadUInt32BigEndian(address.GetAddressBytes());
-
-    public static string AddressOf(long number)
-    {
-        Span<byte> bytes = stackalloc byte[4];
-        BinaryPrimitives.WriteUInt32BigEndian(bytes, (uint)number);
-        return new IPAddress(bytes).ToString();
-    }
 
     /// <summary>False when the text is no IPv4 address.</summary>
     public static bool TryNumber(string text, out long number)

@@ -98,13 +98,14 @@ internal sealed class ServiceAdmission
     private string ChooseAddress()
     {
         _hasNew = true;
-        if (AddressPool.ClusterIps.Choose(_name, _taken.Value.Addresses) is { } number)
+        foreach (var pool in StoredRanges.OfServices(_view).Select(AddressPool.ClusterIpsOf))
         {
-            return AddressPool.AddressOf(number);
+            if (pool.Choose(_name, _taken.Value.Addresses) is { } number) return Ipv4Range.AddressOf(number);
         }
 
         _errors.Invalid("spec.clusterIPs",
-            "[]", "failed to allocate a serviceIP: range is full; delete services that are not used");
+            "[]", "failed to allocate a serviceIP: range is full; delete services that are not used, or create a "
+                + "ServiceCIDR");
         return "";
     }
 
@@ -117,10 +118,11 @@ internal sealed class ServiceAdmission
             _errors.Invalid(
                 "spec.clusterIPs[0]", $"\"{given}\"", "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)");
         }
-        else if (!AddressPool.ClusterIps.Contains(number))
+        else if (StoredRanges.OfServices(_view) is var ranges
+            && !ranges.Any(range => AddressPool.ClusterIpsOf(range).Contains(number)))
         {
             _errors.Invalid("spec.clusterIPs", value, $"failed to allocate IP {given}: the provided IP is not "
-                + $"in the valid range. The range of valid IPs is {ClusterNetwork.Services}");
+                + $"in the valid range. The range of valid IPs is {string.Join(", ", ranges)}");
         }
         else if (_taken.Value.Addresses.Contains(number))
         {

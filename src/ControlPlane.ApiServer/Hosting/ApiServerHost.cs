@@ -105,7 +105,8 @@ public sealed class ApiServerHost : IAsyncDisposable
         {
             // Known only once the server listens, read only by requests after that.
             var advertised = options.AdvertisedAddress ?? "";
-            var bootstrap = new Bootstrap(pipeline, () => advertised, logging.CreateLogger<Bootstrap>());
+            var bootstrap = new Bootstrap(
+                pipeline, () => advertised, options.Ranges, logging.CreateLogger<Bootstrap>());
             var connections =
                 new AgentConnections(options.Time, options.NodeLoss.GracePeriod) { HearBeat = options.HearBeat };
             var agents = new AgentStreamEndpoint(connections, stopping.Token);

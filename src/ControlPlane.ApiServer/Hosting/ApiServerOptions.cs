@@ -54,6 +54,9 @@ public sealed record ApiServerOptions
     /// <summary>The tolerations that every pod gets, and the time in which agents must renew.</summary>
     public NodeLossTimes NodeLoss { get; init; } = new();
 
+    /// <summary>The address ranges of a new cluster, or those to add to an existing one.</summary>
+    public RangeSettings Ranges { get; init; } = new();
+
     /// <summary>The time that <see cref="ApiServerHost.StopAsync"/> gives requests to finish; watches end at
     /// once.</summary>
     public TimeSpan DrainPatience { get; init; } = TimeSpan.FromSeconds(5);

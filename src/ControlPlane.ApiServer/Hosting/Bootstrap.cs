@@ -21,7 +21,8 @@ namespace ControlPlane.ApiServer.Hosting;
 /// <summary>Creates the objects that every cluster has: the system's namespaces and priority classes, the default
 /// storage class, and the addresses of its servers. Every server does it at every start; what is there already stays as
 /// it is.</summary>
-internal sealed partial class Bootstrap(ApiPipeline pipeline, Func<string> advertisedAddress, ILogger logger)
+internal sealed partial class Bootstrap(
+    ApiPipeline pipeline, Func<string> advertisedAddress, RangeSettings ranges, ILogger logger)
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(200);
 
@@ -29,6 +30,8 @@ internal sealed partial class Bootstrap(ApiPipeline pipeline, Func<string> adver
 
     /// <summary>False until everything is there.</summary>
     public bool IsDone => _isDone;
+
+    private ClusterRanges CurrentRanges => StoredRanges.Of(pipeline.Context.Store.Latest);
 
     /// <summary>Completes when everything is there. Keeps trying while the group has no leader.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -48,6 +51,7 @@ internal sealed partial class Bootstrap(ApiPipeline pipeline, Func<string> adver
                 await EnsurePriorityAsync("system-cluster-critical", 2_000_000_000, cancellationToken);
                 await EnsureAsync(
                     new(StorageClass.Resource, null, "local"), StorageClassDocument, cancellationToken);
+                await PublishRangesAsync(cancellationToken);
                 await PublishAddressAsync(cancellationToken);
                 _isDone = true;
                 return;
@@ -75,6 +79,62 @@ internal sealed partial class Bootstrap(ApiPipeline pipeline, Func<string> adver
         {
             // Another server was faster.
             return;
+        }
+    }
+
+    // Before the Service kubernetes, by which a cluster counts as existing.
+    private async Task PublishRangesAsync(CancellationToken cancellationToken)
+    {
+        if (ranges != new RangeSettings())
+        {
+            var view = await pipeline.Context.Store.ReadAsync(cancellationToken);
+            var isNew = view.Find(Service.Resource, "default", "kubernetes") is null;
+            var first = isNew ? ranges.ForNewCluster() : ClusterRanges.Default;
+            await EnsureAsync(StoredRanges.Key, () => new()
+            {
+                ["apiVersion"] = "v1",
+                ["kind"] = "ConfigMap",
+                ["metadata"] = new JsonObject { ["name"] = StoredRanges.Key.Name },
+                ["data"] = first.ToData(),
+            }, cancellationToken);
+            await AddRangesAsync(cancellationToken);
+        }
+
+        await EnsureAsync(new(ClusterRanges.ServiceCidrs, null, "kubernetes"), () => new()
+        {
+            ["apiVersion"] = "networking.k8s.io/v1",
+            ["kind"] = "ServiceCIDR",
+            ["metadata"] = new JsonObject { ["name"] = "kubernetes" },
+            ["spec"] = new JsonObject { ["cidrs"] = new JsonArray(CurrentRanges.Services.ToString()) },
+        }, cancellationToken);
+    }
+
+    private async Task AddRangesAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await pipeline.ChangeAsync(StoredRanges.Key, null, Request(), existing =>
+            {
+                var updated = (JsonObject)existing.DeepClone();
+                updated["data"] = ranges.AddTo(ClusterRanges.Read(existing.Object("data"))).ToData();
+                return updated;
+            }, cancellationToken);
+        }
+        catch (FormatException conflict)
+        {
+            LogRangeIgnored(logger, conflict.Message);
+        }
+
+        var (current, wanted) = (CurrentRanges, ranges.ForNewCluster());
+        if (ranges.NodeMaskSize is not null && wanted.NodePrefixLength != current.NodePrefixLength)
+        {
+            LogRangeIgnored(logger, $"--node-cidr-mask-size cannot change; the cluster has {current.NodePrefixLength}");
+        }
+
+        if (ranges.ServiceRange is not null && wanted.Services != current.Services)
+        {
+            LogRangeIgnored(logger, $"--service-cluster-ip-range cannot change; the cluster has {current.Services}. "
+                + "Create a ServiceCIDR to add a range");
         }
     }
 
@@ -116,7 +176,7 @@ internal sealed partial class Bootstrap(ApiPipeline pipeline, Func<string> adver
         ["subsets"] = new JsonArray(Subset(host, port)),
     };
 
-    private static JsonObject ServiceDocument(int port) => new()
+    private JsonObject ServiceDocument(int port) => new()
     {
         ["apiVersion"] = "v1",
         ["kind"] = "Service",
@@ -128,7 +188,7 @@ internal sealed partial class Bootstrap(ApiPipeline pipeline, Func<string> adver
         },
         ["spec"] = new JsonObject
         {
-            ["clusterIP"] = ClusterNetwork.ApiAddress,
+            ["clusterIP"] = CurrentRanges.ApiAddress,
             ["ports"] = new JsonArray(new JsonObject
             {
                 ["name"] = "https",
@@ -172,6 +232,9 @@ internal sealed partial class Bootstrap(ApiPipeline pipeline, Func<string> adver
     };
 
     private static WriteRequest Request() => new(Caller.Server, FieldValidation.Ignore, DryRun: false, []);
+
+    [LoggerMessage(Level = LogLevel.Warning, Message = "A setting of address ranges is ignored: {Reason}")]
+    private static partial void LogRangeIgnored(ILogger logger, string reason);
 
     [LoggerMessage(Level = LogLevel.Warning, Message = "Start-up waits for the store: {Reason}")]
     private static partial void LogWaiting(ILogger logger, string reason);

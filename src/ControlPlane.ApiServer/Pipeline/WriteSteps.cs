@@ -163,7 +163,7 @@ internal static class WriteSteps
 
         if (rules.HasPodRange && draft.Subresource is null)
         {
-            draft.Condition = NodeAdmission.Admit(draft.Document, draft.Existing, view);
+            draft.Condition = NodeAdmission.Admit(draft.Document, draft.Existing, view, draft.Request.Warnings);
         }
     }
 

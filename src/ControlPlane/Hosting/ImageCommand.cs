@@ -144,7 +144,8 @@ internal static class ImageCommand
         if (Directory.Exists(ofDev)) return FindAgentDirectory(terminal, ofDev);
 
         // Images may be loaded before the agent's first start.
-        if (!isEmpty && !Has("images") && !Has("kubeconfig") || File.Exists(data))
+        var hasJoined = Has("kubeconfig") && !Has("pki");
+        if (!isEmpty && !Has("images") && !hasJoined || File.Exists(data))
         {
             throw new CommandException(
                 $"{data} is not the data directory of an agent: give the --data of `agent` or `dev`");

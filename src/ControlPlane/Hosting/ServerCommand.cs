@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Net;
 using ControlPlane.Api.Quantities;
+using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Client.Logging;
 using ControlPlane.Commands;
 using ControlPlane.Replica;
@@ -30,6 +31,21 @@ internal static class ServerCommand
         return command;
     }
 
+    /// <exception cref="UsageException">A value is no range, or two ranges overlap.</exception>
+    public static RangeSettings RangesOf(string? clusterCidr, string? nodeMaskSize, string? serviceRange)
+    {
+        var ranges = new RangeSettings(clusterCidr, nodeMaskSize, serviceRange);
+        try
+        {
+            _ = ranges.ForNewCluster();
+            return ranges;
+        }
+        catch (FormatException wrong)
+        {
+            throw new UsageException($"--{wrong.Message}");
+        }
+    }
+
     private static ServerSettings Read(Settings given)
     {
         var settings = new ServerSettings(
@@ -56,6 +72,8 @@ internal static class ServerCommand
             PeerAdvertise = given[ServerFlags.PeerAdvertise],
             SnapshotEntries = Count(given, ServerFlags.SnapshotEntries),
             NodeLoss = NodeLossSettings.Of(given),
+            Ranges = RangesOf(given[ServerFlags.ClusterCidr], given[ServerFlags.NodeMaskSize],
+                given[ServerFlags.ServiceRange]),
             HistoryDuration = given[ServerFlags.History] is { } history
                 ? Durations.Parse(history, ServerFlags.History.Flag)
                 : null,

@@ -86,6 +86,20 @@ internal static class ServerFlags
         "snapshot-entries", "N",
         "A snapshot of the store is written, and the log before it cut, after so many entries (default 100000).");
 
+    public static readonly Setting ClusterCidr = Table.Add(
+        "cluster-cidr", "CIDR,…",
+        "The ranges that nodes get their pod addresses from (default 10.244.0.0/16: 256 nodes). A range that an "
+            + "existing cluster lacks is added to it.");
+
+    public static readonly Setting NodeMaskSize = Table.Add(
+        "node-cidr-mask-size", "BITS",
+        "The prefix length of each node's pod range, 20 to 28 (default 24: 254 pods). For a new cluster only.");
+
+    public static readonly Setting ServiceRange = Table.Add(
+        "service-cluster-ip-range", "CIDR",
+        "The range of cluster IPs (default 10.96.0.0/12), the same on all servers. For a new cluster only; a "
+            + "ServiceCIDR adds a range later.");
+
     public static readonly Setting NodeGrace = Table.Add(
         "node-monitor-grace-period", "DURATION",
         "Silence after which a node counts as lost (default 40s). Agents are told to renew four times within it.");

@@ -83,7 +83,7 @@ internal sealed class ServerHost : IAsyncDisposable
             advertised[..advertised.LastIndexOf(':')]] : [settings.Listen.Address.ToString()];
         // Two cores share the start: one loads the API server's code while the other opens keys and log.
         var loading = Task.Run(ApiServerHost.LoadCode, CancellationToken.None);
-        var identity = OpenIdentity(settings.DataFolder, hosts);
+        var identity = OpenIdentity(settings.DataFolder, [.. hosts, settings.Ranges.ForNewCluster().ApiAddress]);
         var opened = await OpenedStore.OpenAsync(settings, identity, log, cancellationToken);
         try
         {
@@ -200,6 +200,7 @@ internal sealed class ServerHost : IAsyncDisposable
                 Nodes = identity.Nodes,
                 DashboardLink = dashboardLink,
                 NodeLoss = settings.NodeLoss,
+                Ranges = settings.Ranges,
                 HearBeat = beats.Hear,
                 AllowedOrigins = settings.AllowedOrigins,
                 Yaml = new YamlCodec(),

@@ -1,5 +1,6 @@
 using System.Net;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.ApiServer.Hosting;
 using ControlPlane.Replica;
 
 namespace ControlPlane.Hosting;
@@ -31,7 +32,7 @@ internal sealed record ServerSettings(
     /// <summary>The dashboard; null: none.</summary>
     public IPEndPoint? DashboardListen { get; init; }
 
-    /// <summary>As <see cref="ApiServer.Hosting.ApiServerOptions.AllowedOrigins"/>.</summary>
+    /// <summary>As <see cref="ApiServerOptions.AllowedOrigins"/>.</summary>
     public IReadOnlyCollection<string> AllowedOrigins { get; init; } = [];
 
     /// <summary>The store as etcd's v3 protocol; null: not served.</summary>
@@ -46,6 +47,9 @@ internal sealed record ServerSettings(
     public EtcdSettings? Etcd { get; init; }
 
     public NodeLossTimes NodeLoss { get; init; } = new();
+
+    /// <summary>The address ranges of a new cluster, or those to add to an existing one.</summary>
+    public RangeSettings Ranges { get; init; } = new();
 
     /// <summary>As <see cref="ReplicaOptions.QuotaBytes"/>.</summary>
     public long? QuotaBytes { get; init; }

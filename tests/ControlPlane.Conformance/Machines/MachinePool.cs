@@ -23,6 +23,9 @@ internal sealed class MachinePool : IAsyncDisposable
     /// <summary>Agents take it for Docker Hub.</summary>
     public FakeRegistry Registry { get; } = new();
 
+    /// <summary>Further flags of the server, each after a space.</summary>
+    public string ServerFlags { get; set; } = "";
+
     public string KubeConfig => Scratch["kubeconfig"];
 
     public string Output => string.Concat(_machines.Select(machine => $"{machine.Key}:\n{machine.Value.Output}"));
@@ -53,7 +56,7 @@ internal sealed class MachinePool : IAsyncDisposable
         var peer = $"{host}:{Scratch.FreePorts(1)[0]}";
         var server = BinaryProcess.Start(Scratch.Folder, ($"server --name s --data server --listen {host}:{_port} "
             + $"--peer-listen {peer} --initial-cluster s={peer} --initial-cluster-state new "
-            + "--node-monitor-grace-period 8s").Split(' '));
+            + $"--node-monitor-grace-period 8s{ServerFlags}").Split(' '));
         _servers.Push(server);
         await server.WaitForLineAsync("Ready: ", Patience);
         foreach (var (index, kind) in kinds.Index()) await AddMachineAsync(index + 1, kind, host, mirror);

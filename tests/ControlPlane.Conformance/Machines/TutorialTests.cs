@@ -121,6 +121,34 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         await UntilAsync("get events", "not its images (tools). This agent cannot run images: it was started without");
     }
 
+    [SlowFact(budgetSeconds: 400)]
+    [Trait("Suite", "Long")]
+    public async Task A_rolling_update_under_constant_requests_fails_none_in_ranges_of_ones_own()
+    {
+        // Each machine gets another of the two pod ranges, and the first has a firewall.
+        _pool.ServerFlags = " --cluster-cidr 172.20.0.0/26,172.21.0.0/26 --node-cidr-mask-size 26"
+            + " --service-cluster-ip-range 172.30.0.0/24";
+        await StartAsync(TestImage.FindProgram("iptables-nft") is null ? "usual" : "firewall", "usual");
+        await ReachBothStoresAsync();
+        await UntilClientSeesAsync("curl -skm 5 -o /dev/null -w '%{remote_ip}' https://kubernetes", "172.30.0.1");
+        await ApplyAsync("rolling.yaml");
+        await TypeAsync("rollout status deployment/web");
+        await UntilClientSeesAsync("curl -sm 5 web", "version 1\n");
+
+        await using var load = _kubectl.Start("exec", _client, "--", "sh", "-c",
+            "until [ -e /stop ]; do curl -sSfm 20 -H 'Connection: close' 'web/?[1-20]' 2>&1; done; echo stopped");
+        await load.WaitForLineAsync("version 1", Patience);
+        await TypeAsync("set image deployment/web nginx=nginx:2");
+        await TypeAsync("rollout status deployment/web");
+        await Eventually.BecomesAsync(() => TypeAsync("get pods -l app=web -o name"),
+            pods => pods.Count(letter => letter == '\n') == 3, Patience);
+        await _kubectl.OkAsync("exec", _client, "--", "sh", "-c", ": > /stop");
+        await load.WaitForLineAsync("stopped", Patience);
+        var lines = load.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries);
+        output.WriteLine($"{lines.Length - 1} requests");
+        Assert.Equal(["version 1", "version 2", "stopped"], lines.Distinct());
+    }
+
     private async Task StartAsync(params string[] kinds)
     {
         _kubectl = await Kubectl.FindAsync(Kubectl.Newest, _pool.KubeConfig, _pool.Scratch);

@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Rules;
 using ControlPlane.Api.Tables;
 
@@ -12,6 +13,7 @@ internal sealed class ConfigMapRules : KindRules
 {
     internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
+        CheckClusterRanges(document, errors);
         long sizeBytes = 0;
         if (document.Object("data") is { } data)
         {
@@ -46,4 +48,19 @@ internal sealed class ConfigMapRules : KindRules
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), document.Count("data") + document.Count("binaryData"), Cell.Age(document, now)];
+
+    // Servers and agents read this one ConfigMap, and must be able to.
+    private static void CheckClusterRanges(JsonObject document, FieldErrors errors)
+    {
+        if (document.Text("metadata", "name") != ClusterRanges.ConfigMapName
+            || document.Text("metadata", "namespace") != ClusterRanges.ConfigMapNamespace) return;
+        try
+        {
+            _ = ClusterRanges.Read(document.Object("data"));
+        }
+        catch (FormatException wrong)
+        {
+            errors.Forbidden("data", wrong.Message);
+        }
+    }
 }

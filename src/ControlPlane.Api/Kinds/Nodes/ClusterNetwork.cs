@@ -1,6 +1,6 @@
 namespace ControlPlane.Api.Kinds.Nodes;
 
-/// <summary>The addresses that a cluster gives out itself. Servers and agents must agree on them.</summary>
+/// <summary>The default addresses of a cluster, and its domain. See <see cref="ClusterRanges"/>.</summary>
 public static class ClusterNetwork
 {
     /// <summary>Pods with a network of their own, on 256 nodes.</summary>

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
+using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Kinds.Nodes;
 
@@ -15,6 +16,13 @@ public sealed record ClusterRanges(ImmutableArray<Ipv4Range> Pods, int NodePrefi
     public const string ConfigMapNamespace = "kube-system";
 
     public const string ConfigMapName = "cluster-network";
+
+    /// <summary>The warning and the event for a node that gets no range.</summary>
+    public const string ExhaustedMessage = "no pod range is free, so the pods of this node share its host's network: "
+        + "delete nodes that are gone, or add a range to the servers' --cluster-cidr";
+
+    /// <summary>The resource whose objects add ranges of cluster IPs.</summary>
+    public static ResourceDescriptor ServiceCidrs => ResourceFacts.Of("networking.k8s.io", "v1", "servicecidrs");
 
     public static ClusterRanges Default { get; } = new(
         [Ipv4Range.TryParse(ClusterNetwork.Pods)!.Value], ClusterNetwork.NodePrefixLength,

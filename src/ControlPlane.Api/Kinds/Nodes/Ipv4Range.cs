@@ -1,4 +1,5 @@
 using System.Globalization;
+using ControlPlane.Api.Rules;
 
 namespace ControlPlane.Api.Kinds.Nodes;
 
@@ -11,13 +12,9 @@ public readonly record struct Ipv4Range(long First, int PrefixLength)
 
     /// <summary>Reads <c>10.244.0.0/16</c>, and clears the host bits.</summary>
     /// <returns>Null: the text is no IPv4 CIDR.</returns>
-    public static Ipv4Range? TryParse(string? text)
-    {
-        if (text?.Split('/') is not [var address, var bits] || address.Split('.') is not { Length: 4 } parts
-            || Octet(bits) is not (<= 32 and { } length) || parts.Any(part => Octet(part) is null)) return null;
-        var number = parts.Aggregate(0L, (sum, part) => sum << 8 | Octet(part)!.Value);
-        return new(number >> 32 - length << 32 - length, length);
-    }
+    public static Ipv4Range? TryParse(string? text) =>
+        NetworkRange.TryParse(text ?? "", out var range) && range.Address.BitCount == 32
+            ? new((long)range.Masked().Address.Value, range.PrefixLength) : null;
 
     /// <summary>An address in dotted notation.</summary>
     public static string AddressOf(long number) => string.Create(CultureInfo.InvariantCulture,
@@ -27,7 +24,4 @@ public readonly record struct Ipv4Range(long First, int PrefixLength)
 
     public override string ToString() =>
         string.Create(CultureInfo.InvariantCulture, $"{AddressOf(First)}/{PrefixLength}");
-
-    private static byte? Octet(string text) =>
-        byte.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var value) ? value : null;
 }

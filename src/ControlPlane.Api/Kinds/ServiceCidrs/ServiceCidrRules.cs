@@ -8,9 +8,14 @@ using ControlPlane.Api.Tables;
 namespace ControlPlane.Api.Kinds.ServiceCidrs;
 
 internal sealed class ServiceCidrRules()
-    : StoredKindRules("cluster IPs are not allocated from a ServiceCIDR", hasStatus: true)
+    : StoredKindRules("spec.cidrs: no cluster IPs are allocated from an IPv6 range", hasStatus: true)
 {
     public override bool IsDeletionAnsweredWithObject => false;
+
+    public override void Warn(JsonObject document, ICollection<string> warnings)
+    {
+        if (document.Texts("spec", "cidrs").Any(cidr => cidr.Contains(':'))) base.Warn(document, warnings);
+    }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), string.Join(',', document.Texts("spec", "cidrs")), Cell.Age(document, now)];

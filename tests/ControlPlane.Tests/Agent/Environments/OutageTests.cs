@@ -16,7 +16,7 @@ using static ControlPlane.Tests.Agent.TestAgent;
 
 namespace ControlPlane.Tests.Agent.Environments;
 
-/// <summary>What an agent does from its disk while no server responds.</summary>
+/// <summary>An agent works from its disk while no server responds.</summary>
 [Collection(ImageSupport.OneAtATime)]
 public sealed class OutageTests
 {

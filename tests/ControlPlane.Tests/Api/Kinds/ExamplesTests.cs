@@ -44,7 +44,8 @@ public class ExamplesTests
 
             // A kind that is only stored says so; nothing else is worth a word.
             rules.Warn(document, warnings);
-            var isOnlyStored = resource.Group == "networking.k8s.io" || rules is StoredKindRules;
+            var isOnlyStored = resource.Plural != "servicecidrs"
+                && (resource.Group == "networking.k8s.io" || rules is StoredKindRules);
             Assert.True(warnings.Count == (isOnlyStored ? 1 : 0), string.Join('\n', warnings));
         }
     }

@@ -1,8 +1,17 @@
 using System.Net;
 using System.Text.Json.Nodes;
+using ControlPlane.Agent.Nodes;
 using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Api.Kinds.Namespaces;
 using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Services;
+using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Tests.Controllers.Scheduling;
 using ControlPlane.Tests.InMemory;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.ApiServer.Pipeline;
 
@@ -52,6 +61,91 @@ public sealed class PodRangeTests
                 ["metadata"] = new JsonObject { ["name"] = "other" },
                 ["spec"] = new JsonObject { ["podCIDR"] = "10.1.0.9/99" },
             })).Message);
+    }
+
+    [Fact]
+    public void Ranges_are_used_in_order_and_around_one_that_was_set_by_hand()
+    {
+        UseRanges(new("10.8.0.0/24,10.9.0.0/26", "26"));
+        _api.Create(Node.Resource, Given.Parse("{'metadata':{'name':'hand'},'spec':{'podCIDR':'10.8.0.0/25'}}"));
+        Assert.Equal(["10.8.0.128/26", "10.8.0.192/26"], new[] { RangeOf("a"), RangeOf("b") }.Order());
+        Assert.Equal("10.9.0.0/26", RangeOf("c"));
+        Assert.Null(RangeOf("d"));
+    }
+
+    [Fact]
+    public async Task A_node_without_a_range_gets_an_event_and_then_a_range_that_is_added()
+    {
+        UseRanges(new("10.8.0.0/24"));
+        RangeOf("first");
+        Assert.Null(RangeOf("late"));
+        var time = new FakeTimeProvider();
+        var request = new PodRangeRequester(_api, time, NullLogger.Instance).RequestAsync(Find("late"), default);
+        var told = await _api.Until(() => _api.All<Event>().SingleOrDefault(), "the event");
+        Assert.Equal(("CIDRNotAvailable", "late"), (told.Reason, told.InvolvedObject.Name));
+
+        _api.Patch(new(ConfigMap.Resource, "kube-system", "cluster-network"),
+            Given.Parse("{'data':{'cluster-cidr':'10.8.0.0/24,10.9.0.0/24'}}"));
+        time.Advance(PodRangeRequester.Interval);
+        Assert.Equal("10.9.0.0/24", (await request.WaitAsync(TimeSpan.FromMinutes(1))).Spec.PodCIDR);
+    }
+
+    [Fact]
+    public void A_ServiceCIDR_adds_cluster_IPs_when_the_primary_range_is_full()
+    {
+        UseRanges(new(ServiceRange: "10.7.0.0/28"));
+        string AddressOf(string name, string address = "") => _api.Create(Service.Resource, Given.Parse(
+            $"{{'metadata':{{'name':'{name}','namespace':'default'}},"
+                + $"'spec':{{'clusterIP':'{address}','ports':[{{'port':80}}]}}}}")).As<Service>().Spec.ClusterIP!;
+        Assert.All(Enumerable.Range(0, 14).Select(i => AddressOf($"s{i}")), one => Assert.StartsWith("10.7.0.", one));
+        Assert.Contains("create a ServiceCIDR", Assert.Throws<ApiException>(() => AddressOf("more")).Message);
+        Assert.Contains("is 10.7.0.0/28", Assert.Throws<ApiException>(() => AddressOf("own", "10.6.0.9")).Message);
+
+        _api.Create(ClusterRanges.ServiceCidrs,
+            Given.Parse("{'metadata':{'name':'more'},'spec':{'cidrs':['fd00::/112','10.6.0.0/24']}}"));
+        Assert.Equal("10.6.0.9", AddressOf("own", "10.6.0.9"));
+        Assert.StartsWith("10.6.0.", AddressOf("more"));
+    }
+
+    [Fact]
+    public void An_existing_cluster_gains_pod_ranges_and_keeps_all_else()
+    {
+        var extended = new RangeSettings("10.128.0.0/12", "26", "10.7.0.0/24").AddTo(ClusterRanges.Default);
+        Assert.Equal(ClusterRanges.Default.With("10.244.0.0/16,10.128.0.0/12", null, null), extended);
+        Assert.Equal(extended, new RangeSettings("10.244.0.0/16").AddTo(extended));
+        Assert.Throws<FormatException>(() => new RangeSettings("10.244.0.0/15").AddTo(extended));
+    }
+
+    [Theory]
+    [InlineData("10.8.0.0", null, null, "cluster-cidr 10.8.0.0: give an IPv4 network")]
+    [InlineData("fd00::/48", null, null, "cluster-cidr fd00::/48: give an IPv4 network")]
+    [InlineData("10.8.0.0/25", null, null, "prefix length from 8 to 24")]
+    [InlineData("10.8.0.0/14,10.9.0.0/16", null, null, "10.9.0.0/16 overlaps 10.8.0.0/14")]
+    [InlineData(null, null, "10.244.7.0/24", "10.244.0.0/16 overlaps 10.244.7.0/24")]
+    [InlineData(null, "31", null, "node-cidr-mask-size 31: give a number")]
+    public void Wrong_ranges_are_rejected_as_flags_and_in_the_ConfigMap(
+        string? pods, string? mask, string? services, string message)
+    {
+        Assert.Contains(
+            message, Assert.Throws<FormatException>(new RangeSettings(pods, mask, services).ForNewCluster).Message);
+        Assert.Contains(message, Assert.Throws<ApiException>(() => SetRanges(new JsonObject
+        {
+            ["cluster-cidr"] = pods ?? "",
+            ["node-cidr-mask-size"] = mask ?? "",
+            ["service-cluster-ip-range"] = services ?? "",
+        })).Message);
+    }
+
+    private void UseRanges(RangeSettings settings) => SetRanges(settings.ForNewCluster().ToData());
+
+    private void SetRanges(JsonObject data)
+    {
+        _api.Create(Namespace.Resource, Given.Parse("{'metadata':{'name':'kube-system'}}"));
+        _api.Create(ConfigMap.Resource, new()
+        {
+            ["metadata"] = new JsonObject { ["name"] = "cluster-network", ["namespace"] = "kube-system" },
+            ["data"] = data,
+        });
     }
 
     private string? RangeOf(string name, JsonObject? labels = null)

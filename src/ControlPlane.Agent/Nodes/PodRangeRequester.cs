@@ -1,0 +1,61 @@
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Patches;
+using ControlPlane.Api.Resources;
+using ControlPlane.Client.Events;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.Agent.Nodes;
+
+/// <summary>For a node that got no <c>spec.podCIDR</c> because the cluster's ranges are exhausted: records an event,
+/// and asks again until a range was freed or added.</summary>
+internal sealed class PodRangeRequester(IResourceClient client, TimeProvider time, ILogger logger)
+{
+    public static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
+
+    /// <returns>The node with its range.</returns>
+    public async Task<Node> RequestAsync(Node node, CancellationToken cancellationToken)
+    {
+        var key = new ResourceKey(Node.Resource, null, node.Metadata.Name);
+        var recorder = new EventRecorder(client, time, logger, key.Name);
+        using var recording = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        using var timer = new PeriodicTimer(Interval, time);
+        var writing = recorder.RunAsync(recording.Token);
+        logger.LogWarning("node {Node}: {Reason}", key.Name, ClusterRanges.ExhaustedMessage);
+        try
+        {
+            while (node.Spec.PodCIDR is null)
+            {
+                recorder.Record("controlplane-agent", new PlanStep.Event(
+                    key, node.Metadata.Uid, null, "Warning", "CIDRNotAvailable", ClusterRanges.ExhaustedMessage, null));
+                await timer.WaitForNextTickAsync(cancellationToken);
+                node = await TouchAsync(key, cancellationToken) ?? node;
+            }
+
+            return node;
+        }
+        finally
+        {
+            await recording.CancelAsync();
+            await writing;
+        }
+    }
+
+    /// <summary>The server allocates on any write of the node, also on one that changes nothing.</summary>
+    /// <returns>Null: the write failed; the next round repeats it.</returns>
+    private async Task<Node?> TouchAsync(ResourceKey key, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return (await client.PatchAsync(
+                key, null, PatchKind.Merge, "{}"u8.ToArray(), WriteQuery.Default, cancellationToken)).As<Node>();
+        }
+        catch (Exception failure) when (!cancellationToken.IsCancellationRequested
+            && failure is ApiException or HttpRequestException or IOException or OperationCanceledException)
+        {
+            return null;
+        }
+    }
+}
