@@ -11,10 +11,32 @@ namespace ControlPlane.Agent.Running;
 internal sealed class PodAdmitter(IResourceClient client, string nodeName)
 {
     private readonly Dictionary<string, PodActor> _admitted = [];
+    private readonly Dictionary<PodActor, (Task Earlier, TaskCompletionSource Decided)> _undecided = [];
+    private Task _allDecided = Task.CompletedTask;
     private volatile Node? _node;
 
     /// <summary>The API has shown the node.</summary>
     public void Learn(Node node) => _node = node;
+
+    /// <summary>Notes a pod that the agent sees for the first time, before any worker has it. Pods are admitted in this
+    /// order, so a new pod never overtakes one that an earlier agent left running.</summary>
+    public void Expect(PodActor actor)
+    {
+        var decided = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        lock (_admitted)
+        {
+            if (_undecided.TryAdd(actor, (_allDecided, decided))) _allDecided = Task.WhenAll(_allDecided, decided.Task);
+        }
+    }
+
+    /// <summary>Lets later pods go on. Call for every expected pod, whatever became of it.</summary>
+    public void MarkDecided(PodActor actor)
+    {
+        lock (_admitted)
+        {
+            if (_undecided.Remove(actor, out var entry)) entry.Decided.SetResult();
+        }
+    }
 
     /// <summary>Counts a pod that an earlier agent admitted. It is never checked again.</summary>
     public void Adopt(PodActor actor)
@@ -32,6 +54,9 @@ internal sealed class PodAdmitter(IResourceClient client, string nodeName)
     /// <returns>Null: admitted, and counted from now on.</returns>
     public async Task<PodRejection?> AdmitAsync(PodActor actor, CancellationToken cancellationToken)
     {
+        Task earlier;
+        lock (_admitted) earlier = _undecided.TryGetValue(actor, out var entry) ? entry.Earlier : Task.CompletedTask;
+        await earlier.WaitAsync(cancellationToken);
         if (_node is { } known && TryAdmit(actor, known) is null) return null;
 
         // A rejection is final, so it must not rest on a copy: the scheduler may have seen a newer label.

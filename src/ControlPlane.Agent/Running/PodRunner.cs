@@ -62,7 +62,11 @@ internal sealed class PodRunner : IAsyncDisposable
     /// <summary>The API shows this pod on one of our nodes.</summary>
     public void Observe(Pod pod)
     {
-        var actor = Find(pod.Metadata.Uid) ?? _actors.FindOrAdd(pod.Metadata.Uid, new(pod));
+        if (Find(pod.Metadata.Uid) is not { } actor)
+        {
+            actor = _actors.FindOrAdd(pod.Metadata.Uid, new(pod));
+            _admitter?.Expect(actor);
+        }
 
         // A server that is behind, or was restored, may show the pod without a container that already runs in it.
         var added = actor.Pod.Spec.EphemeralContainers;
@@ -273,19 +277,26 @@ internal sealed class PodRunner : IAsyncDisposable
 
     private async ValueTask<PodState> BeginAsync(PodActor actor, Pod pod, CancellationToken cancellationToken)
     {
-        if (_runtime.Recall(pod, news => Report(actor, news)) is { } known)
+        try
         {
-            actor.IsImageNoticed = true;
-            _admitter?.Adopt(actor);
-            return known;
-        }
+            if (_runtime.Recall(pod, news => Report(actor, news)) is { } known)
+            {
+                actor.IsImageNoticed = true;
+                if (!known.IsOver) _admitter?.Adopt(actor);
+                return known;
+            }
 
-        actor.IsForeign = pod.IsFinished;
-        var state = PodMachine.Accept(pod, _time.GetUtcNow());
-        if (actor.IsForeign) return state with { Stop = new(StopCause.Deleted, _time.GetUtcNow(), TimeSpan.Zero) };
-        return _admitter is not null && !pod.Metadata.IsBeingDeleted
-            && await _admitter.AdmitAsync(actor, cancellationToken) is { } rejection
-            ? Fold(pod, state, new PodInput.Rejected(rejection)) : state;
+            actor.IsForeign = pod.IsFinished;
+            var state = PodMachine.Accept(pod, _time.GetUtcNow());
+            if (actor.IsForeign) return state with { Stop = new(StopCause.Deleted, _time.GetUtcNow(), TimeSpan.Zero) };
+            return _admitter is not null && !pod.Metadata.IsBeingDeleted
+                && await _admitter.AdmitAsync(actor, cancellationToken) is { } rejection
+                ? Fold(pod, state, new PodInput.Rejected(rejection)) : state;
+        }
+        finally
+        {
+            _admitter?.MarkDecided(actor);
+        }
     }
 
     private PodState Fold(Pod pod, PodState state, PodInput input)
