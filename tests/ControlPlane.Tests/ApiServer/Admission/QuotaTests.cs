@@ -39,7 +39,8 @@ public sealed class QuotaTests(ServerFixture server) : IClassFixture<ServerFixtu
     public async Task A_quota_that_counts_quotas_counts_itself_and_can_be_deleted(string name)
     {
         var space = await server.NewNamespaceAsync();
-        await OkAsync($"{space}/resourcequotas", $$$$"""{"metadata":{"name":"q"},"spec":{"hard":{"{{{{name}}}}":"3"}}}""");
+        await OkAsync($"{space}/resourcequotas",
+            $$$$"""{"metadata":{"name":"q"},"spec":{"hard":{"{{{{name}}}}":"3"}}}""");
         await OkAsync($"{space}/resourcequotas", """{"metadata":{"name":"other"}}""");
         Assert.Equal($$"""{"{{name}}":"2"}""", await UsedAsync(space));
         Assert.Equal(200, (await server.SendAsync("DELETE", $"/api/v1/namespaces/{space}/resourcequotas/q")).Code);

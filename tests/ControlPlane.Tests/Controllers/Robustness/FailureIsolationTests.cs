@@ -70,7 +70,7 @@ public sealed class FailureIsolationTests : IAsyncDisposable
         await UntilFailed("unreadable");
 
         _api.Create(ReplicaSet.Resource, Given.Parse("{'metadata':{'name':'web'},'spec':{'selector':{'matchLabels':"
-            + $"{{'app':'web'}}}},'template':{{'metadata':{{'labels':{{'app':'web'}}}},'spec':{Given.Asking("1m")}}}}}}}"));
+            + "{'app':'web'}},'template':{'metadata':{'labels':{'app':'web'}},'spec':" + Given.Asking("1m") + "}}}"));
         await _api.Until(
             () => _api.All<Pod>().FirstOrDefault(pod => pod is { IsBound: true, Metadata.ControllerRef: not null }),
             "the ReplicaSet's pod is bound");
