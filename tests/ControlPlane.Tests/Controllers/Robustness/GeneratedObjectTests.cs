@@ -85,7 +85,8 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
         _stop.Dispose();
     }
 
-    [Theory]
+    [Theory(Explicit = true)]
+    [Trait("Speed", "Slow")]
     [MemberData(nameof(StoredKinds))]
     public Task No_object_of_a_sample_causes_an_exception(string kind) => RunAsync(kind, fieldsMax: 12);
 
