@@ -25,7 +25,7 @@ internal sealed class OneFieldKind
 
     public JsonObject Definition { get; }
 
-    /// <summary>What a server finds wrong with the definition when it is created.</summary>
+    /// <summary>The validation errors that creating the definition would get.</summary>
     public FieldErrors DefinitionErrors =>
         ObjectValidation.Validate(Definition, null, CustomResourceDefinition.Resource, null);
 
