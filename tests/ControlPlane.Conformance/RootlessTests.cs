@@ -144,7 +144,6 @@ public sealed class RootlessTests : IAsyncLifetime
     }
 
     [SlowFact(budgetSeconds: 300)]
-    [Trait("Suite", "Long")]
     public async Task The_plugin_tutorial_serves_its_page()
     {
         Assert.SkipUnless(File.Exists("/usr/bin/python3"), "python3, which serves the site, is not installed");

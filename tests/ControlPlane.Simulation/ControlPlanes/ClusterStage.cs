@@ -60,7 +60,8 @@ internal sealed partial class ClusterStage : IStage
         _api = new InProcessClient(_pipeline);
         Complete(async () =>
         {
-            await new Bootstrap(_pipeline, static () => "", NullLogger.Instance).RunAsync(CancellationToken.None);
+            await new Bootstrap(_pipeline, static () => "", new(), NullLogger.Instance)
+                .RunAsync(CancellationToken.None);
             for (var number = 0; number < NodeCount; number++)
             {
                 var folder = scratch.CreateSubdirectory($"m{number}").FullName;

@@ -113,7 +113,8 @@ internal sealed class ControlWorld
         _hasBegun = true;
         _prepared = Task.Run(async () =>
         {
-            await new Bootstrap(_pipeline, static () => "", NullLogger.Instance).RunAsync(CancellationToken.None);
+            await new Bootstrap(_pipeline, static () => "", new(), NullLogger.Instance)
+                .RunAsync(CancellationToken.None);
             foreach (var machine in _machines) machine.Start();
             Lead();
             Task EvictAsync(ResourceKey pod) =>

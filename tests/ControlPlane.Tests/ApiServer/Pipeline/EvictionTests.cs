@@ -106,7 +106,7 @@ public sealed class EvictionTests(ServerFixture server) : IClassFixture<ServerFi
     [InlineData("""{"minAvailable":-1}""", "must be greater than or equal to 0")]
     [InlineData("""{"maxUnavailable":"101%"}""", "must not be greater than 100%")]
     [InlineData("""{"maxUnavailable":"a few"}""", "a valid percent string")]
-    [InlineData("""{"unhealthyPodEvictionPolicy":"Never"}""", "supported values: \"IfHealthyBudget\", \"AlwaysAllow\"")]
+    [InlineData("""{"unhealthyPodEvictionPolicy":"Never"}""", "supported values: \"AlwaysAllow\", \"IfHealthyBudget\"")]
     public async Task A_budget_that_makes_no_sense_is_refused(string spec, string problem)
     {
         var space = await server.NewNamespaceAsync();

@@ -19,7 +19,7 @@ public sealed class NamespaceRaceTests
         client.DefaultRequestHeaders.Authorization = new("Bearer", ServerFixture.AdminToken);
         // The clock is read between the look at the namespace and the write.
         clock.MeddlesLeft = 3;
-        using var body = new StringContent("""{"metadata":{"name":"j"},"spec":{"template":{"spec":{"hostPID":true,"restartPolicy":"Never","containers":[{"name":"c","image":"i"}]}}}}""", Encoding.UTF8, "application/json");
+        using var body = new StringContent("""{"metadata":{"name":"j"},"spec":{"template":{"spec":{"hostUsers":false,"restartPolicy":"Never","containers":[{"name":"c","image":"i"}]}}}}""", Encoding.UTF8, "application/json");
         using var response = await client.PostAsync("/apis/batch/v1/namespaces/default/jobs", body);
         var job = JsonNode.Parse(await response.Content.ReadAsStringAsync())!;
         Assert.True((int)response.StatusCode == 201, job.ToJsonString());
