@@ -85,8 +85,10 @@ internal sealed class YamlComposer
             var isTab = broken.Message.Contains("tab", StringComparison.Ordinal);
             RefuseTabs(isTab ? long.MaxValue : broken.Start.Line + 1, isTab);
             RejectNoBreakSpace(broken.Start.Line - 1, broken.End.Line);
+            // A missing comma or bracket belongs after the last value, which may be lines above the next token.
+            var at = broken.Message.Contains("expected ','", StringComparison.Ordinal) ? _last : broken.Start;
             throw new ManifestException(
-                _file, broken.Start.Line, broken.Start.Column, $"not valid YAML: {Lower(broken.Message)}",
+                _file, at.Line, at.Column, $"not valid YAML: {Lower(broken.Message)}",
                 RemedyFor(broken.Message), broken);
         }
         catch (InvalidOperationException broken)

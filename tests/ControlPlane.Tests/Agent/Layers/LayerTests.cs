@@ -193,7 +193,8 @@ public sealed class LayerTests : IDisposable
         var directory = Folder("staff", 0x5fd);
         directory.Gid = 50;
         Unpack(directory, Text("staff/file", ""), new PaxTarEntry(TarEntryType.SymbolicLink, "link",
-            new Dictionary<string, string> { ["SCHILY.xattr.user.note"] = "not allowed on links" }) { LinkName = "x" });
+            new Dictionary<string, string> { ["SCHILY.xattr.user.note"] = "not allowed on links" })
+        { LinkName = "x" });
         Assert.Equal("0:0\n", Run("stat", "-c", "%u:%g", $"{_folder}/layer/staff/file"));
     }
 

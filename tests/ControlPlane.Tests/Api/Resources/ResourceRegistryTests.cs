@@ -51,11 +51,11 @@ public sealed class ResourceRegistryTests
         Assert.False(Registry.TryFindByUserInput(typed, out _));
 
     [Fact]
-    public void A_kind_that_nothing_acts_on_is_not_offered()
+    public void A_kind_or_subresource_without_a_row_is_not_offered()
     {
         Assert.False(Registry.TryFind("rbac.authorization.k8s.io", "v1", "roles", out _));
-        Assert.True(Registry.TryFind("", "v1", "pods", out var pods));
-        Assert.False(pods.HasSubresource("proxy"));
+        Assert.True(Registry.TryFind("", "v1", "serviceaccounts", out var accounts));
+        Assert.False(accounts.HasSubresource("token"));
     }
 
     [Fact]
