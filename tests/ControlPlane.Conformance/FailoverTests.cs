@@ -7,7 +7,7 @@ public sealed class FailoverTests
 {
     private const int JobCount = 40;
 
-    [Fact]
+    [SlowFact(budgetSeconds: 400)]
     public async Task Killing_the_leader_loses_no_acknowledged_job_and_every_job_completes()
     {
         using var scratch = new Scratch();

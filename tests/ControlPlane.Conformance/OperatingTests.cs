@@ -6,7 +6,7 @@ namespace ControlPlane.Conformance;
 /// wiped server; a lost quorum.</summary>
 public sealed class OperatingTests
 {
-    [Fact]
+    [SlowFact(budgetSeconds: 400)]
     public async Task A_cluster_grows_from_one_to_three_moves_its_leader_is_saved_restored_and_shrinks()
     {
         using var scratch = new Scratch();

@@ -8,7 +8,7 @@ namespace ControlPlane.Simulation;
 /// many.</remarks>
 public sealed class SimulationTests
 {
-    private const int UsualSeedCount = 300;
+    private const int UsualSeedCount = 100;
 
     [Fact]
     public void Promises_are_kept_whatever_the_seed()

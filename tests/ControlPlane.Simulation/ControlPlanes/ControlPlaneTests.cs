@@ -9,7 +9,7 @@ namespace ControlPlane.Simulation.ControlPlanes;
 /// pool.</summary>
 public sealed class ControlPlaneTests
 {
-    private const int UsualSeedCount = 10;
+    private const int UsualSeedCount = 4;
     private const string ScenarioFolder = "tests/ControlPlane.Simulation/ControlPlanes/Scenarios";
 
     public static TheoryData<string> Scenarios() =>

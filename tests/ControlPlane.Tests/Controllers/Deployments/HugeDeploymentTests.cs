@@ -22,7 +22,7 @@ public sealed class HugeDeploymentTests
     [Theory]
     [InlineData("\"25%\"", Explicit = true, Timeout = 240_000, Traits = ["Speed", "Slow"])]
     [InlineData("\"2147483647%\"", Explicit = true, Timeout = 240_000, Traits = ["Speed", "Slow"])]
-    [InlineData("2147483647")]
+    [InlineData("2147483647", Explicit = true, Timeout = 240_000, Traits = ["Speed", "Slow"])]
     public async Task Two_billion_replicas_are_rolled_and_scaled_without_overflow_and_5000_pods_wait_for_a_node(
         string surge)
     {

@@ -67,10 +67,12 @@ public sealed class EntitlementTests
 
     // Ghodsi et al., section 3: each queue has at least what an equal split would give it and wants no other's part,
     // nothing that could be used is left, and asking for more than is needed does not help.
-    [Fact]
-    public void The_properties_of_dominant_resource_fairness_hold_on_random_instances()
+    [Theory]
+    [InlineData(3_000)]
+    [InlineData(100_000, Explicit = true, Traits = ["Speed", "Slow"])]
+    public void The_properties_of_dominant_resource_fairness_hold_on_random_instances(int instanceCount)
     {
-        for (var seed = 0; seed < 100_000; seed++)
+        for (var seed = 0; seed < instanceCount; seed++)
         {
             var chance = new Random(seed);
             var count = chance.Next(2, 6);
