@@ -7,26 +7,32 @@ using ControlPlane.Api.Kinds.Nodes;
 
 namespace ControlPlane.ApiServer.Admission;
 
-/// <summary>Numbers that are given to services, each to one: addresses of a network, or ports.</summary>
+/// <summary>A range of cluster IPs or node ports that are allocated to Services.</summary>
 /// <param name="First">The lowest number.</param>
-/// <param name="Count">How many there are.</param>
-/// <param name="ReservedCount">The first ones are given only to services that ask for them by name, so that manifests
-/// with fixed numbers rarely meet one that was chosen here.</param>
+/// <param name="Count">The size of the range.</param>
+/// <param name="ReservedCount">
+/// The size of the static band at the start of the range. Dynamic allocation uses it last, so that it rarely collides
+/// with values fixed in manifests.
+/// </param>
 internal sealed record AddressPool(long First, int Count, int ReservedCount)
 {
-    /// <summary>The cluster IPs of a range, without the network's own address and the last. As in Kubernetes, a
-    /// sixteenth is reserved: at least 16 and at most 256, and none of a range of 16 or fewer.</summary>
+    /// <summary>
+    /// The cluster IPs of a CIDR, excluding its network and broadcast addresses. As in Kubernetes, the static band is a
+    /// sixteenth of the range, clamped to 16..256, and empty for ranges of 16 addresses or fewer.
+    /// </summary>
     public static AddressPool ClusterIpsOf(Ipv4Range range) => new(range.First + 1,
         (int)Math.Clamp(range.Count - 2, 0, 1 << 24),
         range.Count <= 16 ? 0 : (int)Math.Clamp(range.Count / 16, 16, 256));
 
-    /// <summary>The ports that every node opens for a service.</summary>
+    /// <summary>The NodePort range.</summary>
     public static AddressPool NodePorts { get; } = new(30_000, 2_768, 86);
 
     public bool Contains(long number) => number >= First && number < First + Count;
 
-    /// <summary>A number that is not taken. The same name gets the same number again, when it is free.</summary>
-    /// <returns>Null: all are taken.</returns>
+    /// <summary>
+    /// Picks a free number, starting at a hash of <c>name</c>, so a re-created Service gets the same one if it is free.
+    /// </summary>
+    /// <returns>Null if the pool is exhausted.</returns>
     public long? Choose(string name, IReadOnlySet<long> taken)
     {
         if (Count == 0) return null;
@@ -35,7 +41,7 @@ internal sealed record AddressPool(long First, int Count, int ReservedCount)
             (int)(BinaryPrimitives.ReadUInt32LittleEndian(SHA256.HashData(Encoding.UTF8.GetBytes(name))) % (uint)open);
         for (var i = 0; i < Count; i++)
         {
-            // Past the end come the reserved ones: better those than none.
+            // Fall back to the static band when the dynamic band is full.
             var number = First + (i < open ? ReservedCount + ((start + i) % open) : i - open);
             if (!taken.Contains(number)) return number;
         }
@@ -45,7 +51,7 @@ internal sealed record AddressPool(long First, int Count, int ReservedCount)
 
     public static long NumberOf(IPAddress address) => BinaryPrimitives.ReadUInt32BigEndian(address.GetAddressBytes());
 
-    /// <summary>False when the text is no IPv4 address.</summary>
+    /// <summary>Returns false if <c>text</c> is not an IPv4 address.</summary>
     public static bool TryNumber(string text, out long number)
     {
         var isAddress = IPAddress.TryParse(text, out var address)

@@ -9,13 +9,17 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Admission;
 
-/// <summary>Gives the claims of a pod to the node that the pod is bound to. Both change in one revision, so the first
-/// pod decides where the data lies, and no later pod is bound elsewhere (docs/adr/0028).</summary>
+/// <summary>
+/// Assigns a pod's claims to the node that the pod is bound to. The claims and the pod change in one revision, so the
+/// first pod determines where the data is stored and no later pod is bound to another node (ADR 28).
+/// </summary>
 internal static class ClaimPlacement
 {
-    /// <returns>All claims of the pod, those that had no node yet with this one. None may change before the pod is
-    /// bound: one that is deleted at this very moment would lose its data under a running pod.</returns>
-    /// <exception cref="ApiException">422: a claim is missing, is being deleted, or lies on another node.</exception>
+    /// <returns>
+    /// All of the pod's claims, with this node set on those that had none. The binding must require that none of them
+    /// changed: a claim deleted concurrently would lose its data under a running pod.
+    /// </returns>
+    /// <exception cref="ApiException">422 if a claim is missing, is being deleted, or is on another node.</exception>
     public static IReadOnlyCollection<Replacement> Take(StoreView view, JsonObject pod, string node)
     {
         List<Replacement>? taken = null;
@@ -35,7 +39,7 @@ internal static class ClaimPlacement
             {
                 if (home != node)
                 {
-                    throw Refusal(pod, node, $"persistentvolumeclaim \"{name}\" lies on node \"{home}\"");
+                    throw Refusal(pod, node, $"persistentvolumeclaim \"{name}\" is on node \"{home}\"");
                 }
 
                 (taken ??= []).Add(Replacement.Unchanged(record));
@@ -55,7 +59,7 @@ internal static class ClaimPlacement
         return taken ?? [];
     }
 
-    // A volume that an administrator has made may be on any node, and the scheduler looks at its affinity.
+    // A statically provisioned volume can be on any node; the scheduler checks its node affinity.
     private static string NodeOf(StoreView view, JsonObject claim)
     {
         if (!claim.TryGetText(out var volume, "spec", "volumeName"))

@@ -12,12 +12,14 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Admission;
 
-/// <summary>Gives new pods the default resources of their namespace, and refuses those outside its bounds.</summary>
+/// <summary>
+/// Applies a namespace's LimitRange defaults to new pods, and rejects pods and claims outside its bounds.
+/// </summary>
 internal static class LimitRangeAdmission
 {
     private const string Annotation = "kubernetes.io/limit-ranger";
 
-    /// <summary>Sets requests and limits that containers leave out. An annotation of the pod names them.</summary>
+    /// <summary>Sets missing container requests and limits, and lists them in a pod annotation.</summary>
     public static void Default(JsonObject pod, ValueCheck values, StoreView view, string? @namespace)
     {
         var notes = new List<string>();
@@ -44,8 +46,8 @@ internal static class LimitRangeAdmission
         annotations[Annotation] = $"LimitRanger plugin set: {string.Join("; ", notes)}";
     }
 
-    /// <summary>Checks the resources of a pod, defaults included.</summary>
-    /// <exception cref="ApiException">403, with every bound that the pod breaks.</exception>
+    /// <summary>Validates a pod's resources after defaulting.</summary>
+    /// <exception cref="ApiException">403, listing every violated bound.</exception>
     public static void Check(JsonObject document, ValueCheck values, StoreView view, string? @namespace)
     {
         var items = ItemsOf(values, view, @namespace).ToList();
@@ -70,14 +72,14 @@ internal static class LimitRangeAdmission
         Refuse(Pod.Resource, pod.Metadata.Name, problems);
     }
 
-    /// <summary>Checks the size of a claim.</summary>
-    /// <exception cref="ApiException">403, with every bound that the claim breaks.</exception>
+    /// <summary>Validates a claim's size.</summary>
+    /// <exception cref="ApiException">403, listing every violated bound.</exception>
     public static void CheckClaim(JsonObject document, ValueCheck values, StoreView view, string? @namespace)
     {
         var problems = new List<string>();
         foreach (var item in ItemsOf(values, view, @namespace).Where(item => item.Type == "PersistentVolumeClaim"))
         {
-            // A claim has no limits beside its requests.
+            // Claims only have requests, so the request is checked as the limit too.
             var size = Read(document.Deserialize(PersistentVolumeClaim.TypeInfo)!.Spec.Resources.Requests);
             Check(item, size, size, problems);
         }

@@ -9,13 +9,13 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Admission;
 
-/// <summary>Objects live in namespaces that exist and are not being deleted.</summary>
+/// <summary>Rejects creates in a namespace that is missing or terminating.</summary>
 internal static class NamespaceLifecycle
 {
-    /// <summary>Created at start when absent.</summary>
+    /// <summary>The namespaces that a server creates at startup if they are missing.</summary>
     public static readonly IReadOnlyList<string> System = ["default", "kube-system", "kube-public", "kube-node-lease"];
 
-    /// <summary>The namespace an object of a kind lives in, as stored; null when there is none.</summary>
+    /// <summary>Returns the stored namespace, or null if it is missing or the resource is cluster-scoped.</summary>
     public static Record? Find(StoreView view, ResourceDescriptor resource, string? @namespace) =>
         resource.IsNamespaced && @namespace is not null ? view.Find(Namespace.Resource, null, @namespace) : null;
 
@@ -24,7 +24,7 @@ internal static class NamespaceLifecycle
     {
         if (!resource.IsNamespaced) return;
         if (home is null) throw ApiErrors.NotFound(Namespace.Resource, @namespace ?? "");
-        // The bytes of nearly every namespace tell without a parse that it stays.
+        // Skip parsing when the bytes show that the namespace is not terminating, which is the common case.
         var stored = home.Value.Span;
         if (stored.IndexOf("\"deletionTimestamp\""u8) < 0 && stored.IndexOf("\"Terminating\""u8) < 0) return;
         var document = StoredObjects.ToDocument(home);

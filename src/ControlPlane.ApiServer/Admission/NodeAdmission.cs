@@ -9,19 +9,21 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Admission;
 
-/// <summary>Gives a node the addresses for its pods, to no other node the same.</summary>
+/// <summary>Allocates a unique pod CIDR to each node.</summary>
 internal static class NodeAdmission
 {
     private static readonly byte[] Start = ObjectKeys.Prefix(Node.Resource, null);
     private static readonly byte[] End = ObjectKeys.EndOf(Start);
 
-    /// <summary>Fills in <c>spec.podCIDR</c>. When all ranges are taken it stays away: the node's pods then use the
-    /// network of their machine.</summary>
-    /// <param name="existing">The stored node. Null: it is created.</param>
-    /// <param name="warnings">Told when no range is free.</param>
-    /// <returns>The condition under which the range is still free when the node is stored. Null: it takes no new
-    /// one.</returns>
-    /// <exception cref="ApiException">422 for a range that is none.</exception>
+    /// <summary>
+    /// Sets <c>spec.podCIDR</c>. If no range is free it stays unset, and the node's pods use the host network.
+    /// </summary>
+    /// <param name="existing">The stored node, or null on create.</param>
+    /// <param name="warnings">Receives a warning if no range is free.</param>
+    /// <returns>
+    /// The comparison that guarantees the range is still free at commit, or null if none was allocated.
+    /// </returns>
+    /// <exception cref="ApiException">422 for an invalid CIDR.</exception>
     public static Compare? Admit(
         JsonObject node, JsonObject? existing, StoreView view, ICollection<string> warnings)
     {
@@ -29,7 +31,7 @@ internal static class NodeAdmission
         var isNew = given.Length == 0;
         if (isNew)
         {
-            // Those that an agent runs pods on: simulated nodes come by the ten thousand.
+            // Only real nodes get a range. Tens of thousands of simulated nodes would exhaust the pool.
             if (node.Text("metadata", "annotations", Node.AgentAnnotation).Length == 0
                 || node.Text("metadata", "labels", Node.SimulatedLabel) == "true") return null;
             if (Choose(node.Metadata().Text("name"), view) is not { } range)
@@ -45,7 +47,7 @@ internal static class NodeAdmission
         {
             var errors = new FieldErrors();
             errors.Invalid("spec.podCIDR", $"\"{given}\"",
-                "must be the first address of a network and the bits that all of it have in common, as 10.244.3.0/24");
+                "must be a valid CIDR value, (e.g. 10.244.3.0/24)");
             throw ApiErrors.Invalid(Node.Resource.Kind, node.Metadata().Text("name"), errors);
         }
 
@@ -62,7 +64,7 @@ internal static class NodeAdmission
         var used = UsedRanges(view);
         foreach (var pods in cluster.Pods)
         {
-            // A range that was set by hand may cover several parts.
+            // A manually assigned range can span several node-sized blocks.
             var taken = new HashSet<long>();
             foreach (var range in used.Where(pods.Overlaps))
             {
@@ -80,7 +82,7 @@ internal static class NodeAdmission
         return null;
     }
 
-    // Without parsing the nodes: the write starts over if any of thousands changes meanwhile.
+    // Avoid parsing the nodes: this must be fast, because the write is retried if any node changes meanwhile.
     private static List<Ipv4Range> UsedRanges(StoreView view)
     {
         var used = new List<Ipv4Range>();

@@ -8,8 +8,10 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Admission;
 
-/// <summary>Warns of the fields of pods and Services that none of this cluster's nodes can honour, judging by their
-/// <see cref="RuntimeLabels"/>. Without real nodes, or with a node of unknown features, it warns of nothing.</summary>
+/// <summary>
+/// Warns about pod and Service fields that no node in the cluster supports, based on the nodes'
+/// <see cref="RuntimeLabels"/>. Produces no warnings if there are no real nodes or if any node's features are unknown.
+/// </summary>
 internal sealed class NodeFeatureWarnings(StoreView view, ICollection<string> warnings)
 {
     // Bounds the work for each write. A larger cluster is assumed to have every feature.
@@ -79,7 +81,7 @@ internal sealed class NodeFeatureWarnings(StoreView view, ICollection<string> wa
             }
         }
 
-        // The pod and its containers have these fields in common.
+        // Checks the fields that exist on both the pod and its containers.
         void AddOfPart(JsonObject part, string at)
         {
             if (part.Object("resources", "limits") is { } limits && (limits.Has("cpu") || limits.Has("memory")))

@@ -13,16 +13,20 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Admission;
 
-/// <summary>Keeps namespaces within their quotas. An object and the <c>status.used</c> of its quotas change in one
-/// revision, so a quota is never exceeded and never miscounted, by however many writers (docs/adr/0025).</summary>
+/// <summary>
+/// Enforces ResourceQuotas. An object and the <c>status.used</c> of its quotas change in one revision, so concurrent
+/// writers can neither exceed nor miscount a quota (ADR 25).
+/// </summary>
 internal static class QuotaAdmission
 {
-    /// <summary>The changes of quotas that belong to the write of an object. Empty: none counts it, or it takes as much
-    /// as before.</summary>
-    /// <param name="before">The object as it is stored. Null: it is created.</param>
-    /// <param name="after">The object as it will be. Null: it is deleted.</param>
-    /// <exception cref="ApiException">403: the object would exceed a quota, or does not say what the quota needs to
-    /// know.</exception>
+    /// <summary>
+    /// Returns the quota updates to commit with a write. Empty if no quota counts the object or its usage is unchanged.
+    /// </summary>
+    /// <param name="before">The stored object, or null on create.</param>
+    /// <param name="after">The new object, or null on delete.</param>
+    /// <exception cref="ApiException">
+    /// 403 if the object would exceed a quota or omits a resource that a quota requires.
+    /// </exception>
     public static IReadOnlyCollection<Replacement> Charge(
         ValueCheck values,
         StoreView view,
@@ -37,7 +41,7 @@ internal static class QuotaAdmission
         List<Replacement>? replacements = null;
         foreach (var (record, quota) in values.All<ResourceQuota>(view, @namespace))
         {
-            // A quota counts itself in Count. A transaction cannot both delete it and update its usage.
+            // `Count` includes the quota itself. A transaction cannot both delete a quota and update its usage.
             if (resource == ResourceQuota.Resource && quota.Metadata.Name == before?.Metadata().Text("name")) continue;
             var (former, next) =
                 (QuotaUsage.Of(quota.Spec, resource, before), QuotaUsage.Of(quota.Spec, resource, after));
@@ -64,7 +68,7 @@ internal static class QuotaAdmission
         return replacements ?? [];
     }
 
-    /// <summary>Writes into a quota what the objects of its namespace take now.</summary>
+    /// <summary>Sets a quota's status to the current usage of its namespace.</summary>
     public static void Count(
         JsonObject document, ValueCheck values, StoreView view, ResourceRegistry registry, string @namespace)
     {

@@ -9,11 +9,13 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Admission;
 
-/// <summary>Gives a service its cluster IP and its node ports, each of them to one service only.</summary>
+/// <summary>Allocates unique cluster IPs and node ports to Services.</summary>
 internal sealed class ServiceAdmission
 {
-    /// <summary>The turn that services take which need new numbers: one after the other, they do not overtake each
-    /// other. No namespace has this name.</summary>
+    /// <summary>
+    /// The lock key that serializes Service writes that allocate, so they do not conflict with each other. It is not a
+    /// valid namespace name.
+    /// </summary>
     public const string Turn = "/services";
 
     private const string HealthCheckPort = "healthCheckNodePort";
@@ -40,12 +42,10 @@ internal sealed class ServiceAdmission
             new(() => ByOthers(ObjectKeys.Of(Service.Resource, metadata.Text("namespace"), metadata.Text("name"))));
     }
 
-    /// <summary>Fills in what the service lacks, and checks what it asks for.</summary>
-    /// <param name="existing">The stored service. Null: it is created.</param>
-    /// <returns>The condition under which the numbers are still free when the service is stored. Null: it takes no new
-    /// ones.</returns>
-    /// <exception cref="ApiException">422 for an address or port that another service has, or that is outside of the
-    /// range.</exception>
+    /// <summary>Allocates missing addresses and ports, and validates requested ones.</summary>
+    /// <param name="existing">The stored Service, or null on create.</param>
+    /// <returns>The comparison that guarantees they are still free at commit, or null if none was allocated.</returns>
+    /// <exception cref="ApiException">422 for an address or port that is already allocated or out of range.</exception>
     public static Compare? Admit(JsonObject service, JsonObject? existing, StoreView view)
     {
         var admission = new ServiceAdmission(service, existing, view);
@@ -74,7 +74,7 @@ internal sealed class ServiceAdmission
         var (given, before) = (_spec.Text("clusterIP"), _before.Text("clusterIP"));
         if (_spec.Text("type") == "ExternalName")
         {
-            // The address of the service as it was goes back; one that was just written is a mistake.
+            // Release the previous address, but reject one that this request set.
             if (given.Length > 0 && given != before)
             {
                 _errors.Invalid("spec.clusterIPs", $"[\"{given}\"]", "may not be set when `type` is 'ExternalName'");
@@ -166,7 +166,7 @@ internal sealed class ServiceAdmission
         _spec[HealthCheckPort] = wanted ?? ChoosePort([], [], own);
     }
 
-    // One port of the service by two protocols has one node port.
+    // Entries with the same port and different protocols share a node port.
     private long ChoosePort(List<JsonObject> ports, JsonObject port, HashSet<long> own)
     {
         _hasNew = true;
@@ -204,7 +204,7 @@ internal sealed class ServiceAdmission
     private static bool IsSame(JsonObject left, JsonObject right) =>
         left.Number("port") == right.Number("port") && left.Text("protocol") == right.Text("protocol");
 
-    // What the services have, apart from this one. There are thousands at most, and few are made a second.
+    // Scans all other Services. That is cheap enough: there are at most thousands, and creates are infrequent.
     private Taken ByOthers(byte[] self)
     {
         var taken = new Taken([], []);

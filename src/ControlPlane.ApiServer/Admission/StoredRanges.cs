@@ -7,7 +7,9 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Admission;
 
-/// <summary>Reads the cluster's address ranges from the store, so that all servers allocate from the same.</summary>
+/// <summary>
+/// Reads the cluster's address ranges from the store, so that all servers allocate from the same ranges.
+/// </summary>
 internal static class StoredRanges
 {
     public static ResourceKey Key { get; } =
@@ -16,8 +18,10 @@ internal static class StoredRanges
     public static ClusterRanges Of(StoreView view) => view.Find(Key.Resource, Key.Namespace, Key.Name) is { } record
         ? ClusterRanges.Read(StoredObjects.ToDocument(record).Object("data")) : ClusterRanges.Default;
 
-    /// <summary>The ranges of cluster IPs: the primary one, then the IPv4 ranges of the ServiceCIDRs that are not being
-    /// deleted.</summary>
+    /// <summary>
+    /// Returns the Service ranges: the primary one, then the IPv4 ranges of all ServiceCIDRs that are not being
+    /// deleted.
+    /// </summary>
     public static List<Ipv4Range> OfServices(StoreView view)
     {
         var start = ObjectKeys.Prefix(ClusterRanges.ServiceCidrs, null);

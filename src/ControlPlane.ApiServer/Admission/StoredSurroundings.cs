@@ -8,10 +8,10 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Admission;
 
-/// <summary>Lets the rules of kinds look at other objects of a view.</summary>
+/// <summary>Gives kind rules read access to the other objects in a store view.</summary>
 internal static class StoredSurroundings
 {
-    // The first and the end key of each kind that was asked for; every create of a pod asks.
+    // Caches each resource's key range, because every pod create needs it.
     private static readonly ConcurrentDictionary<ResourceDescriptor, (byte[] Start, byte[] End)> Ranges = [];
 
     public static Surroundings Of(StoreView view, NodeLossTimes nodeLoss)

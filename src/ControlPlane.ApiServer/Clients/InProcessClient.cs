@@ -14,15 +14,17 @@ using ControlPlane.Replica;
 
 namespace ControlPlane.ApiServer.Clients;
 
-/// <summary>The API for the server's own parts: straight into the pipeline, without HTTP, and watch events share one
-/// object and one typed view with all other watchers. Acts as <see cref="Caller.Server"/>.</summary>
+/// <summary>
+/// The API client for in-process components. It calls the pipeline directly, without HTTP, and its watch events share
+/// one object and typed view with all other watchers. Acts as <see cref="Caller.Server"/>.
+/// </summary>
 public sealed class InProcessClient : IResourceClient
 {
     private const int ChangesPerRead = 512;
 
     private readonly ApiPipeline _pipeline;
 
-    // A server watches a few dozen kinds for itself. Agents and kubectl do not come through here.
+    // A server has only a few dozen in-process watches. Agents and kubectl use HTTP.
     private ImmutableArray<OpenWatch> _watches = [];
 
     internal InProcessClient(ApiPipeline pipeline) => _pipeline = pipeline;
@@ -60,7 +62,7 @@ public sealed class InProcessClient : IResourceClient
             var isAsked = false;
             while (!cancellationToken.IsCancellationRequested)
             {
-                // Before reading: the answer must tell of what was there when the question came.
+                // Check before reading, so that the bookmark covers everything committed before it was requested.
                 isAsked |= watch.TakeQuestion();
                 cursor.Read(changes, ChangesPerRead);
                 foreach (var change in changes)
@@ -138,8 +140,8 @@ public sealed class InProcessClient : IResourceClient
         return (await _pipeline.DeleteAsync(key, request, cancellationToken)).Object;
     });
 
-    /// <summary>Deletes a pod, unless a disruption budget forbids it now.</summary>
-    /// <exception cref="ApiException">429: not now; the message says why.</exception>
+    /// <summary>Deletes a pod unless that would violate a PodDisruptionBudget.</summary>
+    /// <exception cref="ApiException">429 if the eviction is not allowed now; the message gives the reason.</exception>
     public Task EvictAsync(ResourceKey pod, string uid, CancellationToken cancellationToken) =>
         AnswerAsync(async () =>
         {
@@ -160,7 +162,7 @@ public sealed class InProcessClient : IResourceClient
             OwnerVersion = query.OwnerVersion,
         };
 
-    // A caller cannot tell this client from one over HTTP, so the store's own words stay behind the rim.
+    // Map store exceptions to API errors, so that this client fails like the HTTP client.
     private static async Task<T> AnswerAsync<T>(Func<Task<T>> ask)
     {
         try
@@ -173,7 +175,7 @@ public sealed class InProcessClient : IResourceClient
         }
     }
 
-    /// <summary>A watch that can be asked how far it has read.</summary>
+    /// <summary>A watch on which a bookmark can be requested.</summary>
     private sealed class OpenWatch(WatchCursor cursor)
     {
         private bool _isAsked;
@@ -186,7 +188,7 @@ public sealed class InProcessClient : IResourceClient
             cursor.Wake();
         }
 
-        /// <summary>Whether a question came since the last call.</summary>
+        /// <summary>Returns whether a bookmark was requested since the last call.</summary>
         public bool TakeQuestion() => Interlocked.Exchange(ref _isAsked, false);
     }
 }

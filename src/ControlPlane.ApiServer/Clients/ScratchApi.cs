@@ -11,8 +11,10 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.ApiServer.Clients;
 
-/// <summary>The API over a store in memory, with no listener. Runs admission against objects that a cluster does not
-/// have yet.</summary>
+/// <summary>
+/// An API over an in-memory store, with no listener. Used to run admission against objects that are not in the cluster
+/// yet.
+/// </summary>
 public sealed class ScratchApi : IAsyncDisposable
 {
     private readonly LocalStore _store = new();
@@ -26,7 +28,7 @@ public sealed class ScratchApi : IAsyncDisposable
 
     public IResourceClient Client { get; }
 
-    /// <summary>Stores an object that a server has already admitted, as it is.</summary>
+    /// <summary>Stores an already admitted object without running admission.</summary>
     public Task PutAsync(ResourceObject item, CancellationToken cancellationToken)
     {
         var document = item.ToDocument();

@@ -10,14 +10,14 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Definitions;
 
-/// <summary>Gives a definition its names, each to one definition of a group only.</summary>
+/// <summary>Ensures that the names of a CustomResourceDefinition are unique within its group.</summary>
 internal static class NameAdmission
 {
     private static readonly byte[] Start = ObjectKeys.Prefix(CustomResourceDefinition.Resource, null);
     private static readonly byte[] End = ObjectKeys.EndOf(Start);
 
-    /// <summary>Writes into the status of a definition which names it gets.</summary>
-    /// <returns>The condition under which that still holds when the definition is stored.</returns>
+    /// <summary>Sets the accepted names in the definition's status.</summary>
+    /// <returns>The comparison that guarantees they are still free at commit.</returns>
     public static Compare Admit(JsonObject definition, ValueCheck values, StoreView view, DateTimeOffset now)
     {
         var (name, group) = (definition.Text("metadata", "name"), definition.Text("spec", "group"));

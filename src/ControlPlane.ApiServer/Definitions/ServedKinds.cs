@@ -10,40 +10,41 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Definitions;
 
-/// <summary>The kinds that this server serves: those of the program, and those that definitions in the store describe.
-/// Custom kinds are a function of the store's state, so all servers agree, and a server knows them as soon as it has
-/// the state. Safe from any thread.</summary>
+/// <summary>
+/// The resources that this server serves: the built-in ones and those defined by CRDs. Custom resources are a function
+/// of the store's state, so all servers agree on them and serve them as soon as they apply the CRD. Thread-safe.
+/// </summary>
 internal sealed class ServedKinds(ResourceRegistry builtIn, IReplicatedStore store, ValueCheck values)
 {
     private static readonly byte[] Start = ObjectKeys.Prefix(CustomResourceDefinition.Resource, null);
     private static readonly byte[] End = ObjectKeys.EndOf(Start);
 
-    // The newest that was asked for. Requests at an older state of the store make theirs anew, which is rare.
+    // Caches the most recently requested catalog. A request at an older revision rebuilds it, which is rare.
     private volatile Edition _edition = new([], builtIn);
 
-    /// <summary>The kinds of the program. They never change.</summary>
+    /// <summary>The built-in resources, which never change.</summary>
     public ResourceRegistry BuiltIn => builtIn;
 
-    /// <summary>All kinds, as far as this server knows.</summary>
+    /// <summary>All resources at this server's latest applied revision.</summary>
     public ResourceRegistry Latest => At(store.Latest);
 
-    /// <summary>All kinds at a state of the store. The same registry as long as no definition changes.</summary>
+    /// <summary>Returns all resources in a view. The instance is reused until a CRD changes.</summary>
     public ResourceRegistry At(StoreView view) => EditionOf(view).Registry;
 
-    /// <summary>All kinds, from the newest state that a majority has.</summary>
+    /// <summary>Returns all resources after a linearizable read.</summary>
     public async ValueTask<ResourceRegistry> ReadAsync(CancellationToken cancellationToken) =>
         At(await store.ReadAsync(cancellationToken));
 
-    /// <summary>A custom kind as a state of the store defines it, and the record of its definition.</summary>
-    /// <param name="resource">As the caller knows it; its definition may have changed since.</param>
-    /// <exception cref="ApiException">404: it is not defined any more.</exception>
+    /// <summary>Resolves a custom resource in a view, with the record of its CRD.</summary>
+    /// <param name="resource">The caller's descriptor, which may predate a change to the CRD.</param>
+    /// <exception cref="ApiException">404 if the resource is no longer defined.</exception>
     public (ResourceDescriptor Resource, Record Definition, bool IsTerminating) Find(
         ResourceDescriptor resource, StoreView view)
     {
         foreach (var (record, definition) in EditionOf(view).Definitions)
         {
             if (definition is null) continue;
-            // The server's own parts also use the stored version when clients may not.
+            // In-process clients can use the storage version even if it is not served.
             foreach (var version in definition.Served.Append(definition.Stored))
             {
                 if (version.Equals(resource)) return (version, record, definition.IsTerminating);
@@ -77,11 +78,10 @@ internal sealed class ServedKinds(ResourceRegistry builtIn, IReplicatedStore sto
     private static string NameOf(Record record) =>
         ObjectKeys.NameOf(CustomResourceDefinition.Resource, record.Key.Span).Name;
 
-    /// <param name="Definition">Null: the kind is not served.</param>
+    /// <param name="Definition">Null if the resource is not served.</param>
     private sealed record Entry(Record Record, CustomDefinition? Definition);
 
-    /// <summary>The definitions of one state of the store, in the order of their names, and the kinds that follow from
-    /// them.</summary>
+    /// <summary>The CRDs of one store revision, sorted by name, and the registry built from them.</summary>
     private sealed class Edition(ImmutableArray<Entry> definitions, ResourceRegistry builtIn)
     {
         private readonly Lazy<ResourceRegistry> _registry = new(() => definitions.IsEmpty

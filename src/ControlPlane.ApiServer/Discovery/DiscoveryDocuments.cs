@@ -6,11 +6,10 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Discovery;
 
-/// <summary>The discovery documents: everything this server serves, in Kubernetes' four forms. Pure functions of the
-/// registry.</summary>
+/// <summary>Builds the discovery documents in Kubernetes' four formats. Pure functions of the registry.</summary>
 internal static class DiscoveryDocuments
 {
-    // The version of Kubernetes whose API this is; clients derive from it what they may ask for.
+    // The Kubernetes API version that this server implements. Clients use it for feature detection.
     private const string Minor = "34";
 
     private static string SystemName =>
@@ -33,8 +32,8 @@ internal static class DiscoveryDocuments
         ["platform"] = $"{SystemName}/{ProcessorName}",
     };
 
-    /// <summary><c>/api</c>.</summary>
-    /// <param name="address">The address this server is reached at.</param>
+    /// <summary>The document at <c>/api</c>.</summary>
+    /// <param name="address">This server's advertised address.</param>
     public static JsonObject CoreVersions(string address) => new()
     {
         ["kind"] = "APIVersions",
@@ -43,7 +42,7 @@ internal static class DiscoveryDocuments
             new JsonObject { ["clientCIDR"] = "0.0.0.0/0", ["serverAddress"] = address }),
     };
 
-    /// <summary><c>/apis</c>.</summary>
+    /// <summary>The document at <c>/apis</c>.</summary>
     public static JsonObject Groups(ResourceRegistry registry) => new()
     {
         ["kind"] = "APIGroupList",
@@ -52,7 +51,7 @@ internal static class DiscoveryDocuments
             [.. GroupNames(registry).Where(name => name.Length > 0).Select(name => (JsonNode)GroupOf(registry, name))]),
     };
 
-    /// <summary><c>/apis/batch</c>; null for a group that is not served.</summary>
+    /// <summary>The document at <c>/apis/GROUP</c>, or null if the group is not served.</summary>
     public static JsonObject? Group(ResourceRegistry registry, string name)
     {
         if (name.Length == 0 || !registry.All.Any(resource => resource.Group == name)) return null;
@@ -62,7 +61,7 @@ internal static class DiscoveryDocuments
         return group;
     }
 
-    /// <summary><c>/api/v1</c> or <c>/apis/batch/v1</c>; null for what is not served.</summary>
+    /// <summary>The document at <c>/api/v1</c> or <c>/apis/GROUP/VERSION</c>, or null if it is not served.</summary>
     public static JsonObject? Resources(ResourceRegistry registry, string group, string version)
     {
         var rows = new JsonArray();
@@ -110,8 +109,8 @@ internal static class DiscoveryDocuments
         };
     }
 
-    /// <summary>Everything in one answer.</summary>
-    /// <param name="isCore">The core group only (<c>/api</c>), or all others (<c>/apis</c>).</param>
+    /// <summary>The aggregated discovery document.</summary>
+    /// <param name="isCore">True for the core group (<c>/api</c>), false for all others (<c>/apis</c>).</param>
     /// <param name="version"><c>v2</c> or <c>v2beta1</c>.</param>
     public static JsonObject Aggregated(ResourceRegistry registry, bool isCore, string version)
     {
@@ -144,7 +143,7 @@ internal static class DiscoveryDocuments
         .Select(resource => (resource.Group, resource.Version, resource.BasePath[1..]))
         .Distinct();
 
-    /// <summary><c>/</c>: every path worth knowing.</summary>
+    /// <summary>The document at <c>/</c>, which lists the server's paths.</summary>
     public static JsonObject Paths(ResourceRegistry registry)
     {
         var paths = new SortedSet<string>(StringComparer.Ordinal)
@@ -161,8 +160,8 @@ internal static class DiscoveryDocuments
         return new JsonObject { ["paths"] = Texts(paths) };
     }
 
-    // As a real server makes it: clients compare it to learn whether objects are stored in another version now. What
-    // cannot be watched is not stored.
+    // Computed as in kube-apiserver. Clients compare it to detect a change of storage version. Resources that cannot be
+    // watched are not stored, so they have no hash.
     private static string StorageVersionHash(ResourceDescriptor resource) =>
         Convert.ToBase64String(SHA256.HashData(Encoding.UTF8.GetBytes(
             $"{resource.Group}/{resource.Version}/{resource.Kind.Kind}")).AsSpan(0, 8));
@@ -199,7 +198,7 @@ internal static class DiscoveryDocuments
         return new JsonObject { ["version"] = version, ["resources"] = rows, ["freshness"] = "Current" };
     }
 
-    // Group and version are only told where they differ from what is around.
+    // Group and version are set only if they differ from the enclosing ones.
     private static JsonObject KindOf(GroupVersionKind kind, GroupVersionKind around)
     {
         var isSame = kind.ApiVersion == around.ApiVersion;
@@ -227,7 +226,7 @@ internal static class DiscoveryDocuments
     private static IEnumerable<string> GroupNames(ResourceRegistry registry) =>
         registry.All.Select(resource => resource.Group).Distinct();
 
-    // The first is the preferred one.
+    // Sorted by priority, with the preferred version first.
     private static IEnumerable<string> VersionsOf(ResourceRegistry registry, string group) =>
         registry.All.Where(resource => resource.Group == group).Select(resource => resource.Version).Distinct()
             .Order(VersionPriority.Instance);

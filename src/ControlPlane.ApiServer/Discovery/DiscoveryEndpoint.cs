@@ -5,15 +5,15 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Discovery;
 
-/// <summary>Serves what the server can do: <c>/version</c>, <c>/api…</c>, <c>/apis…</c>, <c>/openapi…</c>.</summary>
+/// <summary>Serves discovery and OpenAPI: <c>/version</c>, <c>/api…</c>, <c>/apis…</c> and <c>/openapi…</c>.</summary>
 internal sealed class DiscoveryEndpoint(ServedKinds kinds, Func<string> address)
 {
     private const int GzipThresholdBytes = 16 * 1024;
 
-    // Made anew when a definition changes what is served.
+    // Rebuilt when a CRD changes the served resources.
     private volatile DiscoveryPages _pages = new(kinds.BuiltIn, address);
 
-    /// <summary>False when the path is not of this endpoint.</summary>
+    /// <summary>Returns false if this endpoint does not serve the path.</summary>
     public async Task<bool> TryServeAsync(HttpContext http, string path)
     {
         var registry = kinds.Latest;
@@ -36,7 +36,7 @@ internal sealed class DiscoveryEndpoint(ServedKinds kinds, Func<string> address)
         var (request, response) = (http.Request, http.Response);
         response.Headers.ETag = made.Tag;
         response.Headers.Vary = "Accept, Accept-Encoding";
-        // A document with its hash in its address never changes.
+        // A document whose URL contains its hash is immutable.
         response.Headers.CacheControl = made.IsForEver ? "public, immutable, max-age=31536000" : "public";
         if (request.Headers.IfNoneMatch.ToString() == made.Tag)
         {

@@ -11,11 +11,11 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Discovery;
 
-/// <summary>The documents that tell what one set of kinds can do, made when first asked for and kept.</summary>
+/// <summary>The discovery and OpenAPI documents of one registry, built lazily and cached.</summary>
 internal sealed class DiscoveryPages(ResourceRegistry registry, Func<string> address)
 {
-    // Schemas of the program come out of this build and nothing else, so the build's identity is their hash: no
-    // document is made to tell its hash.
+    // Built-in schemas depend only on the build, so the module ID serves as their hash and no document has to be built
+    // to compute it.
     private static readonly string BuildId = typeof(OpenApiDocuments).Module.ModuleVersionId.ToString("N")
         .ToUpperInvariant();
 
@@ -23,7 +23,7 @@ internal sealed class DiscoveryPages(ResourceRegistry registry, Func<string> add
 
     public ResourceRegistry Registry => registry;
 
-    /// <summary>The document at a path; null when there is none.</summary>
+    /// <summary>Returns the document at a path, or null if there is none.</summary>
     public DiscoveryPage? Find(HttpRequest request, string path)
     {
         switch (path)
@@ -65,7 +65,7 @@ internal sealed class DiscoveryPages(ResourceRegistry registry, Func<string> add
         };
     }
 
-    // kubectl up to 1.28 takes nothing else.
+    // kubectl 1.28 and earlier accept only protobuf here.
     private static bool WantsProtobuf(HttpRequest request) =>
         request.Headers.Accept.ToString() is var accept
             && accept.Contains("proto-openapi.spec.v2", StringComparison.Ordinal)
@@ -105,7 +105,7 @@ internal sealed class DiscoveryPages(ResourceRegistry registry, Func<string> add
         return new JsonObject { ["paths"] = paths };
     }
 
-    // The schemas of custom kinds come out of their definitions.
+    // Schemas of custom resources also depend on their CRDs.
     private string HashOf(string path)
     {
         var custom = registry.All.Where(resource => resource.Custom is not null && resource.BasePath[1..] == path)

@@ -7,17 +7,17 @@ internal enum MediaKind
     Protobuf,
 }
 
-/// <summary>The part of an object that an answer shows.</summary>
+/// <summary>The representation of an object in a response.</summary>
 internal enum AnswerShape
 {
-    /// <summary>The object itself, or the list of them.</summary>
+    /// <summary>The object or list itself.</summary>
     Object,
     Table,
     PartialObjectMetadata,
     PartialObjectMetadataList,
 }
 
-/// <summary>The object that a Table's rows carry beside their cells (<c>?includeObject=</c>).</summary>
+/// <summary>The object included in each Table row (<c>?includeObject=</c>).</summary>
 internal enum RowObject
 {
     Metadata,
@@ -25,7 +25,7 @@ internal enum RowObject
     Object,
 }
 
-/// <summary>The form of an answer, as negotiated by <c>Accept</c>.</summary>
+/// <summary>The response format negotiated from the <c>Accept</c> header.</summary>
 /// <param name="MetaVersion">The version of Table and PartialObjectMetadata: <c>v1</c> or <c>v1beta1</c>.</param>
 /// <param name="IsPretty">Indented JSON (<c>?pretty=true</c>).</param>
 internal readonly record struct AnswerForm(

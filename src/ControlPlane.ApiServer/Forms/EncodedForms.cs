@@ -4,8 +4,9 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.ApiServer.Forms;
 
-/// <summary>One state of one object in the forms watchers ask for, each made when the first of them asks and shared by
-/// the rest.</summary>
+/// <summary>
+/// The encodings of one version of an object. Each is created on first use and shared by all watchers.
+/// </summary>
 internal sealed class EncodedForms(ResourceObject source)
 {
     private byte[]? _protobuf;
@@ -18,8 +19,8 @@ internal sealed class EncodedForms(ResourceObject source)
     /// <summary>The whole object as JSON.</summary>
     public ReadOnlyMemory<byte> Json => (_json ??= new(source.Json)).Value;
 
-    /// <summary>The object as it goes into a watch event of a form; a Table is only its row.</summary>
-    /// <param name="now">For ages; an event shared by watchers shows the age at its first encoding.</param>
+    /// <summary>Returns the object encoded for a watch event. For a Table, returns only the row.</summary>
+    /// <param name="now">Used for ages. A shared event shows the age at the time it was first encoded.</param>
     public ReadOnlyMemory<byte> Get(AnswerForm form, DateTimeOffset now)
     {
         if (form.Shape == AnswerShape.Table)
@@ -37,8 +38,8 @@ internal sealed class EncodedForms(ResourceObject source)
             : Json;
     }
 
-    // One slot is enough: in practice every watcher of a kind asks for the same form. The pair is one object, so that a
-    // racing reader sees all or nothing.
+    // One slot is enough, because in practice all watchers of a kind use the same format. Format and bytes are one
+    // object, so a concurrent reader never sees a mismatched pair.
     private static byte[] Shared(ref Encoded? slot, AnswerForm form, Func<byte[]> encode)
     {
         var made = Volatile.Read(ref slot);

@@ -2,14 +2,18 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.ApiServer.Forms;
 
-/// <summary>YAML bodies and answers. The parser lives with the clients' project, and the executable wires it in, so
-/// that the server needs no YAML library.</summary>
+/// <summary>
+/// Encodes and decodes YAML bodies. The executable supplies the implementation from the Client project, so the server
+/// needs no YAML library.
+/// </summary>
 public interface IYamlCodec
 {
-    /// <summary>The first document of a text, as JSON.</summary>
-    /// <exception cref="FormatException">Not YAML; the message names line and column and what was expected.</exception>
+    /// <summary>Parses the first YAML document into JSON.</summary>
+    /// <exception cref="FormatException">
+    /// Invalid YAML. The message gives the line, the column and what was expected.
+    /// </exception>
     JsonNode? Decode(ReadOnlySpan<byte> utf8);
 
-    /// <summary>The document as YAML text, UTF-8, with keys in order and a newline at the end.</summary>
+    /// <summary>Encodes the document as UTF-8 YAML, with sorted keys and a trailing newline.</summary>
     byte[] Encode(JsonNode document);
 }

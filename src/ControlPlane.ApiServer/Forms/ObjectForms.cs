@@ -7,8 +7,7 @@ using ControlPlane.ApiServer.Storage;
 
 namespace ControlPlane.ApiServer.Forms;
 
-/// <summary>The forms of one object that are not the object itself: metadata alone, and a Table's row and
-/// columns.</summary>
+/// <summary>Encodes an object as PartialObjectMetadata or as a Table row.</summary>
 internal static class ObjectForms
 {
     private static readonly JsonWriterOptions Options = new()
@@ -17,7 +16,7 @@ internal static class ObjectForms
         Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
     };
 
-    /// <summary><c>PartialObjectMetadata</c>: the metadata is copied as bytes.</summary>
+    /// <summary>Encodes <c>PartialObjectMetadata</c>, copying the metadata bytes without parsing them.</summary>
     public static byte[] PartialMetadata(ResourceObject source, string metaVersion)
     {
         var buffer = new ArrayBufferWriter<byte>(512);
@@ -74,9 +73,9 @@ internal static class ObjectForms
         output.Write("}"u8);
     }
 
-    /// <summary>Everything of a Table up to its first row: <c>{"kind":"Table",…,"rows":[</c>.</summary>
-    /// <param name="listMetadata">The inside of <c>metadata</c>.</param>
-    /// <param name="hasColumns">False in all but the first event of a watch.</param>
+    /// <summary>Writes a Table up to its first row: <c>{"kind":"Table",…,"rows":[</c>.</summary>
+    /// <param name="listMetadata">The members of <c>metadata</c>, without braces.</param>
+    /// <param name="hasColumns">False for every watch event after the first.</param>
     public static void WriteTableHead(
         IBufferWriter<byte> output,
         ResourceDescriptor resource,

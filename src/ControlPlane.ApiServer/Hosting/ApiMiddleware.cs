@@ -15,8 +15,9 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.ApiServer.Hosting;
 
-/// <summary>Every request passes here: its caller is identified, then authorised, then its endpoint serves it. The one
-/// place where exceptions become answers.</summary>
+/// <summary>
+/// Authenticates, authorizes and routes every request. The only place where exceptions are converted to responses.
+/// </summary>
 internal sealed partial class ApiMiddleware(
     Authenticator authenticator,
     IAuthorizer authorizer,
@@ -31,7 +32,7 @@ internal sealed partial class ApiMiddleware(
     RequestCounters counters,
     ILogger logger)
 {
-    /// <param name="next">The live streams and the agents' stream.</param>
+    /// <param name="next">Serves the live streams and the agent streams.</param>
     public async Task InvokeAsync(HttpContext http, RequestDelegate next)
     {
         var verb = http.Request.Method;
@@ -78,7 +79,7 @@ internal sealed partial class ApiMiddleware(
                 await next(http);
             }
 
-            // Health must be told when everything is taken, and a snapshot takes as long as it takes.
+            // Health checks and snapshot downloads bypass the concurrency limit and the request timeout.
             else if (await server.TryServeAsync(http, path)) return;
             else await limits.ServeAsync(http, caller, async () =>
             {
@@ -95,8 +96,8 @@ internal sealed partial class ApiMiddleware(
         }
     }
 
-    // Kinds of the program are found without a look at the store. A custom kind that this server has not heard of may
-    // have been defined through another server a moment ago.
+    // Built-in resources need no store access. An unknown resource may have just been defined through another server,
+    // so retry after a linearizable read.
     private async ValueTask<RequestTarget?> TargetOfAsync(string path, CancellationToken cancellationToken)
     {
         if (RequestTarget.Parse(path, kinds.BuiltIn) is { } target) return target;
@@ -108,8 +109,7 @@ internal sealed partial class ApiMiddleware(
     private static bool IsStream(RequestTarget target, string verb) =>
         verb == "watch" || target.Subresource == "log" || target.IsConnection || target.IsProxy;
 
-    // Carried out with the caller's own rights, a request that asks for fewer would do what its sender wanted to rule
-    // out.
+    // Ignoring the headers would run the request with the caller's own permissions, which it meant to drop.
     private static void RefuseImpersonation(HttpRequest request)
     {
         foreach (var header in request.Headers)
@@ -123,7 +123,7 @@ internal sealed partial class ApiMiddleware(
     private void Authorize(Caller caller, in AccessRequest request, ResourceDescriptor? resource)
     {
         if (authorizer.Allows(caller, request)) return;
-        // A caller without credentials is asked for some before it is refused.
+        // Anonymous callers get 401 instead of 403.
         if (caller.IsAnonymous) throw ApiErrors.Unauthorized();
         var denial = request.DenialFor(caller);
         throw resource is null ? ApiErrors.ForbiddenPath(denial) : ApiErrors.Forbidden(resource, request.Name, denial);
@@ -134,7 +134,7 @@ internal sealed partial class ApiMiddleware(
         if (exception is ConnectionResetException or ConnectionAbortedException
             || (exception is OperationCanceledException && http.RequestAborted.IsCancellationRequested))
         {
-            // The client has gone; 499 is only for the counters.
+            // The client disconnected. 499 is only recorded in metrics.
             if (!http.Response.HasStarted) http.Response.StatusCode = 499;
             return;
         }
@@ -155,7 +155,7 @@ internal sealed partial class ApiMiddleware(
         };
         if (http.Response.HasStarted)
         {
-            // Half an answer is out: only a broken connection can still say that it is not whole.
+            // The response has started, so aborting the connection is the only way to signal that it is incomplete.
             http.Abort();
             return;
         }
@@ -170,7 +170,7 @@ internal sealed partial class ApiMiddleware(
             + $" has it under {http.TraceIdentifier}").Status;
     }
 
-    // Within a served group version the answer is a Status; elsewhere it is a plain page, as in Kubernetes.
+    // As in Kubernetes, respond with a Status inside a served group and with plain text elsewhere.
     private async Task AnswerUnknownAsync(HttpContext http, string path)
     {
         var parts = path.Split('/', StringSplitOptions.RemoveEmptyEntries);

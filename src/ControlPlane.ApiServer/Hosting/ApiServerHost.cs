@@ -35,7 +35,7 @@ namespace ControlPlane.ApiServer.Hosting;
 /// <summary>A running API server.</summary>
 public sealed class ApiServerHost : IAsyncDisposable
 {
-    // client-go sends everything of a process, watches included, through one connection.
+    // client-go multiplexes all of a process's requests, including watches, over one connection.
     private const int StreamsPerConnection = 1000;
 
     private readonly WebApplication _app;
@@ -64,13 +64,13 @@ public sealed class ApiServerHost : IAsyncDisposable
         Logs = logs;
     }
 
-    /// <summary>The addresses that the server listens at, ports filled in.</summary>
+    /// <summary>The listen addresses, with the ports that were actually bound.</summary>
     public IReadOnlyList<Uri> Addresses { get; }
 
-    /// <summary>The API for the server's own parts.</summary>
+    /// <summary>The API client for in-process components.</summary>
     public InProcessClient Client { get; }
 
-    /// <summary>The revisions that lists can be read at, on this server.</summary>
+    /// <summary>The range of revisions at which this server can serve a list.</summary>
     public (long Oldest, long Newest) Revisions
     {
         get
@@ -80,30 +80,31 @@ public sealed class ApiServerHost : IAsyncDisposable
         }
     }
 
-    /// <summary>The kinds that are served now, those that users defined too.</summary>
+    /// <summary>The resources currently served, including custom resources.</summary>
     public ResourceRegistry Kinds => _pipeline.Context.Kinds.Latest;
 
-    /// <summary>The logs of all pods whose agents are there.</summary>
+    /// <summary>Reads the logs of pods whose agents are connected.</summary>
     public IPodLogs Logs { get; }
 
-    /// <summary>Completes when the system's namespaces, priority classes and addresses are in the store.</summary>
+    /// <summary>Completes when the system namespaces, priority classes and server addresses are in the store.</summary>
     public Task Ready => _bootstrap;
 
-    /// <summary>Completes when the server listens. The store need not have a leader yet: <see cref="Ready"/> waits for
-    /// that.</summary>
-    /// <param name="store">Outlives the host; not disposed by it.</param>
+    /// <summary>
+    /// Completes when the server is listening. The store may not have a leader yet; <see cref="Ready"/> waits for that.
+    /// </summary>
+    /// <param name="store">Not owned by the host, and must outlive it.</param>
     public static async Task<ApiServerHost> StartAsync(
         ApiServerOptions options, IReplicatedStore store, CancellationToken cancellationToken)
     {
         var stopping = new CancellationTokenSource();
         var logging = options.Logging ?? NullLoggerFactory.Instance;
-        // The first use of the kinds and of Kestrel cost about the same at start; two cores do both at once.
+        // Initializing the kinds and Kestrel takes about equally long, so do both in parallel.
         var preparing = Task.Run(() => PreparePipeline(options, store), cancellationToken);
         var app = Build(options, preparing, logging, stopping.Token);
         var pipeline = await preparing;
         try
         {
-            // Known only once the server listens, read only by requests after that.
+            // Assigned once the server is listening; only requests read it.
             var advertised = options.AdvertisedAddress ?? "";
             var bootstrap = new Bootstrap(
                 pipeline, () => advertised, options.Ranges, logging.CreateLogger<Bootstrap>());
@@ -131,7 +132,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             app.Use((http, next) =>
                 http.Request.Path == EventStreamEndpoint.Path ? events.ServeAsync(http) : next(http));
             app.UseRouting();
-            // SignalR brings it. If it is not named here, it is put before everything, and each request pays for it.
+            // SignalR registers this middleware. Unless it is placed explicitly it runs first, for every request.
             app.UseAuthorization();
             app.MapHub<LiveHub>(LiveHub.Path);
 
@@ -144,7 +145,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         }
         catch
         {
-            // The port is taken, say: leave nothing running behind.
+            // Clean up after a failed start, for example when the port is in use.
             await app.DisposeAsync();
             await pipeline.DisposeAsync();
             stopping.Dispose();
@@ -152,8 +153,10 @@ public sealed class ApiServerHost : IAsyncDisposable
         }
     }
 
-    /// <summary>Loads the code that a start needs, which takes longer than the start itself. For a thread that has
-    /// nothing else to do while the store opens; a start without it only takes longer.</summary>
+    /// <summary>
+    /// Preloads and JIT-compiles the startup code, which dominates startup time. Optional; call it on an idle thread
+    /// while the store opens.
+    /// </summary>
     public static void LoadCode()
     {
         _ = KindTable.RulesOf(Namespace.Resource);
@@ -163,16 +166,20 @@ public sealed class ApiServerHost : IAsyncDisposable
         _ = app.Services.GetRequiredService<IServer>();
     }
 
-    /// <summary>The caller that changed an object at a revision. Null: it was long ago, or another server's.</summary>
+    /// <summary>
+    /// Returns the user who wrote a revision, or null if the write is too old or went through another server.
+    /// </summary>
     public string? WriterOf(long revision) => _pipeline.Writers.Find(revision);
 
-    /// <summary>Runs a program with a terminal in a pod, for a client that speaks <c>v5.channel.k8s.io</c> and that the
-    /// caller has authorised.</summary>
+    /// <summary>
+    /// Runs a command with a TTY in a pod, for a <c>v5.channel.k8s.io</c> client. The caller must have authorized the
+    /// client.
+    /// </summary>
     public Task RunTerminalAsync(ResourceKey pod, string container, ImmutableArray<string> command, WebSocket client,
         CancellationToken cancellationToken) =>
         _exec.RunTerminalAsync(pod, container, command, client, cancellationToken);
 
-    /// <summary>Ends watches and streams, lets other requests finish for a while, and stops listening.</summary>
+    /// <summary>Closes watches and streams, drains other requests for a limited time, and stops listening.</summary>
     public async Task StopAsync(CancellationToken cancellationToken)
     {
         if (_isStopped) return;
@@ -198,12 +205,12 @@ public sealed class ApiServerHost : IAsyncDisposable
     private static WebApplication Build(
         ApiServerOptions options, Task<ApiPipeline> pipeline, ILoggerFactory logging, CancellationToken stopping)
     {
-        // The empty builder: no configuration files, no environment, no console, so nothing outside the options decides
-        // anything, and it starts fast.
+        // The empty builder reads no configuration files or environment variables and has no console logger, so only
+        // the options affect the server, and it starts quickly.
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listen(kestrel, options));
-        // Sockets complete on the thread pool already. With Kestrel's own queues between them and us, a watch waited
-        // behind all requests for each piece that it sent, and fell seconds behind a flood of writes.
+        // Socket completions already run on the thread pool. With Kestrel's additional I/O queues, each watch flush
+        // waits behind all queued requests, and watches lag by seconds under heavy write load.
         builder.WebHost.UseSockets(sockets => sockets.UnsafePreferInlineScheduling = true);
         builder.Services.AddSingleton<IMemoryPoolFactory<byte>, ConnectionBuffers>();
         builder.Services.AddSingleton<IHostLifetime, NoSignals>();
@@ -221,7 +228,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         kestrel.Limits.MaxRequestBodySize = RequestBody.DrainedSizeMax;
         kestrel.Limits.RequestHeadersTimeout = TimeSpan.FromSeconds(10);
         kestrel.Limits.KeepAliveTimeout = TimeSpan.FromMinutes(3);
-        // A watcher may be suspended for minutes and come back; what it costs here is bounded.
+        // A watch client can be suspended for minutes and then resume. Its cost to the server is bounded.
         kestrel.Limits.MinResponseDataRate = null;
         kestrel.Limits.Http2.MaxStreamsPerConnection = StreamsPerConnection;
         kestrel.Limits.Http2.KeepAlivePingDelay = TimeSpan.FromSeconds(30);
@@ -318,7 +325,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
-            // Stopped before the group had a leader; the next start does it.
+            // Stopped before the cluster had a leader. The next start bootstraps it.
             return;
         }
     }

@@ -12,67 +12,83 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.ApiServer.Hosting;
 
-/// <summary>The settings of an API server, which the executable decides.</summary>
+/// <summary>Configures an API server.</summary>
 public sealed record ApiServerOptions
 {
-    /// <summary>The addresses to listen at; port 0 is any free port.</summary>
+    /// <summary>The addresses to listen on. Port 0 selects a free port.</summary>
     public required IReadOnlyList<IPEndPoint> Listen { get; init; }
 
-    /// <summary>With its private key. Null serves plain HTTP, where only tokens identify a caller: for tests.</summary>
+    /// <summary>
+    /// The serving certificate and its private key. If null, the server uses plain HTTP with token authentication only,
+    /// for tests.
+    /// </summary>
     public RenewableCertificate? ServerCertificate { get; init; }
 
-    /// <summary>The CA whose client certificates are believed: CN is the user, every O a group. Null: none
-    /// are.</summary>
+    /// <summary>
+    /// The CA for client certificates: CN is the user and each O is a group. Null disables client certificates.
+    /// </summary>
     public X509Certificate2? ClientAuthority { get; init; }
 
-    /// <summary>Answered at <c>/cacerts</c>, so that an agent with a join token can pin the CA.</summary>
+    /// <summary>Served at <c>/cacerts</c>, so that an agent with a join token can pin the CA.</summary>
     public string? AuthorityPem { get; init; }
 
-    /// <summary>Bearer tokens and their holders.</summary>
+    /// <summary>Static bearer tokens and the users they authenticate.</summary>
     public IReadOnlyDictionary<string, Caller> Tokens { get; init; } = new Dictionary<string, Caller>();
 
-    /// <summary>Lets agents in. Null: agents need a certificate or token from elsewhere.</summary>
+    /// <summary>
+    /// Issues node certificates and join tokens. If null, agents must get their credentials elsewhere.
+    /// </summary>
     public INodeAuthority? Nodes { get; init; }
 
-    /// <summary>Makes a link that logs a browser into the dashboard, from the host name by which the caller reaches
-    /// this server. Its answer null: this server has no dashboard.</summary>
+    /// <summary>
+    /// Creates a dashboard login link for the host name that the caller used. Returns null if this server has no
+    /// dashboard.
+    /// </summary>
     public Func<string, Uri?> DashboardLink { get; init; } = _ => null;
 
-    /// <summary>Web pages of other addresses that may use the live streams, such as
-    /// <c>https://board.example.com</c>.</summary>
+    /// <summary>The CORS origins that may use the live streams, such as <c>https://board.example.com</c>.</summary>
     public IReadOnlyCollection<string> AllowedOrigins { get; init; } = [];
 
-    /// <summary>Decides what a caller may do.</summary>
+    /// <summary>Authorizes requests.</summary>
     public IAuthorizer Authorizer { get; init; } = new GroupAuthorizer();
 
-    /// <summary>Without it, YAML is answered with 415 and 406.</summary>
+    /// <summary>If null, YAML requests fail with 415 or 406.</summary>
     public IYamlCodec? Yaml { get; init; }
 
-    /// <summary><c>host:port</c> that agents and clients reach this server at; null: the first bound address.</summary>
+    /// <summary>
+    /// The <c>host:port</c> that agents and clients use to reach this server. Defaults to the first bound address.
+    /// </summary>
     public string? AdvertisedAddress { get; init; }
 
-    /// <summary>The tolerations that every pod gets, and the time in which agents must renew.</summary>
+    /// <summary>The default pod tolerations and the node lease grace period.</summary>
     public NodeLossTimes NodeLoss { get; init; } = new();
 
     /// <summary>The address ranges of a new cluster, or those to add to an existing one.</summary>
     public RangeSettings Ranges { get; init; } = new();
 
-    /// <summary>The time that <see cref="ApiServerHost.StopAsync"/> gives requests to finish; watches end at
-    /// once.</summary>
+    /// <summary>
+    /// The time that <see cref="ApiServerHost.StopAsync"/> waits for in-flight requests. Watches close immediately.
+    /// </summary>
     public TimeSpan DrainPatience { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>A request that is no watch, log or other stream ends after this long. Shorter cuts off large lists over
-    /// slow lines; longer lets clients that do not read hold their seats.</summary>
+    /// <summary>
+    /// The timeout for requests other than watches, logs and other streams. A shorter one cuts off large lists on slow
+    /// links; a longer one lets stalled clients hold their seats.
+    /// </summary>
     public TimeSpan RequestDurationMax { get; init; } = TimeSpan.FromSeconds(60);
 
-    /// <summary>Reads served at once; agents have as many of their own. Others wait, and are answered with 429 after
-    /// some seconds.</summary>
+    /// <summary>
+    /// The maximum number of concurrent reads. Agents have a separate limit of the same size. Excess requests queue,
+    /// and get 429 after a few seconds.
+    /// </summary>
     public int ReadCountMax { get; init; } = 400;
 
-    /// <summary>The same for writes.</summary>
+    /// <summary>The maximum number of concurrent writes.</summary>
     public int WriteCountMax { get; init; } = 200;
 
-    /// <summary>Takes the beats of agents, on any thread. Without an answer they renew their leases.</summary>
+    /// <summary>
+    /// Handles agent heartbeats; called on any thread. If it returns null, the agent renews its Lease instead.
+    /// </summary>
     public Func<NodeBeat, BeatAnswer?>? HearBeat { get; init; }
 
     public ResourceRegistry Registry { get; init; } = KindTable.Served;
@@ -81,6 +97,6 @@ public sealed record ApiServerOptions
 
     public IdSource Ids { get; init; } = new();
 
-    /// <summary>Null: silent.</summary>
+    /// <summary>Null disables logging.</summary>
     public ILoggerFactory? Logging { get; init; }
 }

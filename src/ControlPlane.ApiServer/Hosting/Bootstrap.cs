@@ -18,9 +18,10 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.ApiServer.Hosting;
 
-/// <summary>Creates the objects that every cluster has: the system's namespaces and priority classes, the default
-/// storage class, and the addresses of its servers. Every server does it at every start; what is there already stays as
-/// it is.</summary>
+/// <summary>
+/// Creates the objects that every cluster has: system namespaces and priority classes, the default StorageClass, and
+/// the servers' endpoints. Every server runs it at startup; existing objects are left unchanged.
+/// </summary>
 internal sealed partial class Bootstrap(
     ApiPipeline pipeline, Func<string> advertisedAddress, RangeSettings ranges, ILogger logger)
 {
@@ -28,12 +29,12 @@ internal sealed partial class Bootstrap(
 
     private volatile bool _isDone;
 
-    /// <summary>False until everything is there.</summary>
+    /// <summary>True once all objects exist.</summary>
     public bool IsDone => _isDone;
 
     private ClusterRanges CurrentRanges => StoredRanges.Of(pipeline.Context.Store.Latest);
 
-    /// <summary>Completes when everything is there. Keeps trying while the group has no leader.</summary>
+    /// <summary>Creates the objects, retrying while the cluster has no leader.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         var attempts = 0;
@@ -58,7 +59,7 @@ internal sealed partial class Bootstrap(
             }
             catch (Exception exception) when (exception is ApiException or StoreUnavailableException)
             {
-                // Normal while a group of servers starts one by one; worth a word when it lasts.
+                // Expected while the servers start one by one, so log only if it persists.
                 if (++attempts % 25 == 0) LogWaiting(logger, exception.Message);
                 await Task.Delay(RetryDelay, cancellationToken);
             }
@@ -77,12 +78,12 @@ internal sealed partial class Bootstrap(
         }
         catch (ApiException exception) when (exception.IsAlreadyExists)
         {
-            // Another server was faster.
+            // Another server created it first.
             return;
         }
     }
 
-    // Before the Service kubernetes, by which a cluster counts as existing.
+    // Must run before the `kubernetes` Service is created, because that Service marks the cluster as existing.
     private async Task PublishRangesAsync(CancellationToken cancellationToken)
     {
         if (ranges != new RangeSettings())
@@ -157,7 +158,8 @@ internal sealed partial class Bootstrap(
         }, cancellationToken);
     }
 
-    // One subset a server: servers of one machine differ by port only, and a subset is addresses times ports.
+    // One subset per server: servers on the same host differ only by port, and a subset is the product of its addresses
+    // and ports.
     private static bool Holds(JsonObject subset, string host, int port) =>
         (subset["addresses"] as JsonArray ?? []).OfType<JsonObject>().Any(address => address.Text("ip") == host)
         && (subset["ports"] as JsonArray ?? []).OfType<JsonObject>().Any(candidate => candidate.Number("port") == port);
@@ -206,7 +208,7 @@ internal sealed partial class Bootstrap(
         ["metadata"] = new JsonObject { ["name"] = name },
     };
 
-    // The first pod of a claim chooses the node, and a folder grows by itself.
+    // The first pod that uses a claim selects the node, and a directory needs no resizing.
     private static JsonObject StorageClassDocument() => new()
     {
         ["apiVersion"] = "storage.k8s.io/v1",
@@ -233,9 +235,9 @@ internal sealed partial class Bootstrap(
 
     private static WriteRequest Request() => new(Caller.Server, FieldValidation.Ignore, DryRun: false, []);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "A setting of address ranges is ignored: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Ignoring an address range setting: {Reason}")]
     private static partial void LogRangeIgnored(ILogger logger, string reason);
 
-    [LoggerMessage(Level = LogLevel.Warning, Message = "Start-up waits for the store: {Reason}")]
+    [LoggerMessage(Level = LogLevel.Warning, Message = "Waiting for the store: {Reason}")]
     private static partial void LogWaiting(ILogger logger, string reason);
 }

@@ -4,17 +4,19 @@ using Microsoft.AspNetCore.Connections;
 
 namespace ControlPlane.ApiServer.Hosting;
 
-/// <summary>The buffers that connections read into and write from. Kestrel encrypts and sends each buffer by itself,
-/// and its own have 4 KiB; these hold a whole TLS record (ADR 60). Safe from any thread.</summary>
+/// <summary>
+/// The memory pool for connection I/O. Kestrel encrypts and sends each buffer separately, and its default buffers are 4
+/// KiB; these hold a full TLS record (ADR 60). Thread-safe.
+/// </summary>
 internal sealed class ConnectionBuffers : MemoryPool<byte>, IMemoryPoolFactory<byte>
 {
-    /// <summary>The most that one TLS record carries.</summary>
+    /// <summary>The maximum payload of a TLS record.</summary>
     public const int SizeBytes = 16 * 1024;
 
-    /// <summary>Buffers that come back beyond these are left to the garbage collector.</summary>
+    /// <summary>The maximum number of pooled buffers. Further returned buffers are left to the GC.</summary>
     public const int FreeCountMax = 2048;
 
-    // The one that came back last is still in the processor's cache.
+    // LIFO, because the most recently returned buffer is likely still in the CPU cache.
     private readonly Stack<Buffer> _free = new();
     private readonly Lock _lock = new();
 
@@ -33,7 +35,7 @@ internal sealed class ConnectionBuffers : MemoryPool<byte>, IMemoryPoolFactory<b
         return new Buffer(this);
     }
 
-    // Each listener disposes the pool when it stops, and others may still use it. It holds nothing but arrays.
+    // Each listener disposes the pool when it stops, while others may still use it. It holds only arrays.
     protected override void Dispose(bool disposing)
     {
     }

@@ -2,16 +2,20 @@ using ControlPlane.Api.Kinds.Nodes;
 
 namespace ControlPlane.ApiServer.Hosting;
 
-/// <summary>The address ranges that a server was started with, as the flags spell them. Null: not given.</summary>
+/// <summary>The address range flags that a server was started with, unparsed. Null if a flag was not given.</summary>
 public sealed record RangeSettings(string? ClusterCidr = null, string? NodeMaskSize = null, string? ServiceRange = null)
 {
-    /// <summary>The ranges of a cluster that these settings create.</summary>
-    /// <exception cref="FormatException">The message names the setting that is wrong.</exception>
+    /// <summary>Returns the ranges for a new cluster.</summary>
+    /// <exception cref="FormatException">The message names the invalid setting.</exception>
     public ClusterRanges ForNewCluster() => ClusterRanges.Default.With(ClusterCidr, NodeMaskSize, ServiceRange);
 
-    /// <summary>The ranges of an existing cluster afterwards. Pod ranges are added; nothing is removed or changed,
-    /// since nodes and services have addresses from it.</summary>
-    /// <exception cref="FormatException">An added range overlaps another, or is smaller than a node's.</exception>
+    /// <summary>
+    /// Returns an existing cluster's ranges with the new pod ranges added. Nothing is removed or changed, because nodes
+    /// and Services have addresses in those ranges.
+    /// </summary>
+    /// <exception cref="FormatException">
+    /// An added range overlaps another, or is smaller than a node's range.
+    /// </exception>
     public ClusterRanges AddTo(ClusterRanges existing) =>
         existing.With($"{string.Join(',', existing.Pods)},{ClusterCidr}".TrimEnd(','), null, null);
 }

@@ -9,7 +9,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Hosting;
 
-/// <summary>About the server itself: health, metrics, and the CA that vouches for it.</summary>
+/// <summary>Serves health checks, metrics, the CA certificate and the cluster administration routes.</summary>
 internal sealed class ServerEndpoint(
     ApiServerOptions options,
     IReplicatedStore store,
@@ -20,10 +20,10 @@ internal sealed class ServerEndpoint(
     JoinEndpoint? joining,
     CancellationToken stopping)
 {
-    // A health check may wait this long for the group.
+    // The time a health check waits for a quorum read.
     private static readonly TimeSpan HealthPatience = TimeSpan.FromSeconds(2);
 
-    /// <summary>False when the path is not of this endpoint.</summary>
+    /// <summary>Returns false if this endpoint does not serve the path.</summary>
     public async Task<bool> TryServeAsync(HttpContext http, string path)
     {
         var slash = path.IndexOf('/', 1);
@@ -43,7 +43,7 @@ internal sealed class ServerEndpoint(
                 await WriteAsync(http, 200, pem, "application/x-pem-file");
                 return true;
             case "/controlplane" when path == MemberEndpoint.Root + "dashboard-links":
-                // Only administrators come so far.
+                // The authorizer admits only administrators to this path.
                 http.Request.RequirePost();
                 await SmallBody.AnswerAsync(
                     http, new JsonObject { ["link"] = options.DashboardLink(http.Request.Host.Host)?.AbsoluteUri });
@@ -59,11 +59,11 @@ internal sealed class ServerEndpoint(
     private async Task CheckAsync(HttpContext http, string name, string? only)
     {
         List<Check> checks = [new("ping", null), new(
-            "watch-feeds", feeds.Completion.IsCompleted ? "the reader of changes has ended" : null)];
+            "watch-feeds", feeds.Completion.IsCompleted ? "the watch dispatcher has stopped" : null)];
         if (name != "livez")
         {
             checks.Add(new Check("store", await StoreTroubleAsync(http.RequestAborted)));
-            checks.Add(new Check("bootstrap", bootstrap.IsDone ? null : "the system's namespaces are not there yet"));
+            checks.Add(new Check("bootstrap", bootstrap.IsDone ? null : "the system namespaces do not exist yet"));
             checks.Add(new Check("shutdown", stopping.IsCancellationRequested ? "the server is stopping" : null));
         }
 
@@ -105,7 +105,7 @@ internal sealed class ServerEndpoint(
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return $"no quorum answered within {HealthPatience.TotalSeconds} s";
+            return $"no quorum responded within {HealthPatience.TotalSeconds} s";
         }
     }
 
@@ -124,10 +124,10 @@ internal sealed class ServerEndpoint(
         var leadership = store.Leadership;
         Gauge(text, "controlplane_store_revision", "The newest revision applied on this member.", view.Revision.Value);
         Gauge(
-            text, "controlplane_store_history_floor", "History at and below this revision is gone.", view.Floor.Value);
-        Gauge(text, "controlplane_watch_revision", "The newest revision handed to watchers.", feeds.Processed);
+            text, "controlplane_store_history_floor", "History up to this revision is compacted.", view.Floor.Value);
+        Gauge(text, "controlplane_watch_revision", "The newest revision dispatched to watchers.", feeds.Processed);
         Gauge(text, "controlplane_watchers", "Open watches of every kind.", feeds.CursorCount);
-        Gauge(text, "controlplane_raft_term", "The term this member knows.", leadership.Term);
+        Gauge(text, "controlplane_raft_term", "The current Raft term of this member.", leadership.Term);
         Gauge(text, "controlplane_raft_is_leader", "1 on the leader.", leadership.IsLeader ? 1 : 0);
         Gauge(text, "controlplane_raft_has_leader", "1 while a leader is known.", leadership.Leader is null ? 0 : 1);
         Gauge(text, "process_resident_memory_bytes", "Resident memory.", Environment.WorkingSet);
@@ -156,6 +156,6 @@ internal sealed class ServerEndpoint(
         }
     }
 
-    /// <param name="Trouble">Null: well.</param>
+    /// <param name="Trouble">Null if the check passed.</param>
     private readonly record struct Check(string Name, string? Trouble);
 }

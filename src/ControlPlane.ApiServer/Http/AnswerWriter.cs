@@ -15,11 +15,12 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary>Writes answers in the negotiated form. Objects and lists in JSON go out as the bytes they are stored as;
-/// nothing is parsed for them.</summary>
+/// <summary>
+/// Writes responses in the negotiated format. JSON objects and lists are sent as their stored bytes, without parsing.
+/// </summary>
 internal sealed class AnswerWriter(IYamlCodec? yaml, TimeProvider time)
 {
-    // Kubernetes' threshold: below it, compressing costs more than the bytes.
+    // Kubernetes' threshold. Smaller responses are not worth compressing.
     private const int GzipThresholdBytes = 128 * 1024;
 
     private static readonly JsonSerializerOptions Pretty = new()
@@ -35,7 +36,7 @@ internal sealed class AnswerWriter(IYamlCodec? yaml, TimeProvider time)
     public static byte[] ToJson(JsonNode document, bool isPretty) =>
         Encoding.UTF8.GetBytes(document.ToJsonString(isPretty ? Pretty : Compact));
 
-    /// <summary>Whether answers of a media type can be given for a kind.</summary>
+    /// <summary>Returns whether a resource can be encoded in a media type.</summary>
     public bool CanEncode(MediaKind media, ResourceDescriptor resource, bool isList) => media switch
     {
         MediaKind.Yaml => yaml is not null,
@@ -69,8 +70,9 @@ internal sealed class AnswerWriter(IYamlCodec? yaml, TimeProvider time)
         return SendAsync(http, code, output.WrittenMemory, form);
     }
 
-    /// <summary>A list, whatever its size: a client that reads slowly or not at all holds up its own request and little
-    /// memory.</summary>
+    /// <summary>
+    /// Streams a list of any size. A slow or stalled client blocks only its own request and holds little memory.
+    /// </summary>
     public async Task WriteAsync(HttpContext http, ListPage page, ResourceDescriptor resource, AnswerForm form)
     {
         long storedSize = 0;
@@ -78,7 +80,7 @@ internal sealed class AnswerWriter(IYamlCodec? yaml, TimeProvider time)
         var writer = new ListWriter(page, resource, form, yaml, time.GetUtcNow());
         if (storedSize <= Pieces.SizeBytes)
         {
-            // A short answer says how long it is.
+            // Buffer small responses, so that they have a Content-Length.
             var buffer = new MemoryStream((int)storedSize + 1024);
             await WriteToAsync(buffer, writer, http.RequestAborted);
             await SendEncodedAsync(http, 200, buffer.GetBuffer().AsMemory(0, (int)buffer.Length), form);
@@ -109,7 +111,7 @@ internal sealed class AnswerWriter(IYamlCodec? yaml, TimeProvider time)
     public Task WriteAsync(HttpContext http, int code, JsonObject document, AnswerForm form) =>
         SendAsync(http, code, ToJson(document, false), form with { Shape = AnswerShape.Object });
 
-    /// <summary>The answer to a request that was carried out and has no object to show.</summary>
+    /// <summary>Writes a Success status, for a request that has no object to return.</summary>
     public Task WriteSuccessAsync(HttpContext http, AnswerForm form)
     {
         var success = new JsonObject
@@ -123,7 +125,7 @@ internal sealed class AnswerWriter(IYamlCodec? yaml, TimeProvider time)
         return WriteAsync(http, StatusCodes.Status201Created, success, form);
     }
 
-    /// <summary>A refusal. In JSON unless protobuf was asked for first.</summary>
+    /// <summary>Writes an error status, as JSON unless the client prefers protobuf.</summary>
     public Task WriteAsync(HttpContext http, ApiStatus status)
     {
         if (status.Details?.RetryAfterSeconds is { } seconds)
@@ -178,7 +180,7 @@ internal sealed class AnswerWriter(IYamlCodec? yaml, TimeProvider time)
         http.Response.Headers.CacheControl = "no-cache, private";
     }
 
-    // Whether the client can read gzip; the headers say so then.
+    // If the client accepts gzip, sets the response headers for it and returns true.
     private static bool Compresses(HttpContext http)
     {
         if (!http.Request.Headers.AcceptEncoding.ToString().Contains("gzip", StringComparison.OrdinalIgnoreCase))
@@ -191,7 +193,7 @@ internal sealed class AnswerWriter(IYamlCodec? yaml, TimeProvider time)
         return true;
     }
 
-    // The inside of a list's metadata.
+    // Returns the members of a list's metadata, without braces.
     internal static byte[] ListMetadata(long revision, string? next, long? remainingCount)
     {
         var text = $"\"resourceVersion\":\"{revision}\"";

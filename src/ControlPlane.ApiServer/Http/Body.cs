@@ -2,12 +2,14 @@ using ControlPlane.ApiServer.Limits;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary>A body that was read. Disposed before the answer is written: a client that does not read its answer must
-/// not keep a large document in memory, nor the seats that it took.</summary>
-/// <param name="readAgain">Makes a further copy of the content.</param>
-/// <param name="duplicates">Keys that were repeated, by path.</param>
-/// <param name="room">Held by a large body, else null.</param>
-/// <param name="processor">Held by a large body, else null.</param>
+/// <summary>
+/// A parsed request body. Dispose it before writing the response, so that a client that does not read the response
+/// cannot pin a large document or its seats.
+/// </summary>
+/// <param name="readAgain">Parses another copy of the content.</param>
+/// <param name="duplicates">The paths of duplicate keys.</param>
+/// <param name="room">The memory seat of a large body; otherwise null.</param>
+/// <param name="processor">The CPU seat of a large body; otherwise null.</param>
 internal sealed class Body<T>(
     T content,
     Func<T> readAgain,
@@ -19,12 +21,12 @@ internal sealed class Body<T>(
     private T? _content = content;
     private bool _isTaken;
 
-    /// <summary>To look at, until it is taken.</summary>
+    /// <summary>The content, for reading only. Invalid after <c>TakeOrReparse</c>.</summary>
     public T Content => _content!;
 
     public IReadOnlyList<string> Duplicates => duplicates;
 
-    /// <summary>The content, for the caller to change. Called again, it gives a copy of what was sent.</summary>
+    /// <summary>Transfers the content to the caller, which may modify it. Later calls parse a new copy.</summary>
     public T Take()
     {
         if (_isTaken) return _readAgain!();

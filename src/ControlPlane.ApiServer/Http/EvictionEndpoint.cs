@@ -8,8 +8,9 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary><c>pods/eviction</c>: a deletion that respects disruption budgets, as <c>kubectl drain</c> asks
-/// for.</summary>
+/// <summary>
+/// Serves <c>pods/eviction</c>, a delete that respects PodDisruptionBudgets. <c>kubectl drain</c> uses it.
+/// </summary>
 internal sealed class EvictionEndpoint(ApiPipeline pipeline, RequestBody bodies, AnswerWriter answers)
 {
     private static readonly GroupVersionKind Kind = new("policy", "v1", "Eviction");

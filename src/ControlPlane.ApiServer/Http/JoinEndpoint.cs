@@ -12,19 +12,20 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary>Gives an agent a certificate that names its node, for a join token or for the certificate before; and makes
-/// join tokens for administrators.</summary>
+/// <summary>
+/// Issues node certificates to agents that present a join token or their current certificate, and issues join tokens to
+/// administrators.
+/// </summary>
 internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authority)
 {
     public const string TokensPath = MemberEndpoint.Root + "join-tokens";
 
-    // A token is typed into a machine that is being set up. A month is long for that, and short for a forgotten shell
-    // history.
+    // A month is ample for provisioning a host, and limits the damage of a token left in a shell history.
     private static readonly TimeSpan TokenLifetimeMax = TimeSpan.FromDays(30);
     private static readonly TimeSpan TokenLifetimeMin = TimeSpan.FromMinutes(1);
     private static readonly TimeSpan TokenLifetimeDefault = TimeSpan.FromDays(1);
 
-    /// <summary>False when the path is not of this endpoint.</summary>
+    /// <summary>Returns false if this endpoint does not serve the path.</summary>
     public async Task<bool> TryServeAsync(HttpContext http, string path)
     {
         if (path is not (INodeAuthority.JoinPath or TokensPath)) return false;
@@ -43,7 +44,7 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
         var lifetime = TokenLifetimeDefault;
         if (body["lifetimeSeconds"] is { } given)
         {
-            // Compared as a number, so that no size overflows a time.
+            // Compare as a number, so that a huge value cannot overflow a TimeSpan.
             var isNumber = given is JsonValue value && value.TryGetValue<long>(out var seconds)
                 && seconds >= TokenLifetimeMin.TotalSeconds && seconds <= TokenLifetimeMax.TotalSeconds;
             if (!isNumber)
@@ -94,7 +95,7 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
         }
     }
 
-    // Otherwise a join token would buy the identity of a node that is there, and with it the Secrets of its pods.
+    // Otherwise a join token could be used to impersonate an existing node and read the Secrets of its pods.
     private async Task RequireNewAsync(NodeScope scope, JsonArray podUids, CancellationToken cancellationToken)
     {
         var view = await pipeline.Context.Store.ReadAsync(cancellationToken);
@@ -103,12 +104,12 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
             : LegacyNodes.MayAdopt(view, node, podUids) ? null
             : scope.Pattern;
         if (taken is null) return;
-        throw ApiErrors.NotNow($"node {taken} exists already. If another machine has this name, choose a different"
+        throw ApiErrors.NotNow($"node {taken} already exists. If another host has this name, choose a different"
             + " one with --name."
-            + $" If this machine was set up anew, delete the old node first: kubectl delete node {taken}");
+            + $" If this host was reinstalled, delete the old node first: kubectl delete node {taken}");
     }
 
-    // Simulated nodes run nothing, so an agent may take over those of an earlier one.
+    // Simulated nodes run nothing, so an agent may take over those of a previous agent.
     private static string? FindReal(Store.States.StoreView view, NodeScope scope)
     {
         var prefix = ObjectKeys.Prefix(Node.Resource, null);

@@ -14,8 +14,7 @@ using ControlPlane.Store;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary>Writes one list, item by item, in any form. Nothing of it is kept: a list of a gigabyte takes no more
-/// memory than its largest item.</summary>
+/// <summary>Streams a list item by item in any format. Memory use is bounded by the largest item.</summary>
 internal sealed class ListWriter(
     ListPage page, ResourceDescriptor resource, AnswerForm form, IYamlCodec? yaml, DateTimeOffset now)
 {
@@ -43,7 +42,7 @@ internal sealed class ListWriter(
         {
             if (i > 0) output.Write(","u8);
             var rest = WriteItem(output, page.Records[i]);
-            // The rest of a large object is the store's own bytes, which need no copy of ours.
+            // Write the rest of a large object directly from the store's buffer, without copying it.
             if (rest.Length > Pieces.SizeBytes) await output.WriteInPiecesAsync(rest, cancellationToken);
             else output.Write(rest.Span);
             await output.SendWhenFullAsync(cancellationToken);
@@ -55,7 +54,7 @@ internal sealed class ListWriter(
 
     private async Task WritePrettyAsync(PipeWriter output, CancellationToken cancellationToken)
     {
-        // Sent in pieces from here, so that a reader that is slow costs one item's text and not its document.
+        // Flush in chunks, so that a slow reader holds only one item's text and not its parsed document.
         var buffer = new ArrayBufferWriter<byte>(Pieces.SizeBytes);
         using var writer = new Utf8JsonWriter(buffer, Pretty);
         writer.WriteStartObject();
@@ -88,7 +87,7 @@ internal sealed class ListWriter(
         await output.WriteInPiecesAsync(buffer.WrittenMemory, cancellationToken);
     }
 
-    // Keys are sorted, as in every answer in YAML; the items stand somewhere in the middle.
+    // YAML responses have sorted keys, so the items are in the middle of the document.
     private async Task WriteYamlAsync(PipeWriter output, CancellationToken cancellationToken)
     {
         foreach (var (name, value) in Frame().OrderBy(member => member.Key, StringComparer.Ordinal))
@@ -110,7 +109,7 @@ internal sealed class ListWriter(
         await output.SendAsync(cancellationToken);
     }
 
-    // Lengths stand before what they measure, so the items are encoded twice: once to be measured, once to be sent.
+    // Protobuf is length-prefixed, so the items are encoded twice: once to measure them and once to send them.
     private async Task WriteProtobufAsync(PipeWriter output, CancellationToken cancellationToken)
     {
         long size = 0;
@@ -142,7 +141,7 @@ internal sealed class ListWriter(
         return item;
     }
 
-    // The list without its items.
+    // Returns the list without its items.
     private JsonObject Frame()
     {
         var buffer = new ArrayBufferWriter<byte>(512);
@@ -158,7 +157,7 @@ internal sealed class ListWriter(
         return JsonNode.Parse(buffer.WrittenSpan)!;
     }
 
-    // Everything up to the first item.
+    // Writes everything up to the first item.
     private void WriteHead(IBufferWriter<byte> output)
     {
         switch (form.Shape)
@@ -178,7 +177,7 @@ internal sealed class ListWriter(
         output.Write("},\"items\":["u8);
     }
 
-    // Writes an item, or the beginning of one; what is returned belongs behind it.
+    // Writes an item or its prefix, and returns the remaining bytes for the caller to write.
     private ReadOnlyMemory<byte> WriteItem(IBufferWriter<byte> output, Record record)
     {
         switch (form.Shape)
@@ -190,7 +189,7 @@ internal sealed class ListWriter(
                 ObjectForms.WritePartialMetadata(output, StoredObjects.ToObject(resource, record), form.MetaVersion);
                 return default;
             default:
-                // Items of a list do not repeat the kind, which the list says.
+                // List items omit kind and apiVersion.
                 var members = record.Value[_stored.Length..];
                 var separator = members.Span[0] == (byte)'}' ? "" : ",";
                 Write(output, $"{{\"metadata\":{{\"resourceVersion\":\"{record.Modified}\"{separator}");
@@ -198,7 +197,7 @@ internal sealed class ListWriter(
         }
     }
 
-    // The inside of the list's metadata.
+    // Returns the members of the list's metadata, without braces.
     private byte[] Metadata() => AnswerWriter.ListMetadata(page.Revision, page.Continue, page.RemainingCount);
 
     private static void WriteKind(IBufferWriter<byte> output, string item, string apiVersion) =>

@@ -8,14 +8,15 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary>The servers that keep the store, for their operator: list, add, promote, update, remove, move leadership,
-/// and the whole store as one file.</summary>
-/// <param name="members">Null where the members are not ours to change, as those of an etcd.</param>
+/// <summary>
+/// Serves Raft membership operations (list, add, promote, update, remove), leadership transfer and snapshot download.
+/// </summary>
+/// <param name="members">Null if the store's membership is managed externally, as with etcd.</param>
 internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? members)
 {
     public const string Root = "/controlplane/v1/";
 
-    /// <summary>False when the path is not of this endpoint.</summary>
+    /// <summary>Returns false if this endpoint does not serve the path.</summary>
     public async Task<bool> TryServeAsync(HttpContext http, string path)
     {
         if (!path.StartsWith(Root, StringComparison.Ordinal)) return false;
@@ -40,7 +41,7 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
 
         if (members is null)
         {
-            throw ApiErrors.NotImplemented("this server keeps its objects in an etcd; change its members with etcdctl");
+            throw ApiErrors.NotImplemented("this server stores its objects in etcd; change its members with etcdctl");
         }
 
         await ServeAsync(http, method, parts, members);
@@ -73,7 +74,7 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
                 break;
             case ("GET", ["snapshot"]):
                 http.Response.ContentType = "application/octet-stream";
-                // Its own checksums say whether it is whole; how long it will be is not known before it is written.
+                // The length is not known in advance. The snapshot's checksums detect truncation.
                 await operations.WriteSnapshotAsync(http.Response.Body, gone);
                 break;
             default:

@@ -12,7 +12,7 @@ internal sealed record MediaRange(string Type, IReadOnlyDictionary<string, strin
     public string Parameter(string name) => Parameters.TryGetValue(name, out var value) ? value : "";
 }
 
-/// <summary>Chooses the form of an answer from <c>Accept</c>.</summary>
+/// <summary>Chooses the response format from the <c>Accept</c> header.</summary>
 internal static class Negotiation
 {
     private const string Json = "application/json";
@@ -21,7 +21,7 @@ internal static class Negotiation
 
     private static readonly MediaRange OnlyJson = Parse(Json);
 
-    /// <summary>The entries of the header, best first; JSON when there is no header.</summary>
+    /// <summary>Returns the accepted media ranges in order of preference, or JSON if the header is absent.</summary>
     public static List<MediaRange> Accepted(HttpRequest request)
     {
         if (request.Headers.Accept is [] or [Json]) return [OnlyJson];
@@ -39,10 +39,10 @@ internal static class Negotiation
         return [.. ranges.OrderByDescending(range => range.Quality)];
     }
 
-    /// <summary>The form for an object, a list or a watch.</summary>
-    /// <param name="allowsShapes">False where only the object itself makes sense.</param>
-    /// <param name="canEncode">Whether a media type can carry this kind.</param>
-    /// <exception cref="ApiException">406 with what could be had.</exception>
+    /// <summary>Chooses the format for an object, a list or a watch.</summary>
+    /// <param name="allowsShapes">False if Table and PartialObjectMetadata do not apply.</param>
+    /// <param name="canEncode">Returns whether the resource can be encoded in a media type.</param>
+    /// <exception cref="ApiException">406, listing the available formats.</exception>
     public static AnswerForm Choose(
         HttpRequest request, bool isList, bool isWatch, bool allowsShapes, Func<MediaKind, bool> canEncode)
     {
@@ -67,7 +67,7 @@ internal static class Negotiation
                     continue;
                 }
 
-                // Protobuf of these has no schema here; clients that ask for it name JSON next.
+                // We have no protobuf schema for these types. Clients that request it list JSON as a fallback.
                 if (media == MediaKind.Protobuf) continue;
                 if (shape == AnswerShape.PartialObjectMetadataList && !isList)
                 {

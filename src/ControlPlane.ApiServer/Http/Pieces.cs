@@ -3,17 +3,17 @@ using Microsoft.AspNetCore.Connections;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary>Writes answers piece by piece. What is written is copied into the connection's buffer, so a client that
-/// does not read costs the server a piece and not the whole answer; and one that has gone costs no more than
-/// that.</summary>
+/// <summary>
+/// Writes responses in chunks. Written bytes are copied into the connection's buffer, so a stalled or disconnected
+/// client costs the server one chunk instead of the whole response.
+/// </summary>
 internal static class Pieces
 {
-    /// <summary>As much as a connection buffers before it makes its writer wait.</summary>
+    /// <summary>The amount that a connection buffers before it applies backpressure.</summary>
     public const int SizeBytes = 64 * 1024;
 
-    /// <summary>Writes bytes and sends each piece. Waits for a slow reader, and lets short requests in
-    /// between.</summary>
-    /// <exception cref="ConnectionAbortedException">The client has closed its connection.</exception>
+    /// <summary>Writes and flushes bytes chunk by chunk, yielding in between so that short requests can run.</summary>
+    /// <exception cref="ConnectionAbortedException">The client closed the connection.</exception>
     public static async ValueTask WriteInPiecesAsync(
         this PipeWriter output, ReadOnlyMemory<byte> bytes, CancellationToken cancellationToken)
     {
@@ -26,13 +26,13 @@ internal static class Pieces
         StopWhenClosed(await output.WriteAsync(bytes, cancellationToken));
     }
 
-    /// <summary>Sends what was written.</summary>
-    /// <exception cref="ConnectionAbortedException">The client has closed its connection.</exception>
+    /// <summary>Flushes the written bytes.</summary>
+    /// <exception cref="ConnectionAbortedException">The client closed the connection.</exception>
     public static async ValueTask SendAsync(this PipeWriter output, CancellationToken cancellationToken) =>
         StopWhenClosed(await output.FlushAsync(cancellationToken));
 
-    /// <summary>Sends once a piece is full, and lets short requests in between.</summary>
-    /// <exception cref="ConnectionAbortedException">The client has closed its connection.</exception>
+    /// <summary>Flushes and yields if a full chunk is buffered.</summary>
+    /// <exception cref="ConnectionAbortedException">The client closed the connection.</exception>
     public static ValueTask SendWhenFullAsync(this PipeWriter output, CancellationToken cancellationToken) =>
         output.UnflushedBytes < SizeBytes ? ValueTask.CompletedTask : SendAndYieldAsync(output, cancellationToken);
 
@@ -42,8 +42,7 @@ internal static class Pieces
         await Task.Yield();
     }
 
-    // A closed connection goes on taking bytes, and encrypts them for its client that is gone. Only the result of a
-    // write tells.
+    // A closed connection keeps accepting and encrypting writes. Only the flush result reveals that it is closed.
     private static void StopWhenClosed(FlushResult sent)
     {
         if (sent.IsCompleted) throw new ConnectionAbortedException("the client has closed its connection");

@@ -13,7 +13,9 @@ namespace ControlPlane.ApiServer.Http;
 /// <summary>Serves <see cref="PodReports"/>.</summary>
 internal sealed class ReportEndpoint(ApiPipeline pipeline, RequestBody bodies)
 {
-    /// <summary>The right that a caller needs: the reports may be of any namespace.</summary>
+    /// <summary>
+    /// The permission that the caller needs. It is cluster-wide, because a batch can span namespaces.
+    /// </summary>
     public static readonly AccessRequest Access = new("patch", "", "pods", "status", null, null, "");
 
     public async Task ServeAsync(HttpContext http, Caller caller)
@@ -38,5 +40,5 @@ internal sealed class ReportEndpoint(ApiPipeline pipeline, RequestBody bodies)
             && report.TextOrNull("name") is { Length: > 0 } name
             && report.TryGetProperty("patch", out var patch) && patch.ValueKind == JsonValueKind.Object
             ? new(pipeline.Context, new(Pod.Resource, @namespace, name), patch, caller)
-            : throw ApiErrors.BadRequest($"[{index}]: a report needs the texts namespace and name, and a patch");
+            : throw ApiErrors.BadRequest($"[{index}]: a report needs the strings namespace and name, and a patch");
 }

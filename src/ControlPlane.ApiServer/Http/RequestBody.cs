@@ -10,23 +10,27 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary>Reads request bodies: bounded, then JSON, YAML or Kubernetes protobuf. Large ones wait for room in memory,
-/// and then for a processor.</summary>
+/// <summary>
+/// Reads size-limited request bodies in JSON, YAML or Kubernetes protobuf. A large body first waits for a memory seat
+/// and then for a CPU seat.
+/// </summary>
 internal sealed class RequestBody(IYamlCodec? yaml, RequestLimits limits)
 {
-    /// <summary>3 MiB, as Kubernetes.</summary>
+    /// <summary>3 MiB, as in Kubernetes.</summary>
     public const int SizeMax = 3 * 1024 * 1024;
 
-    /// <summary>A body up to this size is read to its end before it is refused: a client that is still sending would
-    /// meet a closed connection and never read why.</summary>
+    /// <summary>
+    /// An oversized body is drained up to this size before it is rejected. Otherwise a client that is still sending
+    /// would see a connection reset instead of the error.
+    /// </summary>
     public const int DrainedSizeMax = 16 * 1024 * 1024;
 
     private const string Protobuf = "application/vnd.kubernetes.protobuf";
 
-    // Nearly every object is smaller; a document of this size is checked in some milliseconds.
+    // Almost all objects are smaller. Validating a document of this size takes a few milliseconds.
     private const int LargeSize = 256 * 1024;
 
-    /// <summary>The media type of the body, lower case, without parameters; JSON when none is named.</summary>
+    /// <summary>Returns the body's media type in lower case, without parameters. Defaults to JSON.</summary>
     public static string MediaTypeOf(HttpRequest request)
     {
         var type = request.ContentType ?? "";
@@ -35,10 +39,11 @@ internal sealed class RequestBody(IYamlCodec? yaml, RequestLimits limits)
         return type.Length == 0 ? "application/json" : type.Trim().ToLowerInvariant();
     }
 
-    /// <summary>The body as a document.</summary>
-    /// <param name="kind">The kind that the path takes, for messages.</param>
-    /// <exception cref="ApiException">400 for what cannot be read, 413 for what is too large, 415 for a form that is
-    /// not spoken here.</exception>
+    /// <summary>Reads the body as a document.</summary>
+    /// <param name="kind">The expected kind, for error messages.</param>
+    /// <exception cref="ApiException">
+    /// 400 if it is malformed, 413 if it is too large, 415 for an unsupported media type.
+    /// </exception>
     public Task<Body<JsonObject>> ReadDocumentAsync(
         HttpRequest request, string kind, CancellationToken cancellationToken)
     {
@@ -53,21 +58,21 @@ internal sealed class RequestBody(IYamlCodec? yaml, RequestLimits limits)
         return ReadAsync(request, (bytes, duplicates) => Decode(media, bytes, duplicates, kind), cancellationToken);
     }
 
-    /// <summary>The body as a patch of any kind.</summary>
-    /// <exception cref="ApiException">400 for what cannot be read, 413 for what is too large.</exception>
+    /// <summary>Reads the body as a patch of any type.</summary>
+    /// <exception cref="ApiException">400 if it is malformed, 413 if it is too large.</exception>
     public Task<Body<JsonNode>> ReadPatchAsync(HttpRequest request, CancellationToken cancellationToken) =>
         ReadAsync(request, (bytes, _) => DocumentReader.ParsePatch(bytes.Span), cancellationToken);
 
-    /// <summary>The body as patches that are only read. The caller disposes the content too.</summary>
-    /// <exception cref="ApiException">400 for what cannot be read, 413 for what is too large.</exception>
+    /// <summary>Reads the body as a read-only batch of patches. The caller must also dispose the content.</summary>
+    /// <exception cref="ApiException">400 if it is malformed, 413 if it is too large.</exception>
     public Task<Body<JsonDocument>> ReadPatchesAsync(HttpRequest request, CancellationToken cancellationToken) =>
         ReadAsync(request, (bytes, _) => DocumentReader.ParsePatchesToRead(bytes), cancellationToken);
 
-    /// <summary>The document of a body that may be absent: null then.</summary>
+    /// <summary>Reads an optional body. Returns null if there is none.</summary>
     public async Task<JsonObject?> ReadOptionalAsync(
         HttpRequest request, string kind, CancellationToken cancellationToken)
     {
-        // An HTTP/1 request has a body when one of its headers says so.
+        // An HTTP/1 request has a body only if it has Content-Length or Transfer-Encoding.
         var isHttp1 = request.Protocol.StartsWith("HTTP/1", StringComparison.Ordinal);
         var isAbsent = request.ContentLength is null && isHttp1 && request.Headers.TransferEncoding.Count == 0;
         if (request.ContentLength is 0 || isAbsent) return null;
@@ -125,7 +130,7 @@ internal sealed class RequestBody(IYamlCodec? yaml, RequestLimits limits)
         }
     }
 
-    // Kestrel's own limit ends this with its 413 for what is larger still.
+    // Beyond `DrainedSizeMax`, Kestrel's own limit aborts this with 413.
     private static async Task DrainAsync(HttpRequest request, CancellationToken cancellationToken)
     {
         while (true)

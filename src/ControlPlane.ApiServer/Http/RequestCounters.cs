@@ -7,7 +7,7 @@ internal sealed class RequestCounters
 {
     private readonly ConcurrentDictionary<(string Verb, int Code), Counter> _counts = new();
 
-    // Anything else would let a client invent labels without end.
+    // Bounds label cardinality, since clients can send arbitrary methods.
     private static readonly HashSet<string> Verbs =
     [
         "get", "list", "watch", "create", "update", "patch", "delete", "deletecollection", "GET", "HEAD", "POST", "PUT",

@@ -3,10 +3,10 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary>Refuses methods that a path does not have.</summary>
+/// <summary>Rejects HTTP methods that a path does not support.</summary>
 internal static class RequestMethods
 {
-    /// <exception cref="ApiException">405: neither GET nor HEAD.</exception>
+    /// <exception cref="ApiException">405 unless the method is GET or HEAD.</exception>
     public static void RequireGet(this HttpRequest request)
     {
         if (!HttpMethods.IsGet(request.Method) && !HttpMethods.IsHead(request.Method))
@@ -15,7 +15,7 @@ internal static class RequestMethods
         }
     }
 
-    /// <exception cref="ApiException">405: not POST.</exception>
+    /// <exception cref="ApiException">405 unless the method is POST.</exception>
     public static void RequirePost(this HttpRequest request)
     {
         if (!HttpMethods.IsPost(request.Method)) throw ApiErrors.MethodNotAllowed();

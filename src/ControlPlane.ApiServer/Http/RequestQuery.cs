@@ -11,21 +11,23 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary>Reads the options that travel in the query string, and refuses what cannot be meant.</summary>
+/// <summary>Parses and validates query parameters.</summary>
 internal static class RequestQuery
 {
     private const string OptionsGroup = "meta.k8s.io";
 
-    /// <summary>Kubernetes' idea of a flag: present and not "false" (in any case) or "0".</summary>
+    /// <summary>
+    /// Parses a boolean as Kubernetes does: true if present and neither "0" nor "false" (case-insensitive).
+    /// </summary>
     public static bool Flag(this HttpRequest request, string name) =>
         request.Query.TryGetValue(name, out var values) && values[0] != "0"
             && !string.Equals(values[0], "false", StringComparison.OrdinalIgnoreCase);
 
-    /// <summary>A parameter's first value, as in Kubernetes; "" when it is absent.</summary>
+    /// <summary>Returns a parameter's first value, as Kubernetes does, or "" if it is absent.</summary>
     public static string Text(this HttpRequest request, string name) =>
         request.Query.TryGetValue(name, out var values) ? values[0] ?? "" : "";
 
-    /// <exception cref="ApiException">400 for what is no number.</exception>
+    /// <exception cref="ApiException">400 if the value is not an integer.</exception>
     public static long? Number(this HttpRequest request, string name)
     {
         var text = request.Text(name);
@@ -35,8 +37,8 @@ internal static class RequestQuery
             : throw ApiErrors.BadRequest($"strconv.ParseInt: parsing \"{text}\": invalid syntax");
     }
 
-    /// <summary>The number behind <c>resourceVersion</c>, or null when it is absent.</summary>
-    /// <exception cref="ApiException">500, as Kubernetes has it, for what is no number.</exception>
+    /// <summary>Parses <c>resourceVersion</c>. Returns null if it is absent.</summary>
+    /// <exception cref="ApiException">500, as in Kubernetes, if it is not a number.</exception>
     public static long? Revision(this HttpRequest request)
     {
         var text = request.Text("resourceVersion");
@@ -46,7 +48,7 @@ internal static class RequestQuery
             : throw ApiErrors.NoRevision(text);
     }
 
-    /// <summary>The freshness that a caller wants of a single object.</summary>
+    /// <summary>Returns the consistency that a get requests.</summary>
     public static Freshness FreshnessOfGet(this HttpRequest request) => request.Revision() switch
     {
         null => Freshness.Consistent,
@@ -54,8 +56,8 @@ internal static class RequestQuery
         { } revision => Freshness.NotOlderThan(revision),
     };
 
-    /// <summary>The freshness that a caller wants of a list.</summary>
-    /// <exception cref="ApiException">422 for a combination without meaning.</exception>
+    /// <summary>Returns the consistency that a list requests.</summary>
+    /// <exception cref="ApiException">422 for an invalid combination of parameters.</exception>
     public static Freshness FreshnessOfList(this HttpRequest request)
     {
         var match = request.Text("resourceVersionMatch");
@@ -107,7 +109,7 @@ internal static class RequestQuery
         };
     }
 
-    /// <exception cref="ApiException">422 for a combination without meaning.</exception>
+    /// <exception cref="ApiException">422 for an invalid combination of parameters.</exception>
     public static void ValidateWatch(this HttpRequest request)
     {
         var match = request.Text("resourceVersionMatch");
@@ -128,7 +130,7 @@ internal static class RequestQuery
             if (match.Length > 0) errors.NotSupported("resourceVersionMatch", match, "NotOlderThan");
         }
 
-        // The field named is not the one that is wrong; it is the one Kubernetes names.
+        // Kubernetes reports this error on resourceVersionMatch, although the offending field is continue.
         if (request.Text("continue").Length > 0)
         {
             errors.Forbidden("resourceVersionMatch", "resourceVersionMatch is forbidden when continue is provided");
@@ -137,8 +139,8 @@ internal static class RequestQuery
         ThrowIfAny(errors, "ListOptions");
     }
 
-    /// <summary>Whether a write is only to be tried.</summary>
-    /// <param name="optionsKind">Such as <c>CreateOptions</c>, for the refusal.</param>
+    /// <summary>Returns whether the write is a dry run.</summary>
+    /// <param name="optionsKind">The kind named in errors, such as <c>CreateOptions</c>.</param>
     public static bool DryRun(this HttpRequest request, string optionsKind)
     {
         if (!request.Query.TryGetValue("dryRun", out var values) || values.Count == 0 || values.ToString().Length == 0)
@@ -152,7 +154,7 @@ internal static class RequestQuery
         throw ApiErrors.Invalid(new GroupVersionKind(OptionsGroup, "v1", optionsKind), "", errors);
     }
 
-    /// <summary>Everything a write takes from the query.</summary>
+    /// <summary>Parses the options of a write.</summary>
     public static WriteRequest WriteRequest(
         this HttpRequest request, Caller caller, string optionsKind, IReadOnlyList<string> duplicateKeys)
     {
@@ -180,8 +182,8 @@ internal static class RequestQuery
         };
     }
 
-    /// <summary><c>DeleteOptions</c>: from the body, completed by the query.</summary>
-    /// <exception cref="ApiException">422 for options that contradict each other or are unknown.</exception>
+    /// <summary>Parses <c>DeleteOptions</c> from the body, falling back to the query.</summary>
+    /// <exception cref="ApiException">422 for unknown or conflicting options.</exception>
     public static DeleteRequest DeleteRequest(this HttpRequest request, System.Text.Json.Nodes.JsonObject? body)
     {
         var errors = new FieldErrors();

@@ -14,12 +14,13 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary>Serves a subresource that is more than a part of its object, such as <c>log</c>.</summary>
+/// <summary>Serves a subresource that is not just a part of its object, such as <c>log</c>.</summary>
 internal delegate Task SubresourceEndpoint(HttpContext http, RequestTarget target, string verb, Caller caller);
 
-/// <summary>Objects over HTTP: every verb on every kind, from its descriptor.</summary>
-/// <param name="subresources">By name, such as <c>log</c>. Others are parts of the object and are read and written with
-/// it.</param>
+/// <summary>Serves every REST verb for every resource, driven by the resource's descriptor.</summary>
+/// <param name="subresources">
+/// Handlers by name, such as <c>log</c>. Other subresources are read and written with their object.
+/// </param>
 internal sealed class ResourceEndpoint(
     ApiPipeline pipeline,
     RequestBody bodies,
@@ -29,10 +30,10 @@ internal sealed class ResourceEndpoint(
     NodeRestriction nodes,
     IReadOnlyDictionary<string, SubresourceEndpoint> subresources)
 {
-    /// <summary>The verb that a request means, in the words of authorisation.</summary>
+    /// <summary>Returns the request's authorization verb.</summary>
     public static string VerbOf(HttpRequest request, RequestTarget target)
     {
-        // A WebSocket begins with GET, and starts a program all the same.
+        // A WebSocket upgrade is a GET, but it still starts a process.
         if (target.IsConnection) return "create";
         var isOne = target.Name is not null;
         return request.Method switch
@@ -93,7 +94,7 @@ internal sealed class ResourceEndpoint(
 
     private static void RequireVerb(RequestTarget target, string verb)
     {
-        // Only the collection is posted to, and only one object is put or patched.
+        // POST applies to the collection; PUT and PATCH apply to a single object.
         var fits = verb switch
         {
             "create" => target.Name is null || target.Subresource is not null,
@@ -113,7 +114,7 @@ internal sealed class ResourceEndpoint(
     private static Selection SelectionOf(HttpRequest request, RequestTarget target)
     {
         var fields = request.Text("fieldSelector");
-        // A watch of one object by its path.
+        // A watch on a single object's path.
         if (target.Name is { } name)
         {
             fields = fields.Length == 0 ? $"metadata.name={name}" : $"{fields},metadata.name={name}";
@@ -153,7 +154,7 @@ internal sealed class ResourceEndpoint(
         var freshness = request.FreshnessOfList();
         var limit = request.Number("limit");
         var next = request.Text("continue");
-        // Whatever is at hand is answered whole, as Kubernetes' cache does.
+        // With resourceVersion=0, ignore limit, as kube-apiserver's watch cache does.
         if (freshness.Kind == FreshnessKind.Any && next.Length == 0) limit = null;
         return new ListRequest(
             SelectionOf(request, target).SeenBy(caller), freshness, limit, next.Length == 0 ? null : next);
@@ -165,7 +166,7 @@ internal sealed class ResourceEndpoint(
         var form = FormOf(http.Request, target.Resource, isList: false);
         using var sent = await bodies.ReadDocumentAsync(http.Request, target.Resource.Kind.Kind, cancellationToken);
         var @namespace = target.Namespace;
-        // Posting to all namespaces means the one that the object names.
+        // A POST without a namespace in the path uses the object's namespace.
         if (target.Resource.IsNamespaced && @namespace is null)
         {
             @namespace = sent.Content.Metadata().Text("namespace") is { Length: > 0 } named ? named : "default";
@@ -192,8 +193,8 @@ internal sealed class ResourceEndpoint(
         await answers.WriteAsync(http, code, updated, form);
     }
 
-    /// <summary>Which patch a request's body is.</summary>
-    /// <exception cref="ApiException">415 for a media type that is no patch.</exception>
+    /// <summary>Returns the patch type from the Content-Type.</summary>
+    /// <exception cref="ApiException">415 for a media type that is not a patch.</exception>
     public static PatchKind PatchKindOf(HttpRequest request) => RequestBody.MediaTypeOf(request) switch
     {
         "application/json-patch+json" => PatchKind.Json,
@@ -220,7 +221,7 @@ internal sealed class ResourceEndpoint(
         await answers.WriteAsync(http, 200, patched, form);
     }
 
-    // Gives the body back as soon as the write is done, and adds the warnings to whatever the answer will be.
+    // Releases the body as soon as the write completes, and adds the warnings to the response.
     private static async Task<ResourceObject> WriteAsync(
         HttpContext http, WriteRequest request, IDisposable sent, Func<Task<ResourceObject>> write)
     {
@@ -231,7 +232,7 @@ internal sealed class ResourceEndpoint(
         finally
         {
             sent.Dispose();
-            // Warnings from before a refusal help its reader too.
+            // Warnings are useful on an error response too.
             WarningHeaders.Add(http.Response, request.Warnings);
         }
     }

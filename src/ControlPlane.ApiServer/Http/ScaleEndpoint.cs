@@ -13,13 +13,15 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary><c>/scale</c>: the number of pods of any kind that has one, as one small object. <c>kubectl scale</c> and
-/// autoscalers need know nothing else of the kind.</summary>
+/// <summary>
+/// Serves the <c>scale</c> subresource, through which <c>kubectl scale</c> and autoscalers set the replica count of any
+/// kind.
+/// </summary>
 internal sealed class ScaleEndpoint(ApiPipeline pipeline, RequestBody bodies, AnswerWriter answers)
 {
     private static readonly GroupVersionKind Kind = new("autoscaling", "v1", "Scale");
 
-    // Where the kinds of the program have their numbers; their selectors are objects.
+    // The replica paths of built-in kinds. Their selectors are objects, not strings.
     private static readonly ScalePaths BuiltIn = new(["spec", "replicas"], ["status", "replicas"], null);
 
     public async Task ServeAsync(HttpContext http, RequestTarget target, string verb, Caller caller)
@@ -50,7 +52,7 @@ internal sealed class ScaleEndpoint(ApiPipeline pipeline, RequestBody bodies, An
     private async Task<ResourceObject> PatchAsync(
         HttpContext http, RequestTarget target, Caller caller, CancellationToken cancellationToken)
     {
-        // A Scale has no lists, so both merges are one.
+        // A Scale has no lists, so a strategic merge is the same as a JSON merge.
         var kind = ResourceEndpoint.PatchKindOf(http.Request) == PatchKind.Json ? PatchKind.Json : PatchKind.Merge;
         using var patch = await bodies.ReadPatchAsync(http.Request, cancellationToken);
         return await ChangeAsync(
@@ -71,7 +73,7 @@ internal sealed class ScaleEndpoint(ApiPipeline pipeline, RequestBody bodies, An
             var place = updated;
             foreach (var name in paths.SpecReplicas[..^1]) place = place.ObjectOrNew(name);
             place[paths.SpecReplicas[^1]] = ReplicasOf(wanted, target.Key.Name);
-            // Preconditions, when the caller gives any.
+            // Apply the caller's preconditions, if any.
             var (metadata, given) = (updated.Metadata(), wanted.Metadata());
             metadata.Remove("resourceVersion");
             foreach (var field in (ReadOnlySpan<string>)["resourceVersion", "uid"])
@@ -84,7 +86,7 @@ internal sealed class ScaleEndpoint(ApiPipeline pipeline, RequestBody bodies, An
 
     private static int ReplicasOf(JsonObject scale, string name)
     {
-        // Absent is zero, as in every Kubernetes object.
+        // An absent value is zero, as in every Kubernetes object.
         if (scale.Object("spec")?["replicas"] is not { } given) return 0;
         if (given is JsonValue && scale.Object("spec").Number("replicas") is >= 0 and <= int.MaxValue and { } replicas)
         {

@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary>The body of a request that is ours and brings no Kubernetes object: one small JSON object.</summary>
+/// <summary>A small JSON request body, for our own routes that take no Kubernetes object.</summary>
 internal sealed class SmallBody
 {
     private const int SizeMax = 64 << 10;
@@ -16,10 +16,10 @@ internal sealed class SmallBody
 
     private SmallBody(JsonObject fields) => _fields = fields;
 
-    /// <summary>A value of any type; null when it is absent.</summary>
+    /// <summary>Returns a field of any type, or null if it is absent.</summary>
     public JsonNode? this[string field] => _fields[field];
 
-    /// <summary>The body of a request; without any field when it has none.</summary>
+    /// <summary>Reads the body. A missing body has no fields.</summary>
     /// <exception cref="ApiException">400 or 413.</exception>
     public static async Task<SmallBody> ReadAsync(HttpContext http)
     {
@@ -36,20 +36,20 @@ internal sealed class SmallBody
             : throw ApiErrors.BadRequest($"{duplicates[0]}: is set twice; keep one of the two");
     }
 
-    /// <exception cref="ApiException">400: absent, empty, or no text.</exception>
+    /// <exception cref="ApiException">400 if the field is absent, empty or not a string.</exception>
     public string Text(string field) =>
         TextOrNull(field) ?? throw ApiErrors.BadRequest($"{field}: is required");
 
-    /// <summary>Null when the field is absent.</summary>
-    /// <exception cref="ApiException">400: empty, or no text.</exception>
+    /// <summary>Returns null if the field is absent.</summary>
+    /// <exception cref="ApiException">400 if it is empty or not a string.</exception>
     public string? TextOrNull(string field)
     {
         if (_fields.TryGetText(out var text, field)) return text;
         return _fields[field] is null ? null
-            : throw ApiErrors.BadRequest($"{field}: a text that is not empty is needed");
+            : throw ApiErrors.BadRequest($"{field}: must be a non-empty string");
     }
 
-    /// <summary>Writes one small JSON object as the answer.</summary>
+    /// <summary>Writes a small JSON object as the response.</summary>
     public static async Task AnswerAsync(HttpContext http, JsonObject document)
     {
         var bytes = JsonSerializer.SerializeToUtf8Bytes(document);

@@ -3,18 +3,20 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary><c>Warning: 299 - "text"</c>, which kubectl shows to its user. Each text once; all together stay small
-/// enough for every client to read.</summary>
+/// <summary>
+/// Writes <c>Warning: 299 - "text"</c> headers, which kubectl displays. Removes duplicates and limits the total size,
+/// so that every client can read the response.
+/// </summary>
 internal static class WarningHeaders
 {
-    // As much as a real server sends, the last remark included.
+    // kube-apiserver's limit, including the final note about omitted warnings.
     private const int LengthMax = 4096;
     private const int RemarkLength = 40;
 
-    // Python's http.client refuses an answer with more than 100 headers.
+    // Python's http.client rejects a response with more than 100 headers.
     private const int CountMax = 50;
 
-    // A long text is cut when there is no room for all of it.
+    // Long warnings are truncated to this length when they do not fit.
     private const int CutLength = 256;
 
     public static void Add(HttpResponse response, IEnumerable<string> warnings)
@@ -49,7 +51,7 @@ internal static class WarningHeaders
     private static void Append(HttpResponse response, string text) =>
         response.Headers.Append("Warning", $"299 - \"{text}\"");
 
-    // A header holds visible ASCII; anything else would be refused by the server's own header writer.
+    // Kestrel rejects header values that are not printable ASCII.
     private static string Escape(string text)
     {
         var escaped = new StringBuilder(text.Length);

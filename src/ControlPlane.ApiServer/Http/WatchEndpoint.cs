@@ -10,16 +10,18 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary>Watches over HTTP or a WebSocket: a stream of events that ends on time-out, when the client leaves, when
-/// history is lost, or when the server stops.</summary>
+/// <summary>
+/// Serves watches over HTTP or WebSocket. A watch ends when it times out, the client disconnects, its revision is
+/// compacted, or the server stops.
+/// </summary>
 internal sealed class WatchEndpoint(ApiPipeline pipeline, AnswerWriter answers, CancellationToken stopping)
 {
     private const int ChangesPerRead = 256;
 
-    // As often as Kubernetes: a client that resumes is at most a minute of history behind.
+    // Kubernetes' interval. A client that resumes is at most a minute of history behind.
     private static readonly TimeSpan BookmarkEvery = TimeSpan.FromMinutes(1);
 
-    // Without a wish a watch lasts 30 to 60 minutes, spread so that clients do not come back all at once.
+    // Without timeoutSeconds a watch lasts 30 to 60 minutes, with jitter so that clients do not reconnect at once.
     private static readonly TimeSpan DurationMin = TimeSpan.FromMinutes(30);
 
     public async Task ServeAsync(HttpContext http, Selection selection, CancellationToken cancellationToken)
@@ -69,15 +71,14 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, AnswerWriter answers, 
         }
         catch (OperationCanceledException) when (ending.IsCancellationRequested)
         {
-            // Time is up, the client leaves, or the server stops: the stream ends without another word, as in
-            // Kubernetes.
+            // Timeout, disconnect or shutdown. As in Kubernetes, the stream ends without an error event.
             return;
         }
 
         async Task SendAsync(PipeWriter output, CancellationToken token)
         {
             if (snapshot is not null) await SendSnapshotAsync(output, frames, snapshot, selection, start, token);
-            // The watch may last an hour; the records of its first events must not.
+            // A watch can last an hour, so release the initial list.
             snapshot = null;
             await output.SendAsync(token);
             await FollowAsync(output, frames, cursor, start.AllowsBookmarks, token);
@@ -133,7 +134,7 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, AnswerWriter answers, 
             for (var i = 0; i < changes.Count; i++)
             {
                 var (change, forms) = (changes[i], changes[i].Forms);
-                // A slow reader may stand here for long; what it has been sent is not kept for it.
+                // A slow reader can block here for a long time, so release the changes already sent.
                 changes[i] = default;
                 await frames.WriteAsync(output, change.Type, forms, change.Revision, cancellationToken);
             }
@@ -144,8 +145,7 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, AnswerWriter answers, 
                 frames.WriteBookmark(output, cursor.Revision, isSnapshotEnd: false);
             }
 
-            // A slow reader waits here, and only this watch with it; what comes in the meantime is read from the feed
-            // afterwards.
+            // Backpressure blocks only this watch. Later changes stay in the feed until it reads them.
             if (output.UnflushedBytes > 0) await output.SendAsync(cancellationToken);
             if (cursor.HasEnded) return;
             if (changes.Count == 0) await cursor.WaitAsync();
@@ -163,13 +163,15 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, AnswerWriter answers, 
         return DurationMin * (1 + Random.Shared.NextDouble());
     }
 
-    /// <summary>The beginning of a watch: from a snapshot, or after a revision.</summary>
+    /// <summary>Where a watch starts: with the current state, or after a revision.</summary>
     private readonly record struct WatchStart(long? Revision, string SendInitialEvents, bool AllowsBookmarks)
     {
         private bool IsListStream => SendInitialEvents is "true" or "1";
 
-        /// <summary>Without a revision, or from 0, a watch begins with what there is, unless that is
-        /// declined.</summary>
+        /// <summary>
+        /// Without a revision, or with 0, a watch starts with the current state unless <c>sendInitialEvents</c>
+        /// disables that.
+        /// </summary>
         public bool NeedsSnapshot => IsListStream || (Revision is null or 0 && SendInitialEvents.Length == 0);
 
         public bool EndsSnapshotWithBookmark => IsListStream && AllowsBookmarks;

@@ -12,21 +12,23 @@ using ControlPlane.ApiServer.Forms;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary>Writes watch events in one form. One instance a watch: a Table names its columns in its first event
-/// only.</summary>
-/// <remarks>JSON: <c>{"type":"ADDED","object":{…}}\n</c>. Protobuf: four bytes of length, big-endian, then the message
-/// <c>WatchEvent</c>: field 1 the type, field 2 a <c>RawExtension</c> whose field 1 is the object in its usual
-/// envelope. Worked example, type ADDED and a three-byte object <c>01 02 03</c>: <c>00 00 00 0e | 0a 05 41 44 44 45 44
-/// | 12 05 0a 03 01 02 03</c>.</remarks>
+/// <summary>
+/// Encodes the events of one watch. It is stateful, because a Table has column definitions only in its first event.
+/// </summary>
+/// <remarks>
+/// JSON: <c>{"type":"ADDED","object":{…}}\n</c>. Protobuf: a four-byte big-endian length, then a <c>WatchEvent</c>
+/// whose field 1 is the type and whose field 2 is a <c>RawExtension</c> with the enveloped object in field 1. For type
+/// ADDED and the object <c>01 02 03</c>: <c>00 00 00 0e | 0a 05 41 44 44 45 44 | 12 05 0a 03 01 02 03</c>.
+/// </remarks>
 internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, TimeProvider time)
 {
-    // The empty list of the kind, which tells a streaming client what it is assembling.
+    // An empty list of the kind, from which a WatchList client learns the list type to assemble.
     private readonly string _blueprint = Convert.ToBase64String(Encoding.UTF8.GetBytes(
         $"{{\"kind\":\"{resource.Kind.Kind}List\",\"apiVersion\":\"{resource.Kind.ApiVersion}\""
             + ",\"metadata\":{},\"items\":null}\n"));
 
-    // Over HTTP/2 other requests come in between after each piece, else after a turn. With smaller ones, the writes
-    // among these make more events than the watch has sent.
+    // Other requests run after each chunk over HTTP/2, and otherwise at each yield. With smaller chunks, the
+    // interleaved writes produce events faster than the watch can send them.
     private const int PieceSizeBytes = 256 * 1024, PiecesPerTurn = 4;
 
     private static readonly byte[][] JsonHeads = [.. Enum.GetValues<WatchEventType>()
@@ -36,8 +38,8 @@ internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, 
     private bool _hasColumns;
     private int _pieceCount;
 
-    /// <summary>Writes an event; a large one goes out piece by piece. Flushes once there is enough to send.</summary>
-    /// <param name="revision">The event's own.</param>
+    /// <summary>Writes an event, in chunks if it is large, and flushes once a chunk is buffered.</summary>
+    /// <param name="revision">The revision of the event.</param>
     public async ValueTask WriteAsync(
         PipeWriter output, WatchEventType type, EncodedForms forms, long revision, CancellationToken cancellationToken)
     {
@@ -82,7 +84,7 @@ internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, 
         output.Write(form.Shape == AnswerShape.Table ? "]}}\n"u8 : "}\n"u8);
     }
 
-    /// <summary>A bookmark: the revision that everything was sent up to.</summary>
+    /// <summary>Writes a bookmark: all events up to the revision have been sent.</summary>
     /// <param name="isSnapshotEnd">Marks the end of the initial events.</param>
     public void WriteBookmark(IBufferWriter<byte> output, long revision, bool isSnapshotEnd)
     {
@@ -108,7 +110,7 @@ internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, 
         End(output);
     }
 
-    /// <summary>An error, after which the stream ends.</summary>
+    /// <summary>Writes an error event, which ends the stream.</summary>
     public void WriteError(IBufferWriter<byte> output, ApiStatus status)
     {
         var bytes = Encode(status.ToDocument());
@@ -150,7 +152,7 @@ internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, 
             ? ProtobufTranscoder.TryEncode(document) ?? []
             : AnswerWriter.ToJson(document, isPretty: false);
 
-    // In one piece: each write to a connection takes its lock twice.
+    // Use a single write, because each write takes the connection's lock twice.
     private static void BeginJson(IBufferWriter<byte> output, WatchEventType type) =>
         output.Write(JsonHeads[(int)type]);
 

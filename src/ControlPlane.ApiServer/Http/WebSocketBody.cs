@@ -9,24 +9,26 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;
 
-/// <summary>The boundaries of WebSocket messages in a streamed response.</summary>
+/// <summary>Selects how a streamed response is split into WebSocket messages.</summary>
 internal enum MessageFraming
 {
-    /// <summary>A text message for each line, with its line feed.</summary>
+    /// <summary>One text message per line, including the line feed.</summary>
     Lines,
 
-    /// <summary>A binary message for each record, without its prefix of four bytes of length.</summary>
+    /// <summary>One binary message per record, without the four-byte length prefix.</summary>
     LengthPrefixed,
 
-    /// <summary>Binary messages of whatever has been written.</summary>
+    /// <summary>Binary messages with arbitrary boundaries.</summary>
     Binary,
 
-    /// <summary>The same in base64, as text messages.</summary>
+    /// <summary>Base64 text messages with arbitrary boundaries.</summary>
     Base64,
 }
 
-/// <summary>Sends a streamed response, such as a watch or a log, over a WebSocket. A slow client makes the writer wait,
-/// as over HTTP.</summary>
+/// <summary>
+/// Sends a streamed response, such as a watch or a log, over a WebSocket. A slow client applies backpressure, as over
+/// HTTP.
+/// </summary>
 internal static class WebSocketBody
 {
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(10);
@@ -48,7 +50,7 @@ internal static class WebSocketBody
         }
         catch (OperationCanceledException) when (writing.IsCancellationRequested)
         {
-            // The time is up, the client has left, or the server stops.
+            // Timeout, disconnect or shutdown.
         }
         finally
         {
@@ -60,11 +62,11 @@ internal static class WebSocketBody
         }
     }
 
-    /// <summary>Accepts a socket whose client may stop reading for a long time, and so miss pings.</summary>
-    /// <param name="protocol">Null or empty: none.</param>
+    /// <summary>Accepts a socket without a pong timeout, because the client may stop reading for a long time.</summary>
+    /// <param name="protocol">The subprotocol; null or empty for none.</param>
     public static Task<WebSocket> AcceptAsync(HttpContext http, string? protocol)
     {
-        // .NET rejects a protocol with a slash in its name, so the header is written here.
+        // .NET rejects a subprotocol that contains a slash, so set the header directly.
         if (!string.IsNullOrEmpty(protocol)) http.Response.Headers.SecWebSocketProtocol = protocol;
         return http.WebSockets.AcceptWebSocketAsync(new WebSocketAcceptContext
         {
@@ -77,8 +79,8 @@ internal static class WebSocketBody
     public static List<string> OfferedProtocols(HttpContext http) =>
         [.. http.WebSockets.WebSocketRequestedProtocols.Where(protocol => !Authenticator.IsTokenProtocol(protocol))];
 
-    /// <summary>The first served subprotocol that the client offers; "" if it offers none.</summary>
-    /// <exception cref="ApiException">400: it offers only others.</exception>
+    /// <summary>Returns the first supported subprotocol that the client offers, or "" if it offers none.</summary>
+    /// <exception cref="ApiException">400 if it offers only unsupported ones.</exception>
     public static string ChooseProtocol(HttpContext http, IReadOnlyList<string> served)
     {
         var offered = OfferedProtocols(http);
@@ -87,7 +89,7 @@ internal static class WebSocketBody
                 + $" is served; ask for {served[0]}");
     }
 
-    // Reading handles pings and the client's close frame.
+    // A pending read is needed to process pings and the client's close frame.
     private static async Task DiscardAsync(WebSocket socket, CancellationTokenSource closed)
     {
         try
@@ -98,7 +100,7 @@ internal static class WebSocketBody
         }
         catch (Exception exception) when (IsDisconnect(exception))
         {
-            // The client has gone.
+            // The client disconnected.
         }
 
         await closed.CancelAsync();
@@ -109,7 +111,7 @@ internal static class WebSocketBody
     {
         try
         {
-            // Kubernetes opens a log with an empty message, and some clients wait for it.
+            // Kubernetes starts a log with an empty message, and some clients wait for it.
             if (framing is MessageFraming.Binary or MessageFraming.Base64) await SendPartAsync(default, true);
             long recordLeft = 0;
             for (var isCompleted = false; !isCompleted;)
@@ -149,7 +151,7 @@ internal static class WebSocketBody
         }
         catch (Exception exception) when (IsDisconnect(exception))
         {
-            // The client has gone. The writer notices at its next flush.
+            // The client disconnected. The writer notices at its next flush.
         }
 
         await reader.CompleteAsync();

@@ -3,16 +3,16 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Limits;
 
-/// <summary>Keeps clients from taking the server away from others: a time limit for each request, and seats for reads,
-/// writes and large bodies. Watches, logs and other streams have no limit here; what they hold in memory is bounded
-/// where they write.</summary>
+/// <summary>
+/// Protects the server from overload with a request timeout and concurrency limits for reads, writes and large bodies.
+/// Watches, logs and other streams are exempt; they bound their own memory.
+/// </summary>
 internal sealed class RequestLimits
 {
-    // A document of some megabytes takes twenty times its size while it is checked: as many at once as the memory can
-    // bear.
+    // Validating a multi-megabyte document takes about twenty times its size, so this limit bounds memory.
     private const int LargeBodyCountMax = 32;
 
-    // Long enough for a burst to pass; a client that waits longer had better see why.
+    // Long enough to absorb a burst. Beyond that, an error is more useful to the client than waiting.
     private static readonly TimeSpan SeatPatience = TimeSpan.FromSeconds(5);
 
     private readonly TimeSpan _durationMax;
@@ -30,17 +30,19 @@ internal sealed class RequestLimits
         _time = time;
         _reads = new SeatGate(readCountMax, SeatPatience, time);
         _writes = new SeatGate(writeCountMax, SeatPatience, time);
-        // Agents have seats of their own: a node whose heartbeat waits behind the lists of other clients is taken for
-        // dead.
+        // Agents have separate seats. Otherwise heartbeats could queue behind other clients' lists, and healthy nodes
+        // would be marked unreachable.
         _agentReads = new SeatGate(readCountMax, SeatPatience, time);
         _agentWrites = new SeatGate(writeCountMax, SeatPatience, time);
         _largeBodies = new SeatGate(LargeBodyCountMax, durationMax / 2, time);
-        // One processor is left for all other requests.
+        // Leave one CPU for all other requests.
         _largeDocuments = new SeatGate(Math.Max(1, Environment.ProcessorCount - 1), durationMax / 2, time);
     }
 
-    /// <summary>Serves a request that is no stream: it waits for its seat, and after the time limit
-    /// <see cref="HttpContext.RequestAborted"/> is cancelled.</summary>
+    /// <summary>
+    /// Serves a non-streaming request once a seat is free. <see cref="HttpContext.RequestAborted"/> is canceled when
+    /// the request times out.
+    /// </summary>
     public async Task ServeAsync(HttpContext http, Caller caller, Func<Task> serve)
     {
         var gone = http.RequestAborted;
@@ -55,16 +57,16 @@ internal sealed class RequestLimits
         }
         finally
         {
-            // The refusal of a late request still has to reach its client.
+            // Restore the token, so that the timeout error can still be sent.
             http.RequestAborted = gone;
         }
     }
 
-    /// <summary>Room in memory for a large body; held until its document is done with.</summary>
+    /// <summary>Acquires a memory seat for a large body. Hold it until the document is released.</summary>
     public ValueTask<SeatGate.Seat> TakeLargeBodyAsync(HttpContext http) =>
         _largeBodies.TakeAsync(ClientOf(http), http.RequestAborted);
 
-    /// <summary>A processor for a large document, taken once its body has arrived.</summary>
+    /// <summary>Acquires a CPU seat for a large document, after its body has arrived.</summary>
     public ValueTask<SeatGate.Seat> TakeLargeDocumentAsync(HttpContext http) =>
         _largeDocuments.TakeAsync(ClientOf(http), http.RequestAborted);
 
@@ -75,7 +77,7 @@ internal sealed class RequestLimits
         return isRead ? _reads : _writes;
     }
 
-    // Many people share an administrator's credentials, so the machine counts too.
+    // Administrator credentials are often shared, so a client is a user and a source address.
     private static string ClientOf(HttpContext http) =>
         http.Caller().Name + " " + http.Connection.RemoteIpAddress?.ToString();
 }

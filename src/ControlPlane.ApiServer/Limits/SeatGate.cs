@@ -2,20 +2,23 @@ using ControlPlane.Api.Errors;
 
 namespace ControlPlane.ApiServer.Limits;
 
-/// <summary>Bounds how many requests are served at once, and shares the seats between clients. A client gets a seat
-/// while it holds fewer than four times the seats that are still free; so one client alone gets four fifths, and the
-/// next one always finds some. A request that finds none waits in the queue of its client; a seat that comes free goes
-/// to the waiting client that holds the fewest. Safe from any thread.</summary>
-/// <remarks>Choudhury and Hahne, "Dynamic queue length thresholds for shared-memory packet switches", 1998, with α =
-/// 4.</remarks>
+/// <summary>
+/// Limits the number of concurrent requests and shares the seats fairly between clients. A client gets a seat while it
+/// holds fewer than four times the number of free seats, so one client can use four fifths of them and a new client
+/// always finds some. Other requests wait in a per-client queue; a released seat goes to the waiting client that holds
+/// the fewest. Thread-safe.
+/// </summary>
+/// <remarks>
+/// Choudhury and Hahne, "Dynamic queue length thresholds for shared-memory packet switches", 1998, with α = 4.
+/// </remarks>
 /// <param name="seatCount">At least 1.</param>
-/// <param name="patience">A request that waits longer is answered with 429.</param>
+/// <param name="patience">A request that waits longer fails with 429.</param>
 internal sealed class SeatGate(int seatCount, TimeSpan patience, TimeProvider time)
 {
     private const int ShareFactor = 4;
 
-    // Requests of one client that may wait. Each holds its stream and little else; an agent of thousands of simulated
-    // nodes renews them all at once.
+    // The queue length per client. A waiting request holds little more than its stream, and an agent with thousands of
+    // simulated nodes renews all their Leases at once.
     private const int WaiterCountMax = 10_000;
 
     private readonly Lock _lock = new();
@@ -23,13 +26,12 @@ internal sealed class SeatGate(int seatCount, TimeSpan patience, TimeProvider ti
     private readonly List<Client> _waiting = [];
     private int _takenCount;
 
-    /// <summary>Seats in use.</summary>
+    /// <summary>The number of seats in use.</summary>
     public int TakenCount => Volatile.Read(ref _takenCount);
 
-    /// <summary>Completes with a seat, which the caller disposes.</summary>
-    /// <param name="name">Names the client among others.</param>
-    /// <exception cref="ApiException">429: no seat came free in time, or too many requests of this client wait
-    /// already.</exception>
+    /// <summary>Acquires a seat, which the caller must dispose.</summary>
+    /// <param name="name">Identifies the client.</param>
+    /// <exception cref="ApiException">429 on timeout, or if the client's queue is full.</exception>
     public ValueTask<Seat> TakeAsync(string name, CancellationToken cancellationToken)
     {
         Client client;
@@ -62,7 +64,7 @@ internal sealed class SeatGate(int seatCount, TimeSpan patience, TimeProvider ti
         catch (Exception exception) when (exception is TimeoutException or OperationCanceledException)
         {
             if (Leave(client, waiter)) throw exception is TimeoutException ? Busy() : exception;
-            // The seat came at the same moment.
+            // A seat was granted concurrently with the timeout.
         }
 
         return new Seat(this, client);
@@ -76,7 +78,7 @@ internal sealed class SeatGate(int seatCount, TimeSpan patience, TimeProvider ti
         _takenCount++;
     }
 
-    // False when the waiter has been given a seat.
+    // Returns false if the waiter was already granted a seat.
     private bool Leave(Client client, LinkedListNode<TaskCompletionSource> waiter)
     {
         lock (_lock)
@@ -114,7 +116,7 @@ internal sealed class SeatGate(int seatCount, TimeSpan patience, TimeProvider ti
     }
 
     private static ApiException Busy() =>
-        ApiErrors.TooManyRequests("the server serves as many requests of this client as it can at once; nothing was"
+        ApiErrors.TooManyRequests("too many concurrent requests from this client; nothing was"
             + " changed; try again in a second", retryAfterSeconds: 1);
 
     internal sealed class Client(string name)
@@ -126,7 +128,7 @@ internal sealed class SeatGate(int seatCount, TimeSpan patience, TimeProvider ti
         public LinkedList<TaskCompletionSource> Waiters { get; } = [];
     }
 
-    /// <summary>A place among the requests that are served. Disposing it twice is harmless.</summary>
+    /// <summary>Permission to serve one request. Dispose is idempotent.</summary>
     internal sealed class Seat(SeatGate gate, Client client) : IDisposable
     {
         private int _isReleased;

@@ -3,8 +3,10 @@ using ControlPlane.ApiServer.Watches;
 
 namespace ControlPlane.ApiServer.Live;
 
-/// <summary>The changes since a client last took some, reduced to the latest state of each object, in the order of
-/// revisions. A client that keeps up sees every change; one that does not sees every object's newest.</summary>
+/// <summary>
+/// Reduces pending changes to the latest state of each object, in revision order. A client that keeps up sees every
+/// change; a slow one sees only the newest state of each object.
+/// </summary>
 internal sealed class Coalescer
 {
     private readonly List<SelectedChange?> _inOrder = [];
@@ -19,7 +21,7 @@ internal sealed class Coalescer
         if (_places.TryGetValue(key, out var place) && _inOrder[place] is { } earlier)
         {
             _inOrder[place] = null;
-            // Created and deleted before the client took anything: it needs to know of neither.
+            // The object was created and deleted before the client saw it, so drop both events.
             if (earlier.Type == WatchEventType.Added && change.Type == WatchEventType.Deleted)
             {
                 _places.Remove(key);
@@ -33,7 +35,7 @@ internal sealed class Coalescer
         _inOrder.Add(change);
     }
 
-    /// <summary>Takes everything out.</summary>
+    /// <summary>Removes and returns all pending changes.</summary>
     public IEnumerable<SelectedChange> Drain()
     {
         foreach (var change in _inOrder)
@@ -48,7 +50,7 @@ internal sealed class Coalescer
     private static WatchEventType Combine(WatchEventType earlier, WatchEventType later) => (earlier, later) switch
     {
         (WatchEventType.Added, WatchEventType.Modified) => WatchEventType.Added,
-        // Deleted and created again: for a client that holds the old state it is a change.
+        // To a client that has the old object, a delete followed by a create is a modification.
         (WatchEventType.Deleted, WatchEventType.Added) => WatchEventType.Modified,
         _ => later,
     };

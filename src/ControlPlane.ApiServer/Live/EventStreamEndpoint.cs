@@ -8,16 +8,19 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Live;
 
-/// <summary>The events of the hub as a plain stream, <c>/hubs/events?kind=Pod</c>, for curl and for a browser's
-/// <c>EventSource</c>. That comes back by itself after a break, and says which event it saw last.</summary>
+/// <summary>
+/// Serves the hub's events as server-sent events at <c>/hubs/events?kind=Pod</c>, for curl and <c>EventSource</c>.
+/// <c>EventSource</c> reconnects by itself and resumes with <c>Last-Event-ID</c>.
+/// </summary>
 internal sealed class EventStreamEndpoint(LiveContext context)
 {
     public const string Path = "/hubs/events";
 
-    // Proxies close connections that are silent for a minute, and that a client is gone is noticed only by writing.
+    // The keep-alive interval. Proxies close connections that are idle for a minute, and a disconnect is only detected
+    // on write.
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(15);
 
-    /// <exception cref="ApiException">The request is wrong or forbidden; nothing was sent.</exception>
+    /// <exception cref="ApiException">The request is invalid or forbidden. Nothing was sent.</exception>
     public async Task ServeAsync(HttpContext http)
     {
         if (http.Request.Method != HttpMethods.Get)
@@ -30,7 +33,7 @@ internal sealed class EventStreamEndpoint(LiveContext context)
         var events = Follow();
         http.Response.ContentType = "text/event-stream";
         http.Response.Headers.CacheControl = "no-cache, private";
-        // Without it, nginx would collect the events before it passes them on.
+        // Disable nginx's response buffering.
         http.Response.Headers["X-Accel-Buffering"] = "no";
         await http.Response.StartAsync(ending.Token);
         var output = http.Response.BodyWriter;
@@ -43,12 +46,13 @@ internal sealed class EventStreamEndpoint(LiveContext context)
             }
             catch (OperationCanceledException) when (ending.IsCancellationRequested)
             {
-                // The client leaves, or the server stops.
+                // Disconnect or shutdown.
                 return;
             }
             catch (ApiException exception) when (exception.Status.Code == StatusCodes.Status410Gone)
             {
-                // A browser would give up at a refusal. The stream begins anew, and its reader forgets what it had.
+                // A browser does not retry after an HTTP error. Restart from a snapshot instead, and have the client
+                // discard its state.
                 output.Write("data: {\"type\":\"EXPIRED\"}\n\n"u8);
                 request = request with { ResourceVersion = null, Snapshot = null };
                 events = Follow();
@@ -88,7 +92,7 @@ internal sealed class EventStreamEndpoint(LiveContext context)
                 next = events.MoveNextAsync().AsTask();
                 while (!next.IsCompleted)
                 {
-                    // Everything that is ready leaves before the next wait.
+                    // Flush before waiting.
                     await output.SendAsync(stopping);
                     if (await Task.WhenAny(next, silence) == next) break;
                     output.Write(":\n\n"u8);
@@ -104,7 +108,7 @@ internal sealed class EventStreamEndpoint(LiveContext context)
         }
         finally
         {
-            // An enumerator is not disposed while it looks for its next element.
+            // An enumerator must not be disposed while MoveNextAsync is pending.
             if (!next.IsCompleted) await ending.CancelAsync();
             await Task.WhenAny(next);
             await events.DisposeAsync();

@@ -4,9 +4,9 @@ using ControlPlane.ApiServer.Security;
 
 namespace ControlPlane.ApiServer.Live;
 
-/// <summary>The parts of the host that the live streams use. The host owns and ends them.</summary>
-/// <param name="Preparing">Completed before the server listens.</param>
-/// <param name="Stopping">Ends every stream.</param>
+/// <summary>The dependencies of the live streams, owned by the host.</summary>
+/// <param name="Preparing">Completes before the server listens.</param>
+/// <param name="Stopping">Cancels every stream.</param>
 internal sealed record LiveContext(Task<ApiPipeline> Preparing, IAuthorizer Authorizer, CancellationToken Stopping)
 {
     public ApiPipeline Pipeline => Preparing.Result;

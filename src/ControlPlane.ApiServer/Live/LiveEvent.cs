@@ -5,20 +5,22 @@ using MessagePack.Formatters;
 
 namespace ControlPlane.ApiServer.Live;
 
-/// <summary>One event of the hub's <c>Watch</c>.</summary>
-/// <param name="Type"><c>ADDED</c>, <c>MODIFIED</c>, <c>DELETED</c>, or <c>BOOKMARK</c>: the snapshot is
-/// complete.</param>
-/// <param name="ResourceVersion">Resume after this.</param>
-/// <param name="Object">The object as REST gives it; nothing for a bookmark.</param>
+/// <summary>An event of the hub's <c>Watch</c> method.</summary>
+/// <param name="Type">
+/// <c>ADDED</c>, <c>MODIFIED</c>, <c>DELETED</c>, or <c>BOOKMARK</c>, which marks the end of the snapshot.
+/// </param>
+/// <param name="ResourceVersion">The revision to resume after.</param>
+/// <param name="Object">The object as the REST API returns it. Empty for a bookmark.</param>
 [MessagePackObject]
 public sealed record LiveEvent(
     [property: Key("type")] string Type,
     [property: Key("resourceVersion")] string ResourceVersion,
     [property: Key("object")] LiveObject Object);
 
-/// <summary>An object on its way to a client of the hub, as the bytes all watchers share. In the JSON protocol it is a
-/// JSON object; in the MessagePack protocol it is a string that holds the JSON text, because its shape is known to the
-/// client alone.</summary>
+/// <summary>
+/// An object in a hub message, as JSON bytes shared by all watchers. The JSON protocol sends it as an object. The
+/// MessagePack protocol sends it as a JSON string, because only the client knows its type.
+/// </summary>
 [JsonConverter(typeof(JsonForm))]
 [MessagePackFormatter(typeof(MessagePackForm))]
 public readonly record struct LiveObject(ReadOnlyMemory<byte> Json)

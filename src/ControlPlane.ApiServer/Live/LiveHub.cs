@@ -6,8 +6,10 @@ using Microsoft.AspNetCore.SignalR;
 
 namespace ControlPlane.ApiServer.Live;
 
-/// <summary>The live hub, <c>/hubs/watch</c>. <c>Watch</c> streams the changes of objects, <c>Logs</c> the lines of a
-/// workload's pods, <c>Scheduling</c> what the scheduler does.</summary>
+/// <summary>
+/// The SignalR hub at <c>/hubs/watch</c>. <c>Watch</c> streams object changes, <c>Logs</c> streams the logs of a
+/// workload's pods, and <c>Scheduling</c> streams scheduling decisions.
+/// </summary>
 internal sealed class LiveHub(LiveContext context) : Hub
 {
     public const string Path = "/hubs/watch";
@@ -39,7 +41,7 @@ internal sealed class LiveHub(LiveContext context) : Hub
             if (events is not null) await events.DisposeAsync();
         }
 
-        // Only the text of a HubException reaches the client.
+        // SignalR sends only the message of a HubException to the client.
         async ValueTask<bool> HasNextAsync()
         {
             try

@@ -2,42 +2,46 @@ using MessagePack;
 
 namespace ControlPlane.ApiServer.Live;
 
-/// <summary>The argument of the hub's <c>Logs</c>: a pod, or anything that owns pods, directly or through other
-/// objects.</summary>
+/// <summary>
+/// The argument of the hub's <c>Logs</c> method. It names a pod, or any direct or indirect owner of pods.
+/// </summary>
 [MessagePackObject]
 public sealed record LiveLogRequest
 {
-    /// <summary>Such as <c>Deployment</c>; or name <see cref="Resource"/>.</summary>
+    /// <summary>The kind, such as <c>Deployment</c>. An alternative to <see cref="Resource"/>.</summary>
     [Key("kind")]
     public string? Kind { get; init; }
 
-    /// <summary>Such as <c>deployments</c>, <c>deploy</c> or <c>jobs.batch</c>; or name <see cref="Kind"/>.</summary>
+    /// <summary>
+    /// The resource, such as <c>deployments</c>, <c>deploy</c> or <c>jobs.batch</c>. An alternative to
+    /// <see cref="Kind"/>.
+    /// </summary>
     [Key("resource")]
     public string? Resource { get; init; }
 
-    /// <summary>Such as <c>apps/v1</c>; may be left out where kind or resource is clear without.</summary>
+    /// <summary>The API version, such as <c>apps/v1</c>. Optional if the kind or resource is unambiguous.</summary>
     [Key("apiVersion")]
     public string? ApiVersion { get; init; }
 
-    /// <summary>Null: <c>default</c>.</summary>
+    /// <summary>Defaults to <c>default</c>.</summary>
     [Key("namespace")]
     public string? Namespace { get; init; }
 
     [Key("name")]
     public string? Name { get; init; }
 
-    /// <summary>Null: all containers.</summary>
+    /// <summary>Null for all containers.</summary>
     [Key("container")]
     public string? Container { get; init; }
 
-    /// <summary>The lines of each container that come first, out of those there are. Null: all.</summary>
+    /// <summary>The number of existing lines to send for each container. Null for all.</summary>
     [Key("tailLines")]
     public long? TailLines { get; init; }
 }
 
-/// <summary>One line of the hub's <c>Logs</c>.</summary>
-/// <param name="Text">Without its end.</param>
-/// <param name="Problem">The log of the container cannot be read, or not further; the text says why.</param>
+/// <summary>A line of the hub's <c>Logs</c> method.</summary>
+/// <param name="Text">The line, without its terminator.</param>
+/// <param name="Problem">True if the container's log cannot be read; the text is then the error.</param>
 [MessagePackObject]
 public sealed record LiveLogLine(
     [property: Key("pod")] string Pod,

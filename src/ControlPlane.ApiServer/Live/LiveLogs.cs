@@ -13,18 +13,18 @@ using ControlPlane.Replica;
 
 namespace ControlPlane.ApiServer.Live;
 
-/// <summary>Follows the logs of all pods of a workload as one, also those of pods that are made later.</summary>
+/// <summary>Streams the merged logs of a workload's pods, including pods created later.</summary>
 internal sealed class LiveLogs(LiveContext context)
 {
     private const int WaitingLinesMax = 1000;
 
-    // Each is a stream from an agent. More would be more lines than a person reads.
+    // Each container needs a stream from its agent, and more would be unreadable anyway.
     private const int ContainersMax = 100;
 
-    // Owners are written by users, in circles too.
+    // Owner references are user input and can form cycles.
     private const int OwnersMax = 16;
 
-    /// <exception cref="ApiException">The request is wrong or forbidden, or there is no such object.</exception>
+    /// <exception cref="ApiException">The request is invalid or forbidden, or the object does not exist.</exception>
     public async IAsyncEnumerable<LiveLogLine> FollowAsync(
         LiveLogRequest? request, Caller caller, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
@@ -69,7 +69,7 @@ internal sealed class LiveLogs(LiveContext context)
         }
     }
 
-    // Starts a reader for each run of a container. Ends when it is cancelled, and its readers with it.
+    // Starts a reader for each container run. On cancellation, waits for the readers to finish.
     private async Task FindAsync(ResourceObject about, LiveLogRequest request, IAsyncEnumerable<LiveEvent> pods,
         ChannelWriter<LiveLogLine> lines, CancellationToken cancellationToken)
     {
@@ -102,11 +102,11 @@ internal sealed class LiveLogs(LiveContext context)
         }
         catch (OperationCanceledException)
         {
-            // The client has gone, or the server stops.
+            // Disconnect or shutdown.
             problem = null;
         }
 
-        // The client's stream ends with this, and cancels the readers.
+        // Completing the channel ends the client's stream, which cancels the readers.
         lines.TryComplete(problem);
         await Task.WhenAll(readers.Values);
 
@@ -135,7 +135,7 @@ internal sealed class LiveLogs(LiveContext context)
         }
         catch (Exception end) when (end is OperationCanceledException or ChannelClosedException)
         {
-            // The client has gone, or the server stops.
+            // Disconnect or shutdown.
             return;
         }
 
@@ -148,7 +148,7 @@ internal sealed class LiveLogs(LiveContext context)
         }
     }
 
-    // Whether a pod is the object, or is owned by it, directly or through others.
+    // Returns whether the pod is the object or one of its direct or indirect dependents.
     private bool BelongsTo(JsonObject pod, ResourceObject about)
     {
         var view = context.Pipeline.Context.Store.Latest;

@@ -3,24 +3,28 @@ using MessagePack;
 
 namespace ControlPlane.ApiServer.Live;
 
-/// <summary>The argument of the hub's <c>Watch</c>, and the query of the event stream. In JSON and in MessagePack it is
-/// a map with these names.</summary>
+/// <summary>
+/// The argument of the hub's <c>Watch</c> method and the query of the event stream. In both JSON and MessagePack it is
+/// a map with these keys.
+/// </summary>
 [MessagePackObject]
 public sealed record LiveRequest
 {
-    /// <summary>Such as <c>Pod</c>; or name <see cref="Resource"/>.</summary>
+    /// <summary>The kind, such as <c>Pod</c>. An alternative to <see cref="Resource"/>.</summary>
     [Key("kind")]
     public string? Kind { get; init; }
 
-    /// <summary>Such as <c>pods</c>, <c>po</c> or <c>jobs.batch</c>; or name <see cref="Kind"/>.</summary>
+    /// <summary>
+    /// The resource, such as <c>pods</c>, <c>po</c> or <c>jobs.batch</c>. An alternative to <see cref="Kind"/>.
+    /// </summary>
     [Key("resource")]
     public string? Resource { get; init; }
 
-    /// <summary>Such as <c>batch/v1</c>; may be left out where kind or resource is clear without.</summary>
+    /// <summary>The API version, such as <c>batch/v1</c>. Optional if the kind or resource is unambiguous.</summary>
     [Key("apiVersion")]
     public string? ApiVersion { get; init; }
 
-    /// <summary>Null: all namespaces.</summary>
+    /// <summary>Null for all namespaces.</summary>
     [Key("namespace")]
     public string? Namespace { get; init; }
 
@@ -30,14 +34,17 @@ public sealed record LiveRequest
     [Key("fieldSelector")]
     public string? FieldSelector { get; init; }
 
-    /// <summary>The resourceVersion of the last event that was seen, as text or as a number; null: begin with a
-    /// snapshot.</summary>
+    /// <summary>
+    /// The resourceVersion of the last event seen, as a string or a number. If null, the watch starts with a snapshot.
+    /// </summary>
     [Key("resourceVersion")]
     [JsonConverter(typeof(RevisionText.JsonForm))]
     [MessagePackFormatter(typeof(RevisionText.MessagePackForm))]
     public string? ResourceVersion { get; init; }
 
-    /// <summary>False: begin with what changes from now on. Has no meaning beside a resourceVersion.</summary>
+    /// <summary>
+    /// False to skip the snapshot and send only later changes. Ignored if a resourceVersion is given.
+    /// </summary>
     [Key("snapshot")]
     public bool? Snapshot { get; init; }
 }

@@ -9,18 +9,21 @@ using ControlPlane.ApiServer.Watches;
 
 namespace ControlPlane.ApiServer.Live;
 
-/// <summary>Tells what the scheduler does. It runs on one server, and its bindings and reasons are stored, so every
-/// server can tell it, and a client resumes on another one.</summary>
+/// <summary>
+/// Streams scheduling decisions. The scheduler runs on one server, but its bindings and reasons are stored in the pods,
+/// so any server can serve this stream and a client can resume on another.
+/// </summary>
 internal sealed class LiveScheduling(LiveContext context)
 {
     private const int ChangesPerRead = 512;
 
-    // Several rounds of a flood.
+    // Enough for several scheduling rounds under heavy load.
     private const int PodsMax = 8192;
 
-    /// <returns>The rounds. Reading them ends with <see cref="ApiException"/> 410 when the history no longer reaches
-    /// back to where the reader is.</returns>
-    /// <exception cref="ApiException">The request is wrong or forbidden.</exception>
+    /// <returns>
+    /// The scheduling rounds. Enumeration throws <see cref="ApiException"/> 410 if the reader's revision is compacted.
+    /// </returns>
+    /// <exception cref="ApiException">The request is invalid or forbidden.</exception>
     public IAsyncEnumerable<SchedulingEvent> Follow(
         SchedulingRequest? request, Caller caller, CancellationToken cancellationToken)
     {
@@ -85,7 +88,7 @@ internal sealed class LiveScheduling(LiveContext context)
         }
     }
 
-    // Null: the scheduler has not said why the pod waits.
+    // Returns null if the scheduler has not reported why the pod is pending.
     private static WaitingPod? WaitingOf(JsonObject pod)
     {
         var reason = pod.Items("status", "conditions").FirstOrDefault(condition =>

@@ -9,18 +9,21 @@ using ControlPlane.ApiServer.Watches;
 
 namespace ControlPlane.ApiServer.Live;
 
-/// <summary>Follows the objects of a kind, for the hub and for the event stream. A snapshot first, then a bookmark,
-/// then changes; with a resourceVersion, only what came after it. Every event's resourceVersion is a place to resume
-/// from, within the snapshot too: it comes in the order of revisions.</summary>
+/// <summary>
+/// Watches a resource for the hub and the event stream. Sends a snapshot, a bookmark and then changes; given a
+/// resourceVersion, only the changes after it. The snapshot is in revision order, so a client can resume from any
+/// event.
+/// </summary>
 internal sealed class LiveWatch(LiveContext context)
 {
-    // A slow client holds at most this many references to changes, which all watchers share.
+    // Bounds the references that a slow client holds. The changes themselves are shared by all watchers.
     private const int ChangesMax = 8192;
     private const int ChangesPerRead = 512;
 
-    /// <returns>The events. Reading them ends with <see cref="ApiException"/> 410 when the history no longer reaches
-    /// back to where the reader is.</returns>
-    /// <exception cref="ApiException">The request is wrong or forbidden.</exception>
+    /// <returns>
+    /// The events. Enumeration throws <see cref="ApiException"/> 410 if the reader's revision is compacted.
+    /// </returns>
+    /// <exception cref="ApiException">The request is invalid or forbidden.</exception>
     public IAsyncEnumerable<LiveEvent> Follow(
         LiveRequest? request, Caller caller, CancellationToken cancellationToken)
     {
@@ -59,8 +62,7 @@ internal sealed class LiveWatch(LiveContext context)
         var pending = new Coalescer();
         while (!cancellationToken.IsCancellationRequested)
         {
-            // The client takes an event only when the one before has left; changes that came in the meantime are
-            // reduced here.
+            // Coalesce the changes that arrived while the previous events were being sent.
             while (pending.Count < ChangesMax && Read(cursor, changes)) changes.ForEach(pending.Add);
             if (pending.Count == 0 && cursor.HasEnded) yield break;
             if (pending.Count == 0) await cursor.WaitAsync();
@@ -75,9 +77,9 @@ internal sealed class LiveWatch(LiveContext context)
         return changes.Count > 0;
     }
 
-    /// <summary>The objects that a request is about, once its caller may see them.</summary>
-    /// <param name="afterRevision">Null: begin with a snapshot.</param>
-    /// <exception cref="ApiException">The request is wrong or forbidden.</exception>
+    /// <summary>Validates and authorizes a request, and returns its selection.</summary>
+    /// <param name="afterRevision">Null to start with a snapshot.</param>
+    /// <exception cref="ApiException">The request is invalid or forbidden.</exception>
     public Selection Understand(LiveRequest? request, Caller caller, out long? afterRevision)
     {
         afterRevision = null;
@@ -91,8 +93,8 @@ internal sealed class LiveWatch(LiveContext context)
         {
             if (!RevisionNumber.TryParse(request.ResourceVersion, out var revision))
             {
-                throw ApiErrors.BadRequest($"resourceVersion \"{request.ResourceVersion}\" is not one this server gave"
-                    + " out; leave it out to begin with a snapshot");
+                throw ApiErrors.BadRequest($"resourceVersion \"{request.ResourceVersion}\" is not valid;"
+                    + " omit it to start with a snapshot");
             }
 
             if (revision > 0) afterRevision = revision;
@@ -101,7 +103,7 @@ internal sealed class LiveWatch(LiveContext context)
         var resource = FindResource(request.Kind, request.Resource, request.ApiVersion);
         if (!resource.Verbs.Contains("watch"))
         {
-            throw ApiErrors.BadRequest($"{resource.QualifiedName} can not be watched");
+            throw ApiErrors.BadRequest($"{resource.QualifiedName} cannot be watched");
         }
 
         var @namespace = string.IsNullOrEmpty(request.Namespace) || !resource.IsNamespaced ? null : request.Namespace;
@@ -117,7 +119,7 @@ internal sealed class LiveWatch(LiveContext context)
         return Selection.Parse(resource, @namespace, request.LabelSelector, request.FieldSelector).SeenBy(caller);
     }
 
-    /// <exception cref="ApiException">There is no such kind.</exception>
+    /// <exception cref="ApiException">The kind is not served.</exception>
     public ResourceDescriptor FindResource(string? kind, string? resource, string? apiVersion)
     {
         var registry = context.Pipeline.Context.Kinds.Latest;

@@ -5,8 +5,9 @@ using MessagePack.Formatters;
 
 namespace ControlPlane.ApiServer.Live;
 
-/// <summary>A resourceVersion in a hub message: text as in objects, but a number is understood too, since many clients
-/// would rather keep one.</summary>
+/// <summary>
+/// Converters for a resourceVersion in a hub message. It is a string, as in objects, but numbers are accepted too.
+/// </summary>
 public static class RevisionText
 {
     public sealed class JsonForm : JsonConverter<string?>

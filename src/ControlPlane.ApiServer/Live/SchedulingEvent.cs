@@ -3,25 +3,25 @@ using MessagePack;
 
 namespace ControlPlane.ApiServer.Live;
 
-/// <summary>The argument of the hub's <c>Scheduling</c>.</summary>
+/// <summary>The argument of the hub's <c>Scheduling</c> method.</summary>
 [MessagePackObject]
 public sealed record SchedulingRequest
 {
-    /// <summary>Null: all namespaces.</summary>
+    /// <summary>Null for all namespaces.</summary>
     [Key("namespace")]
     public string? Namespace { get; init; }
 
-    /// <summary>The one of the last event that was seen. Null: begin with the pods that wait.</summary>
+    /// <summary>The resourceVersion of the last event seen. If null, the stream starts with the pending pods.</summary>
     [Key("resourceVersion")]
     [JsonConverter(typeof(RevisionText.JsonForm))]
     [MessagePackFormatter(typeof(RevisionText.MessagePackForm))]
     public string? ResourceVersion { get; init; }
 }
 
-/// <summary>A round of the scheduler: its bindings are written together, so they arrive together.</summary>
-/// <param name="ResourceVersion">Resume after this.</param>
-/// <param name="Placed">The pods that got a node.</param>
-/// <param name="Waiting">The pods that got none, where the reason is new.</param>
+/// <summary>A scheduling round. Its bindings are committed together, so they arrive together.</summary>
+/// <param name="ResourceVersion">The revision to resume after.</param>
+/// <param name="Placed">The pods that were bound.</param>
+/// <param name="Waiting">The unschedulable pods whose reason changed.</param>
 [MessagePackObject]
 public sealed record SchedulingEvent(
     [property: Key("resourceVersion")] string ResourceVersion,
@@ -34,7 +34,7 @@ public sealed record PlacedPod(
     [property: Key("name")] string Name,
     [property: Key("node")] string Node);
 
-/// <param name="Reason">Such as <c>0/3 nodes are available: 3 have too little memory</c>.</param>
+/// <param name="Reason">The message of the pod's <c>PodScheduled</c> condition.</param>
 [MessagePackObject]
 public sealed record WaitingPod(
     [property: Key("namespace")] string Namespace,

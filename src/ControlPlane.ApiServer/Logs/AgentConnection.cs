@@ -10,10 +10,11 @@ using ControlPlane.ApiServer.Security;
 
 namespace ControlPlane.ApiServer.Logs;
 
-/// <summary>One agent's stream to this server. One task reads it; any request may ask the agent something.</summary>
+/// <summary>An agent's stream to this server. One task reads it, and any request can send on it.</summary>
 internal sealed class AgentConnection(WebSocket socket, AgentConnections connections, NodeScope? scope)
 {
-    // A slow reader of a log holds this many chunks here; beyond that the whole stream waits, and TCP tells the agent.
+    // The chunks buffered for a slow log reader. Beyond that the whole stream blocks, and TCP applies backpressure to
+    // the agent.
     private const int ChunksMax = 256;
     private const int MessageBytesMax = 1024 * 1024;
 
@@ -21,7 +22,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
     private readonly SemaphoreSlim _sending = new(1, 1);
     private int _lastId;
 
-    /// <summary>Reads until the agent leaves or the server stops.</summary>
+    /// <summary>Reads messages until the agent disconnects or the server stops.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         try
@@ -50,13 +51,13 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
         }
     }
 
-    /// <summary>Asks the agent for a log.</summary>
-    /// <param name="request">Its id is set here.</param>
+    /// <summary>Requests a log from the agent.</summary>
+    /// <param name="request">Its ID is assigned here.</param>
     public Task<AgentAnswer> OpenAsync(LogRequest request, CancellationToken cancellationToken) =>
         AskAsync(id => new() { OpenLog = request with { Id = id } }, cancellationToken);
 
-    /// <summary>Asks the agent for a <see cref="UsageReport"/>.</summary>
-    /// <param name="node">Null: all nodes of the agent.</param>
+    /// <summary>Requests a <see cref="UsageReport"/> from the agent.</summary>
+    /// <param name="node">Null for all of the agent's nodes.</param>
     public Task<AgentAnswer> AskUsageAsync(string? node, CancellationToken cancellationToken) =>
         AskAsync(id => new() { ReadUsage = new(id, node) }, cancellationToken);
 
@@ -83,7 +84,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
         catch (Exception exception) when (
             exception is WebSocketException or InvalidOperationException or OperationCanceledException)
         {
-            // The agent has gone; there is nothing left to close.
+            // The agent has disconnected, so there is nothing to close.
             return;
         }
     }
@@ -91,7 +92,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
     private async Task SendAsync(AgentStreamMessage message, CancellationToken cancellationToken)
     {
         var bytes = JsonSerializer.SerializeToUtf8Bytes(message, AgentStreamJson.Default.AgentStreamMessage);
-        // A WebSocket takes one sender at a time.
+        // A WebSocket allows only one concurrent send.
         await _sending.WaitAsync(cancellationToken);
         try
         {
@@ -103,14 +104,14 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
         }
     }
 
-    // Otherwise any agent could answer for the logs of another's pods, or keep a dead node alive.
+    // Otherwise an agent could serve logs for another agent's pods, or send heartbeats for a dead node.
     private void RequireOwn(IReadOnlyList<string>? nodes)
     {
         if (nodes is null || nodes.Any(string.IsNullOrEmpty)) throw new InvalidDataException("a node has no name");
         if (scope is { } own && nodes.FirstOrDefault(node => !own.Covers(node)) is { } foreign)
         {
             throw new InvalidDataException(
-                $"this agent may not speak for node {foreign}: its certificate is for {own}");
+                $"this agent may not act for node {foreign}: its certificate is for {own}");
         }
     }
 
@@ -142,7 +143,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
     {
         if (message.Length < 4) throw new InvalidDataException("a binary frame of an agent has no request id");
         var id = BinaryPrimitives.ReadInt32LittleEndian(message.Span);
-        // Unknown: its reader left, and the agent has not heard of it yet.
+        // An unknown ID means that the reader has closed and the agent has not processed that yet.
         if (_answers.TryGetValue(id, out var log)) await log.AddAsync(message[4..].ToArray(), cancellationToken);
     }
 
@@ -163,7 +164,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
         }
     }
 
-    /// <summary>The bytes of an answer on their way from an agent. Disposing it tells the agent to stop.</summary>
+    /// <summary>A streamed response from an agent. Disposing it cancels the request.</summary>
     public sealed class AgentAnswer(AgentConnection connection, int id) : IAsyncDisposable
     {
         private readonly CancellationTokenSource _left = new();
@@ -184,7 +185,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
             catch (Exception exception) when (exception is ChannelClosedException
                 || (exception is OperationCanceledException && !cancellationToken.IsCancellationRequested))
             {
-                // The reader has left; the rest of the log is dropped.
+                // The reader has closed, so drop the rest of the log.
                 return;
             }
         }

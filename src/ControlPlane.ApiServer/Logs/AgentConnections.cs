@@ -3,21 +3,23 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.ApiServer.Logs;
 
-/// <summary>Which agent speaks for which node on this server. Agents dial every server, so no server asks
-/// another.</summary>
+/// <summary>
+/// Maps nodes to their agents' connections on this server. Agents connect to every server, so requests are never
+/// forwarded.
+/// </summary>
 internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeriod)
 {
-    /// <summary>The settings that every agent gets when it dials.</summary>
+    /// <summary>The settings sent to every agent when it connects.</summary>
     public AgentSettings Settings { get; } = new(nodeGracePeriod.TotalSeconds);
 
-    /// <summary>See <c>ApiServerOptions.HearBeat</c>.</summary>
+    /// <summary>See <c>ApiServerOptions.OnHeartbeat</c>.</summary>
     public Func<NodeBeat, BeatAnswer?>? HearBeat { get; init; }
 
     private readonly ConcurrentDictionary<string, AgentConnection> _byNode = new(StringComparer.Ordinal);
     private TaskCompletionSource _changed = NewSource();
 
-    /// <summary>The newest hello of an agent wins: it has just dialled.</summary>
-    /// <param name="isMore">Nodes it named before stay its own.</param>
+    /// <summary>Registers the nodes of an agent's hello message. The most recent connection wins.</summary>
+    /// <param name="isMore">True to add to the connection's nodes instead of replacing them.</param>
     public void Register(AgentConnection connection, IReadOnlyList<string> nodes, bool isMore)
     {
         var named = nodes.ToHashSet(StringComparer.Ordinal);
@@ -41,16 +43,18 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
         }
     }
 
-    /// <summary>The agent of a node, if it has a stream to this server.</summary>
+    /// <summary>Returns the connection of a node's agent, or null if it is not connected.</summary>
     public AgentConnection? Find(string node) => _byNode.GetValueOrDefault(node);
 
-    /// <summary>The agent of a node; waits a little for one that is just dialling. Null when none comes.</summary>
+    /// <summary>
+    /// Returns the connection of a node's agent, waiting briefly for one that is connecting. Null on timeout.
+    /// </summary>
     public async Task<AgentConnection?> FindAsync(string node, TimeSpan patience, CancellationToken cancellationToken)
     {
         var deadline = Task.Delay(patience, time, cancellationToken);
         while (true)
         {
-            // Taken before looking, so that a hello in between is not missed.
+            // Read the signal before the lookup, so that a concurrent registration is not missed.
             var changed = Volatile.Read(ref _changed).Task;
             if (_byNode.TryGetValue(node, out var connection)) return connection;
             if (await Task.WhenAny(changed, deadline) != deadline) continue;

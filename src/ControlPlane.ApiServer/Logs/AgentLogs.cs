@@ -10,13 +10,15 @@ using ControlPlane.ApiServer.Pipeline;
 
 namespace ControlPlane.ApiServer.Logs;
 
-/// <summary>Finds a pod's container and asks the agent of its node for the log.</summary>
+/// <summary>Resolves a pod's container and requests its log from the node's agent.</summary>
 internal sealed class AgentLogs(ApiPipeline pipeline, AgentConnections agents) : IPodLogs
 {
     private static readonly TimeSpan AgentPatience = TimeSpan.FromSeconds(2);
 
-    /// <param name="container">As the caller named it; empty: the pod's default.</param>
-    /// <param name="ask">Makes the request from the pod and the chosen container. Its node is filled in here.</param>
+    /// <param name="container">The requested container, or empty for the pod's default.</param>
+    /// <param name="ask">
+    /// Builds the request from the pod and the chosen container. The node name is set afterward.
+    /// </param>
     public async Task<AgentConnection.AgentAnswer> OpenAsync(ResourceKey key, string container,
         Func<JsonObject, string, LogRequest> ask, CancellationToken cancellationToken)
     {
@@ -28,8 +30,8 @@ internal sealed class AgentLogs(ApiPipeline pipeline, AgentConnections agents) :
         LogContainer.RequireLog(pod, key.Name, chosen, asked.Previous);
         if (await agents.FindAsync(node, AgentPatience, cancellationToken) is not { } agent)
         {
-            throw ApiErrors.ServiceUnavailable($"the agent of node \"{node}\" has no stream to this server; the log"
-                + " can be read when it is back");
+            throw ApiErrors.ServiceUnavailable($"the agent of node \"{node}\" is not connected to this"
+                + " server; the log can be read when it reconnects");
         }
 
         return await agent.OpenAsync(asked with { NodeName = node }, cancellationToken);

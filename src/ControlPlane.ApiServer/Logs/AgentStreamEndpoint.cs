@@ -7,7 +7,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Logs;
 
-/// <summary>Takes the streams that agents open (<see cref="AgentStream.Path"/>).</summary>
+/// <summary>Accepts the streams that agents open (<see cref="AgentStream.Path"/>).</summary>
 internal sealed class AgentStreamEndpoint(AgentConnections agents, CancellationToken stopping)
 {
     public static bool Serves(PathString path) => path == AgentStream.Path;
@@ -31,14 +31,14 @@ internal sealed class AgentStreamEndpoint(AgentConnections agents, CancellationT
         }
         catch (Exception wrong) when (wrong is InvalidDataException or JsonException)
         {
-            // The reason of a close has room for 123 bytes.
+            // A WebSocket close reason is limited to 123 bytes.
             await socket.CloseOutputAsync(
                 WebSocketCloseStatus.PolicyViolation, wrong.Message.Length > 100 ? wrong.Message[..100] : wrong.Message,
                 CancellationToken.None);
         }
         catch (Exception exception) when (exception is OperationCanceledException or WebSocketException)
         {
-            // The agent went without a word, or the server stops: either way the agent dials again.
+            // The connection broke or the server is stopping. Either way the agent reconnects.
             socket.Abort();
         }
     }

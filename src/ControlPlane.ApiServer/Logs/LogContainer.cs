@@ -4,12 +4,14 @@ using ControlPlane.Api.Errors;
 
 namespace ControlPlane.ApiServer.Logs;
 
-/// <summary>Which container a log is of, and whether it can have one yet; refusals in Kubernetes' words.</summary>
+/// <summary>
+/// Selects the container of a log request and checks that it has a log, with Kubernetes' error messages.
+/// </summary>
 internal static class LogContainer
 {
     private const string DefaultContainerAnnotation = "kubectl.kubernetes.io/default-container";
 
-    /// <exception cref="ApiException">400: no such container, or several to choose from.</exception>
+    /// <exception cref="ApiException">400 if the container does not exist or the choice is ambiguous.</exception>
     public static string Choose(JsonObject pod, string podName, string asked)
     {
         var spec = pod.Object("spec");
@@ -39,7 +41,7 @@ internal static class LogContainer
         throw ApiErrors.BadRequest(choice);
     }
 
-    /// <exception cref="ApiException">400: the container has not started, or there was none before it.</exception>
+    /// <exception cref="ApiException">400 if the container has not started or has no previous run.</exception>
     public static void RequireLog(JsonObject pod, string podName, string container, bool isPrevious)
     {
         var status = StatusOf(pod.Object("status"), container);
@@ -56,7 +58,7 @@ internal static class LogContainer
             return;
         }
 
-        // A pod that ended without a word about its containers may still have left a log; the agent knows.
+        // A terminated pod without container statuses can still have a log, so let the agent decide.
         if (pod.Object("status").Text("phase") is "Succeeded" or "Failed") return;
         var reason = state.Object("waiting").Text("reason") is { Length: > 0 } given ? given : "ContainerCreating";
         throw ApiErrors.BadRequest(reason is "ErrImagePull" or "ImagePullBackOff"

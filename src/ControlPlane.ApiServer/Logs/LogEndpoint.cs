@@ -10,7 +10,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Logs;
 
-/// <summary><c>pods/log</c>: passes a log on as it comes.</summary>
+/// <summary>Serves <c>pods/log</c> by streaming the log from the agent.</summary>
 internal sealed class LogEndpoint(AgentLogs logs, TimeProvider time)
 {
     private const string Base64Protocol = "base64.binary.k8s.io";
@@ -27,8 +27,8 @@ internal sealed class LogEndpoint(AgentLogs logs, TimeProvider time)
         await using var log = await logs.OpenAsync(key, request.Text("container"),
             (pod, container) => RequestOf(request, pod, key, container), cancellationToken);
         var chunks = log.Chunks.Reader;
-        // The first chunk or the refusal decides the status; a log that is followed and still empty must not keep its
-        // reader waiting for headers.
+        // The first chunk or error determines the status code. When following, wait only briefly, so that an empty log
+        // does not delay the headers.
         var more = chunks.WaitToReadAsync(cancellationToken).AsTask();
         if (isFollowed)
         {

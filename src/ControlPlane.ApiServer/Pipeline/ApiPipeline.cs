@@ -14,13 +14,16 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>Lists a kind that is not stored, as <see cref="ApiPipeline.ListAsync"/> does. Pages are not
-/// kept.</summary>
+/// <summary>
+/// Lists a resource that is not stored, like <see cref="ApiPipeline.ListAsync"/> but without pagination.
+/// </summary>
 internal delegate ValueTask<ListPage> ComputedList(ListRequest request, CancellationToken cancellationToken);
 
-/// <summary>The API without a transport: HTTP, the live hub and in-process clients all go through it. Callers are
-/// already authenticated and authorised. Every member throws <see cref="ApiException"/> for a refusal and
-/// <see cref="StoreUnavailableException"/> when the store cannot answer.</summary>
+/// <summary>
+/// The transport-independent API, used by HTTP, the hub and in-process clients. Callers are already authenticated and
+/// authorized. Members throw <see cref="ApiException"/> for a rejected request and
+/// <see cref="StoreUnavailableException"/> if the store is unavailable.
+/// </summary>
 internal sealed class ApiPipeline : IAsyncDisposable
 {
     private readonly ObjectReader _reader;
@@ -46,7 +49,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
 
     public RecentWriters Writers { get; } = new();
 
-    /// <summary>Kinds that are worked out when they are read, and not stored: their lists.</summary>
+    /// <summary>The list functions of resources that are computed on read instead of stored.</summary>
     public Dictionary<ResourceDescriptor, ComputedList> Computed { get; } = [];
 
     public ValueTask<ResourceObject> GetAsync(
@@ -60,8 +63,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
             ? list(request, cancellationToken)
             : _reader.ListAsync(request with { Selection = AsDefined(request.Selection) }, cancellationToken);
 
-    /// <param name="document">Gives a copy of what was sent, to be changed; called again when the write has to begin
-    /// again.</param>
+    /// <param name="document">Returns a mutable copy of the request body. Called again on each retry.</param>
     public Task<ResourceObject> CreateAsync(
         ResourceDescriptor resource,
         string? @namespace,
@@ -70,9 +72,9 @@ internal sealed class ApiPipeline : IAsyncDisposable
         CancellationToken cancellationToken) =>
         CreateAsync(new Creation(Context, resource, @namespace, null, document, request), cancellationToken);
 
-    /// <summary>Replaces an object, or one of its subresources.</summary>
-    /// <param name="document">Gives a copy of what was sent, as for a create.</param>
-    /// <param name="onCreate">Called when the object is absent and its kind is created by a PUT.</param>
+    /// <summary>Replaces an object or a subresource.</summary>
+    /// <param name="document">Returns a mutable copy of the request body, as for a create.</param>
+    /// <param name="onCreate">Called if the object does not exist and its kind allows create on update.</param>
     public async Task<ResourceObject> UpdateAsync(
         ResourceKey key,
         string? subresource,
@@ -88,7 +90,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
         catch (ApiException exception) when (
             exception.IsNotFound && subresource is null && KindTable.RulesOf(key.Resource).IsCreatedByPut)
         {
-            // A caller that names a resourceVersion means an object that was there.
+            // With a resourceVersion, the caller expects an existing object.
             if (document().Metadata().Text("resourceVersion").Length > 0) throw;
             onCreate?.Invoke();
             return await CreateAsync(
@@ -96,7 +98,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
         }
     }
 
-    /// <summary>Applies a patch to an object, or to one of its subresources.</summary>
+    /// <summary>Patches an object or a subresource.</summary>
     public Task<ResourceObject> PatchAsync(
         ResourceKey key,
         string? subresource,
@@ -106,9 +108,11 @@ internal sealed class ApiPipeline : IAsyncDisposable
         CancellationToken cancellationToken) =>
         UpdateAsync(Update.Of(Context, key, subresource, kind, patch, request), cancellationToken);
 
-    /// <summary>Changes an object by a function of what it is.</summary>
-    /// <param name="change">Gets the object as it is, resourceVersion included, and gives what it should be, as a
-    /// document of its own. Called again when another write came first.</param>
+    /// <summary>Updates an object with a function of its current state.</summary>
+    /// <param name="change">
+    /// Receives the current object, including its resourceVersion, and returns the desired one as a new document.
+    /// Called again after a conflict.
+    /// </param>
     public Task<ResourceObject> ChangeAsync(
         ResourceKey key,
         string? subresource,
@@ -125,8 +129,8 @@ internal sealed class ApiPipeline : IAsyncDisposable
         return deletion.Answer;
     }
 
-    /// <summary>Deletes a pod if its disruption budget allows it, and if it is not all of a service.</summary>
-    /// <exception cref="ApiException">429: it has to stay for now; the same request may succeed later.</exception>
+    /// <summary>Deletes a pod unless that violates its disruption budget or it is a workload's only replica.</summary>
+    /// <exception cref="ApiException">429 if the pod cannot be evicted now; a retry may succeed.</exception>
     public async Task EvictAsync(ResourceKey pod, DeleteRequest request, CancellationToken cancellationToken)
     {
         var eviction = new Eviction(Context, pod, request);
@@ -134,7 +138,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
         if (eviction.IsPostponed) throw ApiErrors.OnlyReplica(pod.Name);
     }
 
-    /// <summary>Deletes everything a list shows; objects that vanish in between are fine.</summary>
+    /// <summary>Deletes all listed objects, ignoring those that are deleted concurrently.</summary>
     /// <returns>The objects as they were listed.</returns>
     public async Task<ListPage> DeleteCollectionAsync(
         ListRequest list, DeleteRequest request, CancellationToken cancellationToken)
@@ -150,7 +154,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
             }
             catch (ApiException exception) when (exception.IsNotFound)
             {
-                // Another caller was faster; it is gone all the same.
+                // Deleted concurrently.
                 continue;
             }
         }
@@ -162,8 +166,8 @@ internal sealed class ApiPipeline : IAsyncDisposable
     public Task BindAsync(PodBinding binding, bool dryRun, CancellationToken cancellationToken) =>
         Context.CarryOutAsync(new Binding(Context, binding, dryRun), cancellationToken);
 
-    /// <summary>Binds pods to nodes, all in one log entry.</summary>
-    /// <returns>One element a binding, in order. Null: the pod is bound.</returns>
+    /// <summary>Binds pods to nodes in a single log entry.</summary>
+    /// <returns>The error of each binding, in order, or null where it succeeded.</returns>
     public async Task<IReadOnlyList<ApiStatus?>> BindAsync(
         IReadOnlyList<PodBinding> bindings, CancellationToken cancellationToken)
     {
@@ -172,9 +176,11 @@ internal sealed class ApiPipeline : IAsyncDisposable
         return [.. writes.Select(write => write.Refusal?.Status)];
     }
 
-    /// <summary>A cursor over the changes of a kind after a revision. The caller disposes it.</summary>
-    /// <remarks>A client may be ahead of this server, but never of a majority. If it is, its revision is of another
-    /// history (of before a restore, of another cluster), and the cursor's first read tells it to list again.</remarks>
+    /// <summary>Opens a cursor over a resource's changes after a revision. The caller must dispose it.</summary>
+    /// <remarks>
+    /// A client can be ahead of this server but never ahead of a quorum. If it is, its revision comes from another
+    /// cluster or predates a restore, and the cursor's first read fails so that it lists again.
+    /// </remarks>
     public async ValueTask<WatchCursor> WatchAsync(
         Selection selection, long afterRevision, CancellationToken cancellationToken)
     {
@@ -185,7 +191,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
 
     public ValueTask DisposeAsync() => Feeds.DisposeAsync();
 
-    // A custom kind as it is defined now, which a caller that keeps its descriptor may not know.
+    // Resolves the current descriptor of a custom resource, since the caller's may be stale.
     private ResourceDescriptor AsDefined(ResourceDescriptor resource) =>
         resource.Custom is null ? resource : Context.Kinds.Find(resource, Context.Store.Latest).Resource;
 
@@ -215,9 +221,9 @@ internal sealed class ApiPipeline : IAsyncDisposable
         return await RecountAsync(update.Updated, update.Request, update.IsReport, cancellationToken);
     }
 
-    // A quota is counted from one view, and objects may come and go until it is stored. From then on every write
-    // charges it, so a second look is exact. When the first was too, nothing is written. A client that writes the
-    // status gets back what it wrote, as on Kubernetes, and the recount then corrects it.
+    // A quota's initial usage is counted from one view, and objects can change before it commits. After that every
+    // write charges it, so a second count is exact; it writes nothing if the first was. As on Kubernetes, a client that
+    // writes the status gets back what it wrote, and the recount then corrects it.
     private async Task<ResourceObject> RecountAsync(
         ResourceObject written, WriteRequest request, bool isStatus, CancellationToken cancellationToken)
     {

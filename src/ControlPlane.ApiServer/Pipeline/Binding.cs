@@ -14,11 +14,12 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>Binds a pod to a node. A whole round of the scheduler goes into one log entry, each pod under its own
-/// condition.</summary>
+/// <summary>
+/// Binds a pod to a node. A scheduling round commits as one log entry, with a separate comparison for each pod.
+/// </summary>
 internal sealed class Binding(PipelineContext context, PodBinding binding, bool isDryRun) : Write([])
 {
-    // JSON escapes none of them.
+    // None of these needs escaping in JSON.
     private static readonly SearchValues<char> NameCharacters =
         SearchValues.Create("abcdefghijklmnopqrstuvwxyz0123456789-.");
 
@@ -77,8 +78,10 @@ internal sealed class Binding(PipelineContext context, PodBinding binding, bool 
         return isDryRun ? null : Transaction.PutIf(record.Key, record.Modified, stored).With(claims);
     }
 
-    /// <summary>The same bytes without a parse, for the usual pod: it only gains a node and a condition.</summary>
-    /// <returns>Null for any other pod, and where the binding may have to be refused.</returns>
+    /// <summary>
+    /// The fast path: inserts the node name and the condition into the stored bytes without parsing them.
+    /// </summary>
+    /// <returns>Null if the pod needs the general path or the binding might be rejected.</returns>
     private byte[]? Splice(ReadOnlySpan<byte> pod)
     {
         var isPlain = binding is { Annotations: null, NodeName.Length: > 0 }
@@ -96,7 +99,7 @@ internal sealed class Binding(PipelineContext context, PodBinding binding, bool 
         var node = $",\"nodeName\":\"{binding.NodeName}\"";
         var condition = ""","conditions":[{"type":"PodScheduled","status":"True","lastProbeTime":null,"""
             + $"\"lastTransitionTime\":\"{Timestamps.Format(context.Now)}\"}}]";
-        // Both texts are ASCII.
+        // Both strings are ASCII.
         var bound = new byte[pod.Length + node.Length + condition.Length];
         pod[..inSpec].CopyTo(bound);
         Encoding.ASCII.GetBytes(node, bound.AsSpan(inSpec));

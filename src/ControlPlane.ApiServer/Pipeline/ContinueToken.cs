@@ -5,10 +5,12 @@ using ControlPlane.Api.Errors;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>The start of the next page of a list: base64url of
-/// <c>{"v":"meta.k8s.io/v1","rv":439,"start":"/l02\u0000"}</c>, where <c>start</c> is the first key of the page behind
-/// the list's prefix. Pinned to one revision, so pages never overlap or miss.</summary>
-/// <param name="Start">With a leading slash.</param>
+/// <summary>
+/// The position of the next page of a list, encoded as base64url of
+/// <c>{"v":"meta.k8s.io/v1","rv":439,"start":"/l02\u0000"}</c>. <c>start</c> is the page's first key, relative to the
+/// list's prefix. All pages use one revision, so they have no gaps or duplicates.
+/// </summary>
+/// <param name="Start">Has a leading slash.</param>
 internal readonly record struct ContinueToken(long Revision, string Start)
 {
     public string Encode()
@@ -18,7 +20,7 @@ internal readonly record struct ContinueToken(long Revision, string Start)
         return Base64Url.EncodeToString(Encoding.UTF8.GetBytes(json));
     }
 
-    /// <exception cref="ApiException">400: not a token of ours.</exception>
+    /// <exception cref="ApiException">400 for an invalid token.</exception>
     public static ContinueToken Decode(string text)
     {
         try

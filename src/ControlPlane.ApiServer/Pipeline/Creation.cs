@@ -11,9 +11,11 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>Creates an object: "put if absent, in a namespace that is still as admitted".</summary>
-/// <param name="name">The name that the request is about. Null: the document says it.</param>
-/// <param name="document">Gives a fresh copy of what was sent, once an attempt.</param>
+/// <summary>
+/// Creates an object, on the condition that its key is absent and its namespace is unchanged since admission.
+/// </summary>
+/// <param name="name">The name in the request path, or null to use the document's.</param>
+/// <param name="document">Returns a new copy of the request body for each attempt.</param>
 internal sealed class Creation(
     PipelineContext context,
     ResourceDescriptor resource,
@@ -24,14 +26,14 @@ internal sealed class Creation(
 {
     private ResourceObject? _answer;
 
-    /// <summary>The object as it was created, or would be.</summary>
+    /// <summary>The created object, or the result of a dry run.</summary>
     public ResourceObject Created => _answer!.At(Revision);
 
     public WriteRequest Request => request;
 
     public override ApiException Overtaken() => ApiErrors.TooManyRequests(
         $"{resource.QualifiedName} \"{_answer!.Name}\" was not created: its namespace"
-            + " changes all the time; try again", 1);
+            + " is being modified concurrently; try again", 1);
 
     protected override Transaction? Prepare(StoreView view)
     {
@@ -46,7 +48,7 @@ internal sealed class Creation(
             : null;
         var charges = QuotaAdmission.Charge(context.Values, view, resource, @namespace, null, draft.Document);
         Turn = draft.Condition is not null ? ServiceAdmission.Turn : charges.Count > 0 ? @namespace : null;
-        // A create that has not seen the new quota must begin again.
+        // Touch the namespace, so that concurrent creates that did not see the new quota are retried.
         if (KindTable.RulesOf(resource).CountsItsNamespace)
         {
             charges = [.. charges, Replacement.Touching(draft.Home!)];
@@ -56,8 +58,7 @@ internal sealed class Creation(
         return request.DryRun ? null : PutIfAbsent(key, stored, draft, owner).With(charges);
     }
 
-    // The kind as it is defined now. The definition is compared when the object is stored: otherwise one could slip in
-    // while the kind is deleted.
+    // Resolves the current CRD. The commit compares it, so that no object is created while the CRD is being deleted.
     private Record Define(StoreView view)
     {
         (resource, var definition, var isTerminating) = context.Kinds.Find(resource, view);
@@ -67,8 +68,7 @@ internal sealed class Creation(
             : definition;
     }
 
-    // The namespace is compared too: otherwise an object could slip in while its namespace is deleted, and stay for
-    // ever.
+    // Compare the namespace too. Otherwise an object created during its deletion would be orphaned.
     private static Transaction PutIfAbsent(byte[] key, byte[] stored, Draft draft, Compare? owner)
     {
         var compares = ImmutableArray.CreateBuilder<Compare>(3);

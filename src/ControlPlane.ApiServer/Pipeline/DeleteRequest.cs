@@ -2,11 +2,11 @@ using ControlPlane.Api.Clients;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>The options of a deletion (<c>DeleteOptions</c>).</summary>
-/// <param name="Propagation">Null: the kind's default.</param>
-/// <param name="GracePeriodSeconds">Null: the object's own.</param>
-/// <param name="Uid">Precondition, or null.</param>
-/// <param name="ResourceVersion">Precondition, or null.</param>
+/// <summary>The options of a delete (<c>DeleteOptions</c>).</summary>
+/// <param name="Propagation">Null for the kind's default.</param>
+/// <param name="GracePeriodSeconds">Null for the object's default.</param>
+/// <param name="Uid">An optional precondition.</param>
+/// <param name="ResourceVersion">An optional precondition.</param>
 public sealed record DeleteRequest(
     DeletePropagation? Propagation,
     long? GracePeriodSeconds,

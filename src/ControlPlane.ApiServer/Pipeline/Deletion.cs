@@ -14,12 +14,13 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <param name="Object">As it was deleted, or as it waits.</param>
-/// <param name="IsGone">False while finalizers or grace hold it.</param>
+/// <param name="Object">The deleted or terminating object.</param>
+/// <param name="IsGone">False if finalizers or a grace period delay its removal.</param>
 internal readonly record struct DeleteAnswer(ResourceObject Object, bool IsGone);
 
-/// <summary>Deletes an object: at once when nothing holds it, else by a deletionTimestamp that others act on
-/// (finalizers, a pod's grace).</summary>
+/// <summary>
+/// Deletes an object, or sets its deletionTimestamp if finalizers or a grace period delay its removal.
+/// </summary>
 internal class Deletion(
     PipelineContext context, ResourceKey key, DeleteRequest request) : Write(request.Warnings)
 {
@@ -47,7 +48,7 @@ internal class Deletion(
         }
     }
 
-    /// <summary>Whether an object is being deleted and nothing holds it back: no finalizer and no grace.</summary>
+    /// <summary>Returns whether an object is terminating and has no finalizers or grace period left.</summary>
     public static bool IsGone(JsonObject document, ResourceDescriptor resource)
     {
         var metadata = document.Metadata();
@@ -82,12 +83,12 @@ internal class Deletion(
             : Transaction.PutIf(_record.Key, _record.Modified, stored);
     }
 
-    /// <summary>Judges the object before it is marked as being deleted; may change it.</summary>
-    /// <returns>False: it stays for now, with the changes.</returns>
-    /// <exception cref="ApiException">It may not be deleted now.</exception>
+    /// <summary>Admits the delete before the object is marked as terminating. May modify the document.</summary>
+    /// <returns>False to store the changes without deleting the object.</returns>
+    /// <exception cref="ApiException">The delete is rejected.</exception>
     protected virtual bool Admit(StoreView view, Record record, JsonObject document) => true;
 
-    // Stands for an object whose value is damaged: deleting is the way to be rid of it.
+    // A placeholder for a corrupt value, so that the object can still be deleted.
     private JsonObject Nameless()
     {
         var metadata = new JsonObject { ["name"] = key.Name };
@@ -117,7 +118,7 @@ internal class Deletion(
                 + " been modified");
     }
 
-    // Writes into the document that it is being deleted; true when nothing holds it back.
+    // Marks the document as terminating. Returns true if it can be removed now.
     private bool Mark()
     {
         var metadata = _document.Metadata();
@@ -132,7 +133,7 @@ internal class Deletion(
         }
         else if (metadata.Number("deletionGracePeriodSeconds") is { } former && grace < former)
         {
-            // A shorter grace is taken, a longer one is not: the time of death only comes nearer.
+            // The grace period can be shortened but not extended.
             metadata.TryGetTime(out var marked, "deletionTimestamp");
             metadata["deletionTimestamp"] = Timestamps.Format(Saturating.Add(
                 marked, Saturating.Seconds(grace - former)));
@@ -145,7 +146,7 @@ internal class Deletion(
     private void SetPropagationFinalizers(JsonObject metadata)
     {
         var finalizers = metadata.Texts("finalizers");
-        // A caller that says nothing leaves an earlier choice as it is.
+        // Without an explicit policy, keep the one from an earlier delete.
         if (request.Propagation is null && (finalizers.Contains(ForegroundFinalizer)
             || finalizers.Contains(OrphanFinalizer)))
         {

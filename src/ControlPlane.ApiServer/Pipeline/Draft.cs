@@ -5,8 +5,8 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>A document on its way into the store, and what <see cref="WriteSteps"/> need to know about it.</summary>
-/// <param name="document">Changed by the steps.</param>
+/// <summary>A document being written, with the context that <see cref="WriteSteps"/> need.</summary>
+/// <param name="document">Modified by the steps.</param>
 internal sealed class Draft(ResourceDescriptor resource, JsonObject document, WriteRequest request)
 {
     public ResourceDescriptor Resource => resource;
@@ -15,29 +15,29 @@ internal sealed class Draft(ResourceDescriptor resource, JsonObject document, Wr
 
     public WriteRequest Request => request;
 
-    /// <summary>The namespace that the request is about. Null for a cluster-scoped kind.</summary>
+    /// <summary>The request's namespace, or null for a cluster-scoped kind.</summary>
     public string? Namespace { get; init; }
 
-    /// <summary>The name that the request is about. Null: the document says it.</summary>
+    /// <summary>The name in the request path, or null to use the document's.</summary>
     public string? Name { get; init; }
 
-    /// <summary>The stored document, resourceVersion included. Null: the object is created.</summary>
+    /// <summary>The stored document, including its resourceVersion, or null on create.</summary>
     public JsonObject? Existing { get; init; }
 
-    /// <summary>The subresource that is written. Null: the object itself.</summary>
+    /// <summary>The subresource being written, or null for the object itself.</summary>
     public string? Subresource { get; init; }
 
-    /// <summary>The patch that made the document out of <see cref="Existing"/>. Null: the document was sent
-    /// whole.</summary>
+    /// <summary>
+    /// The patch that produced the document from <see cref="Existing"/>, or null if the whole document was sent.
+    /// </summary>
     public JsonNode? Patch { get; init; }
 
-    /// <summary>The spec is left out, and the stored one stays: a patch of the status.</summary>
+    /// <summary>True for a status patch: the spec is omitted and the stored one is kept.</summary>
     public bool IsWithoutSpec { get; init; }
 
-    /// <summary>The namespace object that a new object was admitted to. Null: an existing object, or a cluster-scoped
-    /// kind.</summary>
+    /// <summary>The namespace that a new object was admitted to. Null for updates and cluster-scoped kinds.</summary>
     public Record? Home { get; set; }
 
-    /// <summary>A comparison that must hold too when the document is stored. Null: none.</summary>
+    /// <summary>An additional comparison that must hold at commit, or null.</summary>
     public Compare? Condition { get; set; }
 }

@@ -11,36 +11,38 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>Deletes a pod if its disruption budget allows it, and if it is not all of a service. The pod and the budget
-/// change in one revision, so that two evictions at once cannot both use the last one that is allowed.</summary>
+/// <summary>
+/// Deletes a pod unless that violates its disruption budget or it is a workload's only replica. The pod and the budget
+/// change in one revision, so concurrent evictions cannot both use the last allowed disruption.
+/// </summary>
 internal sealed class Eviction(
     PipelineContext context, ResourceKey key, DeleteRequest request) : Deletion(context, key, request)
 {
-    // A budget with more evictions than this under way waits for its controller; the map must fit the object.
+    // Bounds the size of status.disruptedPods. Further evictions wait for the disruption controller.
     private const int DisruptedPodsMax = 2000;
 
     private Replacement? _budget;
 
-    /// <summary>Whether the pod stays until its replacement runs, and the wish to evict it is noted.</summary>
+    /// <summary>Whether the eviction was recorded but postponed until a replacement is running.</summary>
     public bool IsPostponed { get; private set; }
 
-    // kubectl drain tries again after a 429 and gives up after a conflict.
+    // kubectl drain retries after 429 but gives up after 409.
     public override ApiException Overtaken() => ApiErrors.TooManyRequests(
-        $"pod {Key.Name} was not evicted: its disruption budget changes all the time; try again", 1);
+        $"pod {Key.Name} was not evicted: its disruption budget is being modified concurrently; try again", 1);
 
     protected override Transaction? Prepare(StoreView view)
     {
         (_budget, IsPostponed) = (null, false);
         var deletion = base.Prepare(view);
         if (_budget is not { } budget) return deletion;
-        // Evictions under one budget would overtake each other.
+        // Serialize evictions that share a budget, since they would conflict.
         Turn ??= Key.Namespace;
         return deletion?.With([budget]);
     }
 
     protected override bool Admit(StoreView view, Record record, JsonObject pod)
     {
-        // A pod that has ended, has not begun, or is being deleted already is no loss.
+        // Evicting a terminated, pending or terminating pod is not a disruption.
         if (pod.Metadata()["deletionTimestamp"] is not null) return true;
         var phase = pod.Object("status").Text("phase");
         if (phase is "Succeeded" or "Failed" or "Pending" or "") return true;
@@ -72,7 +74,7 @@ internal sealed class Eviction(
         return true;
     }
 
-    // Whether a replacement has to be started first.
+    // Returns whether a replacement must start first.
     private bool IsForReplacement(StoreView view, Pod pod)
     {
         var only = new OnlyReplica(Context, view);
@@ -91,7 +93,8 @@ internal sealed class Eviction(
         return covering.Count == 0 ? null : covering[0];
     }
 
-    // A pod that is not ready serves no requests: it may go when the budget says so, or when enough others are healthy.
+    // An unready pod serves no traffic. It can be evicted if the budget's policy allows it or enough other pods are
+    // healthy.
     private static bool IsExempt(PodDisruptionBudget budget, JsonObject pod)
     {
         var conditions = pod.Object("status")?["conditions"] as JsonArray ?? [];
@@ -123,7 +126,8 @@ internal sealed class Eviction(
         left["disruptionsAllowed"] = status.DisruptionsAllowed - 1;
         if (left["disruptedPods"] is not JsonObject disrupted) left["disruptedPods"] = disrupted = [];
 
-        // Always later than the pod's creation, whatever the clocks say: so the controller tells it from a namesake.
+        // Always later than the pod's creation, even with clock skew, so that the controller can distinguish it from a
+        // newer pod with the same name.
         _ = Timestamps.TryParse(pod.Metadata().Text("creationTimestamp"), out var created);
         disrupted[Key.Name] = created.AddSeconds(1) > Context.Now ? Timestamps.Format(created.AddSeconds(1)) : now;
         if (status.DisruptionsAllowed == 1)

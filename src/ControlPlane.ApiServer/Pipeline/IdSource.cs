@@ -2,20 +2,22 @@ using System.Security.Cryptography;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>Fresh ids and name suffixes: the pipeline's only chance. Tests give their own.</summary>
+/// <summary>
+/// Generates UIDs and <c>generateName</c> suffixes. The pipeline's only source of randomness; tests override it.
+/// </summary>
 public class IdSource
 {
-    // Without vowels and look-alikes, as Kubernetes does, so that no suffix is a word.
+    // Kubernetes' alphabet. It has no vowels or look-alike characters, so suffixes never form words.
     private const string SuffixAlphabet = "bcdfghjklmnpqrstvwxz2456789";
 
     private const int UidSize = 16;
 
-    // Random bytes for many uids: each call to the system for them costs more than the rest of a uid.
+    // Buffers random bytes, because the system call costs more than the rest of generating a UID.
     private readonly byte[] _random = new byte[256 * UidSize];
     private readonly Lock _lock = new();
     private int _unusedLength;
 
-    /// <summary>A uid, lower case with dashes: a random UUID (RFC 9562, version 4).</summary>
+    /// <summary>Returns a random UUID (RFC 9562, version 4) in lower case with dashes.</summary>
     public virtual string NewUid()
     {
         lock (_lock)
@@ -27,12 +29,12 @@ public class IdSource
             }
 
             var uid = _random.AsSpan(_unusedLength -= UidSize, UidSize);
-            // The bits of version and variant.
+            // Set the version and variant bits.
             (uid[6], uid[8]) = ((byte)((uid[6] & 0x0F) | 0x40), (byte)((uid[8] & 0x3F) | 0x80));
             return new Guid(uid, bigEndian: true).ToString();
         }
     }
 
-    /// <summary>Five characters to put behind <c>generateName</c>.</summary>
+    /// <summary>Returns five random characters to append to <c>generateName</c>.</summary>
     public virtual string NewNameSuffix() => RandomNumberGenerator.GetString(SuffixAlphabet, 5);
 }

@@ -2,9 +2,9 @@ using ControlPlane.Store;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>The answer to a list: records as they are stored, all of one revision.</summary>
-/// <param name="Continue">Token for the next page; null on the last.</param>
-/// <param name="RemainingCount">The number of objects that follow. Null: a selector makes it unknown.</param>
-/// <param name="DamagedCount">Values that are no objects and are left out; the log names their keys.</param>
+/// <summary>A page of a list: stored records, all at one revision.</summary>
+/// <param name="Continue">The token for the next page, or null on the last.</param>
+/// <param name="RemainingCount">The number of remaining objects, or null if a selector makes it unknown.</param>
+/// <param name="DamagedCount">The number of corrupt values that were skipped. Their keys are logged.</param>
 internal sealed record ListPage(
     IReadOnlyList<Record> Records, long Revision, string? Continue, long? RemainingCount, int DamagedCount = 0);

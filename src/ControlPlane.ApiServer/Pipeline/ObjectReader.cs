@@ -7,13 +7,13 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>Reads: one object, and lists at one revision.</summary>
+/// <summary>Serves gets and lists.</summary>
 internal sealed class ObjectReader(PipelineContext context)
 {
-    // A read may wait this long for a revision that this server has not seen yet.
+    // The time a read waits for a revision that this server has not applied yet.
     private static readonly TimeSpan FutureRevisionPatience = TimeSpan.FromSeconds(3);
 
-    /// <exception cref="ApiException">404.</exception>
+    /// <exception cref="ApiException">404 if the object does not exist.</exception>
     public async ValueTask<ResourceObject> GetAsync(
         ResourceKey key, Freshness freshness, CancellationToken cancellationToken)
     {
@@ -22,8 +22,9 @@ internal sealed class ObjectReader(PipelineContext context)
         return StoredObjects.ToObject(key.Resource, record);
     }
 
-    /// <exception cref="ApiException">410 for a page or revision that history no longer reaches, 504 for a revision
-    /// that does not come.</exception>
+    /// <exception cref="ApiException">
+    /// 410 if the revision is compacted, 504 if a future revision does not arrive in time.
+    /// </exception>
     public async ValueTask<ListPage> ListAsync(ListRequest request, CancellationToken cancellationToken)
     {
         var selection = request.Selection;
@@ -52,7 +53,7 @@ internal sealed class ObjectReader(PipelineContext context)
         return List(view, request, prefix, start);
     }
 
-    /// <summary>A state of the store that is fresh enough.</summary>
+    /// <summary>Returns a view of the store with the requested consistency.</summary>
     public async ValueTask<StoreView> ViewAsync(
         Freshness freshness, CancellationToken cancellationToken, bool isPage = false)
     {
@@ -90,7 +91,7 @@ internal sealed class ObjectReader(PipelineContext context)
             if (!selection.Matches(record)) continue;
             if (records.Count == countMax)
             {
-                // One more was found, so there is a next page; it starts right behind the last key given out.
+                // There is another match, so there is a next page. It starts just after the last returned key.
                 var last = records[^1].Key;
                 var next = Encoding.UTF8.GetString(last.Span[prefix.Length..]) + '\0';
                 long? remaining = selection.IsEverything ? view.Count(record.Key, end) : null;

@@ -9,28 +9,29 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>Finds the pods that are all of a service, and whose work another pod can take over first (ADR
-/// 0031).</summary>
+/// <summary>
+/// Detects pods that are a workload's only replica and can be replaced before they are evicted (ADR 31).
+/// </summary>
 internal sealed class OnlyReplica(PipelineContext context, StoreView view)
 {
-    /// <summary>Whether the eviction of a pod would interrupt a service, and a replacement can prevent it.</summary>
+    /// <summary>Returns whether evicting the pod would cause an outage that a replacement can prevent.</summary>
     public bool Is(Pod pod)
     {
-        // Data binds the replacement to the node that the pod is to leave.
+        // A claim would pin the replacement to the node being drained.
         if (!pod.IsReady || pod.Spec.Volumes.Any(volume => volume.PersistentVolumeClaim is not null)) return false;
         if (Owner<ReplicationController>(pod) is { } controller) return (controller.Spec.Replicas ?? 1) == 1;
         return Owner<ReplicaSet>(pod) is { Replicas: 1 } set && (Owner<Deployment>(set) is not { } deployment
             || MayHaveOneMore(deployment.Spec.Strategy));
     }
 
-    /// <summary>Whether the pod's replacement is there and finds no room.</summary>
+    /// <summary>Returns whether the pod has a replacement that is unschedulable.</summary>
     public bool HasHomelessReplacement(Pod pod) =>
         pod.Metadata.ControllerRef is { } owner && context.Values.All<Pod>(view, pod.Metadata.Namespace).Any(other =>
             other.Object.Metadata.ControllerRef?.Uid == owner.Uid && other.Object.IsAlive
             && string.IsNullOrEmpty(other.Object.Status.NominatedNodeName)
             && other.Object.Status.Conditions.Find("PodScheduled") is { IsTrue: false, Reason: "Unschedulable" });
 
-    // Some programs must never run twice. Their rollouts say so.
+    // A Recreate strategy or maxSurge 0 means that the workload must never run twice.
     private static bool MayHaveOneMore(DeploymentStrategy strategy) =>
         !strategy.IsRecreate && strategy.RollingUpdate?.MaxSurge?.CountOf(1, roundsUp: true) != 0;
 

@@ -7,13 +7,16 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>The precondition of a create that rests on what the status of the object's controller says, such as how
-/// many pods of a Job have succeeded.</summary>
+/// <summary>
+/// The precondition for a create that depends on the status of its controlling owner, such as the number of succeeded
+/// pods of a Job.
+/// </summary>
 internal static class OwnerPrecondition
 {
-    /// <summary>What must hold when the object is stored: its controller has this resourceVersion.</summary>
-    /// <exception cref="ApiException">409 when the controller has another version already, or is gone; 400 when the
-    /// object names none.</exception>
+    /// <summary>Returns the comparison that requires the owner to have this resourceVersion at commit.</summary>
+    /// <exception cref="ApiException">
+    /// 409 if the owner has changed or is deleted; 400 if the object has no controller.
+    /// </exception>
     public static Compare Of(PipelineContext context, StoreView view, Draft draft, long version)
     {
         var name = draft.Document.Metadata().Text("name");
@@ -37,7 +40,7 @@ internal static class OwnerPrecondition
             throw ApiErrors.Conflict(
                 draft.Resource, name,
                 $"its controller, {resource.QualifiedName} \"{owner.Text("name")}\", has changed since version"
-                    + $" {version}; read it again and decide anew");
+                    + $" {version}; read it again and retry");
         }
 
         throw ApiErrors.BadRequest($"ownerVersion is given, and {draft.Resource.QualifiedName} \"{name}\" names no"

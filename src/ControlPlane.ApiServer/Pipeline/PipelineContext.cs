@@ -10,8 +10,7 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>Everything that the steps of the pipeline read: the store, the kinds, and chance and time as
-/// inputs.</summary>
+/// <summary>The pipeline's dependencies: the store, the served kinds, randomness and time.</summary>
 internal sealed record PipelineContext(
     IReplicatedStore Store,
     ServedKinds Kinds,
@@ -20,14 +19,13 @@ internal sealed record PipelineContext(
     ValueCheck Values,
     NodeLossTimes NodeLoss)
 {
-    /// <summary>Collects the writes of Leases, which nodes and leaders renew all the time, so that they share log
-    /// entries.</summary>
+    /// <summary>Batches Lease renewals, which nodes and leaders send constantly, into shared log entries.</summary>
     public RenewalWindow Renewals { get; } = new(Store, Time);
 
-    /// <summary>Orders the writes that change the same quotas.</summary>
+    /// <summary>Serializes writes that update the same quotas.</summary>
     public Turns Turns { get; } = new();
 
-    /// <summary>The clock in whole seconds, as timestamps of objects are.</summary>
+    /// <summary>The current time, truncated to whole seconds like object timestamps.</summary>
     public DateTimeOffset Now
     {
         get
@@ -37,12 +35,12 @@ internal sealed record PipelineContext(
         }
     }
 
-    /// <summary>The record of an object in a view; null when there is none, or a value that is no object.</summary>
+    /// <summary>Returns an object's record, or null if it is missing or corrupt.</summary>
     public Record? Find(StoreView view, ResourceKey key) =>
         view.Get(ObjectKeys.Of(key)) is { } record ? Values.Check(key.Resource, record) : null;
 
-    /// <summary>The record of an object that must be there.</summary>
-    /// <exception cref="ApiException">404 when there is none; 500 when the value of its key is no object.</exception>
+    /// <summary>Returns the record of an object that must exist.</summary>
+    /// <exception cref="ApiException">404 if it is missing; 500 if it is corrupt.</exception>
     public Record Require(StoreView view, ResourceKey key)
     {
         if (Find(view, key) is { } record) return record;

@@ -13,8 +13,8 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>A patch of a pod's status that shares a log entry with others. It is checked like any patch.</summary>
-/// <param name="patch">An object without repeated keys.</param>
+/// <summary>A pod status patch that is committed in a batch. It is validated like any other patch.</summary>
+/// <param name="patch">A JSON object without duplicate keys.</param>
 internal sealed class PodReport(PipelineContext context, ResourceKey pod, JsonElement patch, Caller caller) : Write([])
 {
     public override ApiException Overtaken() => ApiErrors.StaleConflict(pod.Resource, pod.Name);
@@ -35,13 +35,16 @@ internal sealed class PodReport(PipelineContext context, ResourceKey pod, JsonEl
         var update = Update.Of(context, pod, "status", PatchKind.StrategicMerge, document, request);
         var command = update.Judge(view);
 
-        // The end of a pod changes the quotas of its namespace. Such writes take turns, and so must go alone.
+        // A pod that terminates changes its namespace's quota usage. That write needs the lock, so the agent must
+        // resend it separately.
         Refusal = update.Turn is null ? update.Refusal : Overtaken();
         return Refusal is null ? command : null;
     }
 
-    /// <summary>The same bytes without a document, for the usual report: the pod's uid and a plain status.</summary>
-    /// <returns>Null for any other, for a pod that ends or is being deleted, and where it may be refused.</returns>
+    /// <summary>The fast path: merges a patch of only the UID and a plain status into the stored bytes.</summary>
+    /// <returns>
+    /// Null for other patches, for terminated or terminating pods, and if the patch might be rejected.
+    /// </returns>
     private byte[]? Splice(ReadOnlyMemory<byte> stored)
     {
         var isPlain = patch.GetPropertyCount() == 2

@@ -4,34 +4,35 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>Hands commands to the log and turns what became of them into answers.</summary>
+/// <summary>Proposes commands to the replicated log and maps their outcomes to API errors.</summary>
 internal static class Proposals
 {
-    // An election takes well under a second; a client should not see one. Longer than this, it is better served by a
-    // clear refusal.
+    // An election takes well under a second and should be invisible to clients. After this long, an error is more
+    // useful than waiting.
     private static readonly TimeSpan LeaderPatience = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>Completes when the command is durable on a majority and applied here.</summary>
-    /// <exception cref="ApiException">507 when the store is full, 503 when there is no leader, 429 when the log is
-    /// full, 504 when the outcome is unknown.</exception>
+    /// <summary>Completes when the command is committed and applied on this server.</summary>
+    /// <exception cref="ApiException">
+    /// 507 if the store is full, 503 if there is no leader, 429 if the log is full, 504 if the outcome is unknown.
+    /// </exception>
     public static Task<T> ProposeAsync<T>(
         this PipelineContext context, Command command, CancellationToken cancellationToken) where T : Result =>
         context.ProposeAsync<T>(() => context.Store.ProposeAsync(command, cancellationToken), cancellationToken);
 
-    /// <summary>The same for a change of a Lease, which shares a log entry with others.</summary>
+    /// <summary>Proposes a Lease renewal, which is batched with others.</summary>
     public static Task<TransactionResult> ProposeRenewalAsync(
         this PipelineContext context, Transaction renewal, CancellationToken cancellationToken) =>
         context.ProposeAsync<TransactionResult>(
             () => context.Renewals.ProposeAsync(renewal, cancellationToken), cancellationToken);
 
-    /// <summary>The answer to a client when the store refuses a command.</summary>
+    /// <summary>Maps a rejection by the store to an API error.</summary>
     public static ApiException ErrorFor(RefusedResult refused) => refused.Refusal switch
     {
         Refusal.NoSpace =>
             ApiErrors.InsufficientStorage($"the write was not carried out, the store is full: {refused.Reason}"),
         Refusal.Corrupt => ApiErrors.ServiceUnavailable($"the write was not carried out: {refused.Reason}"),
-        _ => ApiErrors.Internal($"the store refused the write: {refused.Reason}"),
+        _ => ApiErrors.Internal($"the store rejected the write: {refused.Reason}"),
     };
 
     private static async Task<T> ProposeAsync<T>(
@@ -49,11 +50,11 @@ internal static class Proposals
                 case ProposalOutcome.Committed { Result: RefusedResult refused }:
                     throw ErrorFor(refused);
                 case ProposalOutcome.NotLeader when context.Time.GetElapsedTime(started) < LeaderPatience:
-                    // It never entered the log, so proposing again is safe.
+                    // The command never entered the log, so it is safe to retry.
                     await Task.Delay(RetryDelay, context.Time, cancellationToken);
                     break;
                 case ProposalOutcome.NotLeader:
-                    throw ApiErrors.ServiceUnavailable("no server leads the cluster at the moment; the write was not"
+                    throw ApiErrors.ServiceUnavailable("the cluster has no leader; the write was not"
                         + " carried out; try again");
                 case ProposalOutcome.Rejected rejected:
                     throw ApiErrors.TooManyRequests($"the write was not carried out: {rejected.Reason}", 1);

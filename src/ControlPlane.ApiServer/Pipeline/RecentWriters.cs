@@ -1,12 +1,14 @@
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>The callers of the last changes that went through this server. Kept in memory, for people who ask why an
-/// object is as it is; no audit log.</summary>
+/// <summary>
+/// Records who made the most recent writes through this server, for the dashboard's change history. It is in memory
+/// only and is not an audit log.
+/// </summary>
 internal sealed class RecentWriters
 {
     private const int CountMax = 4096;
 
-    // Kubernetes allows no longer field managers.
+    // Kubernetes' length limit for field managers.
     private const int ToolLengthMax = 128;
 
     private readonly Queue<(long Revision, string Caller, string? Tool)> _writes = [];
@@ -21,7 +23,7 @@ internal sealed class RecentWriters
         }
     }
 
-    /// <returns>Such as <c>admin (kubectl-edit)</c>. Null: not known here.</returns>
+    /// <returns>For example <c>admin (kubectl-edit)</c>, or null if unknown.</returns>
     public string? Find(long revision)
     {
         lock (_writes)

@@ -2,6 +2,6 @@ using System.Text.Json.Serialization;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>Source-generated serialisation of the few plain types this project writes itself.</summary>
+/// <summary>Source-generated JSON serialization for the few primitive types that this project writes.</summary>
 [JsonSerializable(typeof(string))]
 internal sealed partial class SmallJson : JsonSerializerContext;

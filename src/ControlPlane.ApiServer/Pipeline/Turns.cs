@@ -2,14 +2,14 @@ using System.Collections.Concurrent;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>Lets writes of the same name go one after another. Safe from any thread.</summary>
+/// <summary>An asynchronous lock per key. Thread-safe.</summary>
 internal sealed class Turns
 {
-    // One a namespace with quotas; it stays, and is small.
+    // One entry per namespace with quotas. Entries are small and never removed.
     private readonly ConcurrentDictionary<string, SemaphoreSlim> _gates = new(StringComparer.Ordinal);
 
-    /// <summary>Completes when it is this caller's turn.</summary>
-    /// <returns>Released by the caller when its write is done.</returns>
+    /// <summary>Acquires the lock for a key.</summary>
+    /// <returns>The semaphore, which the caller must release.</returns>
     public async Task<SemaphoreSlim> TakeAsync(string name, CancellationToken cancellationToken)
     {
         var gate = _gates.GetOrAdd(name, static _ => new SemaphoreSlim(1));

@@ -12,10 +12,13 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>Changes an object, or one of its subresources: "put if still at the revision that was read". A caller that
-/// names no resourceVersion is served on top of what came in between; one that does is told.</summary>
-/// <param name="change">Gets the object as it is, resourceVersion included, and gives what it should be, as a document
-/// of its own.</param>
+/// <summary>
+/// Updates an object or a subresource with compare-and-swap. Without a resourceVersion the update is retried on top of
+/// concurrent writes; with one it fails with a conflict.
+/// </summary>
+/// <param name="change">
+/// Receives the current object, including its resourceVersion, and returns the desired one as a new document.
+/// </param>
 internal sealed class Update(
     PipelineContext context,
     ResourceKey key,
@@ -33,7 +36,7 @@ internal sealed class Update(
 
     public override bool IsRenewal => KindTable.RulesOf(key.Resource).IsRenewed;
 
-    /// <summary>Whether it tells how the object is, and not how it should be.</summary>
+    /// <summary>Whether this writes observed state instead of desired state.</summary>
     public bool IsReport => subresource == "status" || IsRenewal;
 
     // Set by patches.
@@ -41,7 +44,7 @@ internal sealed class Update(
 
     private bool IsWithoutSpec { get; init; }
 
-    /// <summary>An update by a patch.</summary>
+    /// <summary>Creates an update that applies a patch.</summary>
     public static Update Of(
         PipelineContext context,
         ResourceKey key,
@@ -50,8 +53,8 @@ internal sealed class Update(
         JsonNode patch,
         WriteRequest request)
     {
-        // A patch of status cannot change the spec, which is most of a pod: it is neither copied nor checked. Schemas
-        // of custom kinds speak of the whole object.
+        // A status patch cannot change the spec, which is most of a pod, so skip copying and validating it. Custom
+        // resource schemas can validate across the whole object, so they need it.
         var isWithoutSpec = subresource == "status" && key.Resource.Custom is null
             && kind != PatchKind.Json && patch is JsonObject members
             && members.All(member => member.Key is "metadata" or "status" or "apiVersion" or "kind");
@@ -64,7 +67,7 @@ internal sealed class Update(
                 return Api.Patches.Patch.Apply(kind, existing, patch, key.Resource);
             }
 
-            // Taken out for as long as the rest is copied.
+            // Detach the spec while the rest is cloned.
             existing["spec"] = new JsonObject();
             try
             {
@@ -106,7 +109,7 @@ internal sealed class Update(
         var counts = KindTable.RulesOf(key.Resource).CountsItsNamespace;
         if (counts && !JsonNode.DeepEquals(existing["spec"], draft.Document["spec"]))
         {
-            // A create that has judged itself by the old bounds must begin again.
+            // Touch the namespace, so that concurrent creates that were admitted under the old limits are retried.
             var home = NamespaceLifecycle.Find(view, key.Resource, key.Namespace)!;
             charges = [.. charges, Replacement.Touching(home)];
         }
@@ -115,12 +118,12 @@ internal sealed class Update(
         if (draft.Condition is not null) Turn = ServiceAdmission.Turn;
         if (request.DryRun) return null;
         if (isGone) return Transaction.DeleteIf(_record.Key, _record.Modified).With(charges);
-        // A write that changes nothing makes no revision and no event.
+        // A no-op write creates no revision and no event.
         if (stored.AsSpan().SequenceEqual(_record.Value.Span)) return null;
         if (JsonNode.DeepEquals(draft.Document["status"], existing["status"])
             && JsonNode.DeepEquals(draft.Document, existing))
         {
-            // Only the order of fields or their empty values differ. The response is the object as it stays.
+            // Only field order or empty values differ, so respond with the stored object.
             _answer = WriteSteps.ToObject(StoredObjects.ToDocument(_record), _record.Value.ToArray(), key.Resource);
             return null;
         }

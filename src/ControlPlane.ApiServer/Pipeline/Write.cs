@@ -4,29 +4,31 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>One write as <see cref="WriteLoop"/> carries it out. A subclass says what changes, and afterwards what
-/// became of it.</summary>
-/// <param name="warnings">Texts for the caller; those of an attempt that did not count are taken back.</param>
+/// <summary>
+/// A write executed by <see cref="WriteLoop"/>. Subclasses build the transaction and expose the result.
+/// </summary>
+/// <param name="warnings">Warnings for the client. Those of a discarded attempt are removed.</param>
 internal abstract class Write(List<string> warnings)
 {
     private readonly int _warningCount = warnings.Count;
 
-    /// <summary>Why the write was refused. Null: it was carried out, or there was nothing to store.</summary>
+    /// <summary>The error, or null if the write succeeded or was a no-op.</summary>
     public ApiException? Refusal { get; set; }
 
-    /// <summary>The revision that the write made; 0 when nothing was stored.</summary>
+    /// <summary>The revision that the write created, or 0 if nothing was stored.</summary>
     public long Revision { get; set; }
 
-    /// <summary>Writes with the same turn go one after another: they change the same quotas and would overtake each
-    /// other. Null: the write takes none.</summary>
+    /// <summary>
+    /// The lock to hold while committing, or null. Writes that update the same quotas share a key, since they would
+    /// conflict.
+    /// </summary>
     public string? Turn { get; protected set; }
 
-    /// <summary>Whether the write renews a Lease, which shares a log entry with others.</summary>
+    /// <summary>Whether the write renews a Lease, and is therefore batched with others.</summary>
     public virtual bool IsRenewal => false;
 
-    /// <summary>Judges the write by a state of the store. The refusal, if any, is in <see cref="Refusal"/>.</summary>
-    /// <returns>The command to propose, on the condition that the state has not changed. Null: there is nothing to
-    /// store.</returns>
+    /// <summary>Prepares one attempt against a view. On rejection, sets <see cref="Refusal"/>.</summary>
+    /// <returns>The transaction, conditional on the state that it read, or null if there is nothing to store.</returns>
     public Transaction? Judge(StoreView view)
     {
         warnings.RemoveRange(_warningCount, warnings.Count - _warningCount);
@@ -42,12 +44,13 @@ internal abstract class Write(List<string> warnings)
         }
     }
 
-    /// <summary>The refusal of a write that met other writes in every attempt.</summary>
+    /// <summary>Returns the error for a write that conflicted in every attempt.</summary>
     public abstract ApiException Overtaken();
 
-    /// <summary>Works out what to store. Called once an attempt, each time with a newer state; changes only copies of
-    /// its own.</summary>
-    /// <returns>Null when there is nothing to store: no difference, or a dry run.</returns>
-    /// <exception cref="ApiException">The write is refused.</exception>
+    /// <summary>
+    /// Builds the transaction. Called once per attempt, with a newer view each time; must modify only its own copies.
+    /// </summary>
+    /// <returns>Null for a no-op or a dry run.</returns>
+    /// <exception cref="ApiException">The write is rejected.</exception>
     protected abstract Transaction? Prepare(StoreView view);
 }

@@ -3,16 +3,18 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>The one loop of every write: judge it by a state of the store, propose it on the condition that this state
-/// still holds, and begin again when another write came first. The first attempt uses what this server has at hand,
-/// which may lag behind; so a refusal, or "nothing to do", counts only once the newest state says the same.</summary>
+/// <summary>
+/// The optimistic concurrency loop for all writes: prepare against a view, propose on the condition that what was read
+/// is unchanged, and retry on conflict. The first attempt uses this server's possibly stale state, so a rejection or a
+/// no-op counts only after a linearizable read confirms it.
+/// </summary>
 internal static class WriteLoop
 {
-    // Enough for a person to delete an object that a controller writes a thousand times a second.
+    // Enough to delete an object that a controller updates a thousand times per second.
     private const int AttemptsMax = 200;
 
-    /// <summary>Completes when the write is stored, or has nothing to store.</summary>
-    /// <exception cref="ApiException">The write was refused.</exception>
+    /// <summary>Completes when the write is committed or turns out to be a no-op.</summary>
+    /// <exception cref="ApiException">The write was rejected.</exception>
     public static async Task CarryOutAsync(
         this PipelineContext context, Write write, CancellationToken cancellationToken)
     {
@@ -20,8 +22,9 @@ internal static class WriteLoop
         if (write.Refusal is { } refusal) throw refusal;
     }
 
-    /// <summary>Carries out several writes in one log entry, each under its own condition. What became of each is in
-    /// it.</summary>
+    /// <summary>
+    /// Executes several writes in one log entry, each with its own comparisons. Each write records its own outcome.
+    /// </summary>
     public static async Task CarryOutAsync(
         this PipelineContext context, IReadOnlyList<Write> writes, CancellationToken cancellationToken)
     {
@@ -39,11 +42,11 @@ internal static class WriteLoop
                     else if (attempt == 1) open.Add(write);
                 }
 
-                // Only writes that go alone take turns.
+                // Only single writes take a lock.
                 if (turn is null && proposed is [({ Turn: { } name }, _)])
                 {
                     turn = await context.Turns.TakeAsync(name, cancellationToken);
-                    // The write before has changed the quotas: judged again, and not counted as an attempt.
+                    // The previous lock holder changed the quotas, so prepare again. This does not count as an attempt.
                     view = context.Store.Latest;
                     attempt--;
                     continue;
@@ -69,7 +72,7 @@ internal static class WriteLoop
         }
     }
 
-    /// <param name="overtaken">Gets the writes whose condition no longer held.</param>
+    /// <param name="overtaken">Receives the writes whose comparisons failed.</param>
     private static async Task ProposeAsync(
         this PipelineContext context,
         List<(Write Write, Transaction Command)> proposed,

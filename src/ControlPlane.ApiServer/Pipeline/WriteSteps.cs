@@ -14,18 +14,21 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Pipeline;
 
-/// <summary>The steps that every document passes on its way into the store, in this order. Each step may refuse it with
-/// an <see cref="ApiException"/>.</summary>
+/// <summary>
+/// The ordered steps that every document goes through before it is stored. Any step can reject it with an
+/// <see cref="ApiException"/>.
+/// </summary>
 internal static class WriteSteps
 {
-    /// <summary>A write that changes stored bytes in place leaves larger objects to these steps, which know the
-    /// limit.</summary>
+    /// <summary>
+    /// The largest object that a fast path handles. Larger ones take the general path, which enforces the size limit.
+    /// </summary>
     public const int SplicedSizeMax = 256 * 1024;
 
-    // etcd's limit, so that what fits here fits there and back.
+    // etcd's limit, so that data can move between our store and etcd.
     private const int StoredSizeMax = 1536 * 1024;
 
-    // With 27^5 suffixes, a few names are enough to find a free one.
+    // With 27^5 suffixes, a few attempts are enough to find a free name.
     private const int GeneratedNamesMax = 8;
 
     /// <returns>The bytes to store.</returns>
@@ -43,8 +46,8 @@ internal static class WriteSteps
         return Encode(draft.Document, draft.Resource);
     }
 
-    /// <summary>The bytes to store for a document.</summary>
-    /// <exception cref="ApiException">413 for an object that is too large.</exception>
+    /// <summary>Encodes a document for storage.</summary>
+    /// <exception cref="ApiException">413 if the object is too large.</exception>
     public static byte[] Encode(JsonObject document, ResourceDescriptor resource)
     {
         var bytes = Spellings.Encode(document, resource);
@@ -54,8 +57,10 @@ internal static class WriteSteps
                 + " data elsewhere");
     }
 
-    /// <summary>The answer to a write, still without a revision: the bytes that were or would be stored. A write keeps
-    /// this while it waits for its commit, and not the document, which takes far more memory.</summary>
+    /// <summary>
+    /// Creates a write's result, without a revision yet. A write holds this while it waits for the commit, because the
+    /// parsed document is much larger.
+    /// </summary>
     public static ResourceObject ToObject(JsonObject document, byte[] stored, ResourceDescriptor resource)
     {
         var metadata = document.Metadata();
@@ -64,12 +69,12 @@ internal static class WriteSteps
         return new ResourceObject(resource, @namespace, metadata.Text("name"), metadata.Text("uid"), 0, stored);
     }
 
-    /// <summary>The answer at a revision.</summary>
-    /// <param name="revision">0: none, for an object that a dry run would create.</param>
+    /// <summary>Returns the result with its revision.</summary>
+    /// <param name="revision">0 for a dry-run create, which has none.</param>
     public static ResourceObject At(this ResourceObject answer, long revision) =>
         revision > 0 ? ResourceObject.FromStored(answer.Key, answer.Uid, revision, answer.Content) : answer;
 
-    // The document belongs where the request says.
+    // The document's namespace and name must match the request's.
     private static void RequirePlace(Draft draft)
     {
         var metadata = draft.Document.Metadata();
@@ -98,7 +103,7 @@ internal static class WriteSteps
         metadata["name"] = draft.Name;
     }
 
-    // Types, and unknown fields.
+    // Checks field types and handles unknown fields.
     private static void Clean(Draft draft)
     {
         var request = draft.Request;
@@ -120,8 +125,8 @@ internal static class WriteSteps
         var rules = KindTable.RulesOf(draft.Resource);
         CanonicalForm.Apply(draft.Document, draft.Resource);
         if (!draft.IsWithoutSpec) rules.Default(draft.Document);
-        // An earlier release may have stored the object in another form, which must not count as a change. A write of
-        // the status keeps the stored spec as it is.
+        // Normalize the stored object too, so that a form written by an earlier release does not count as a change. A
+        // status write keeps the stored spec as it is.
         if (draft is { Existing: { } existing, Subresource: not "status", Resource.Custom: null })
         {
             CanonicalForm.Apply(existing, draft.Resource);
@@ -192,7 +197,7 @@ internal static class WriteSteps
         if (errors.Any) throw ApiErrors.Invalid(resource.Kind, document.Metadata().Text("name"), errors);
     }
 
-    // The bounds of the namespace, for a document that is right in itself.
+    // Applies namespace limits to a valid document.
     private static void Allow(PipelineContext context, Draft draft, StoreView view)
     {
         var rules = KindTable.RulesOf(draft.Resource);
@@ -239,7 +244,7 @@ internal static class WriteSteps
         }
     }
 
-    // Compares what the caller expects of the object with what is stored, and takes both resourceVersions out.
+    // Checks the resourceVersion and UID preconditions, and removes the resourceVersion from both documents.
     private static void RequirePreconditions(JsonObject metadata, JsonObject existing, Draft draft)
     {
         var (expected, actual) = (metadata.Text("resourceVersion"), existing.Text("resourceVersion"));
@@ -254,21 +259,20 @@ internal static class WriteSteps
             throw ApiErrors.Invalid(draft.Resource.Kind, name, errors);
         }
 
-        // "0" means "whatever there is", like none.
+        // "0" is unconditional, like an empty value.
         if (expected.Length > 0 && expected != "0" && expected != actual)
         {
             throw ApiErrors.StaleConflict(draft.Resource, name);
         }
 
         var (uid, actualUid) = (metadata.Text("uid"), existing.Text("uid"));
-        // In a patch of the object, another uid is an attempt to change it, which validation rejects.
+        // In a patch of the main resource, a different UID is an attempt to change it, which validation rejects.
         if (uid.Length == 0 || uid == actualUid || draft is { Patch: not null, Subresource: null }) return;
         throw ApiErrors.Conflict(
             draft.Resource, name, $"Precondition failed: UID in precondition: {uid}, UID in object meta: {actualUid}");
     }
 
-    // Fields that a client may leave out come from the existing object; fields that only the server sets come from it
-    // always.
+    // Copies omitted and server-managed metadata from the existing object.
     private static void Carry(JsonObject updated, JsonObject existing)
     {
         foreach (var name in (ReadOnlySpan<string>)

@@ -39,7 +39,7 @@ internal static class HttpForwarder
             Task[] directions = [client.CopyToAsync(body, ending.Token), body.CopyToAsync(client, ending.Token)];
             await Task.WhenAny(directions);
             await ending.CancelAsync();
-            // Either side may end an upgraded connection in any way.
+            // Either side can close an upgraded connection abruptly.
             await Task.WhenAll(directions).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             return;
         }
@@ -47,17 +47,17 @@ internal static class HttpForwarder
         http.Response.StatusCode = (int)response.StatusCode;
         try
         {
-            // A stream's headers must not wait for its first bytes.
+            // Send the headers without waiting for the body of a streaming response.
             await http.Response.Body.FlushAsync(cancellationToken);
             await body.CopyToAsync(http.Response.Body, cancellationToken);
         }
         catch (IOException)
         {
-            // Only a broken connection can tell the client that the body is incomplete.
+            // Aborting the connection is the only way to signal that the body is incomplete.
             http.Abort();
         }
 
-        // A redirect within the backend stays behind the proxy.
+        // Rewrite redirects within the backend so that they go through the proxy.
         string Redirect(Uri to) =>
             to.OriginalString is ['/'] or ['/', not '/', ..] ? prefix + to.OriginalString
             : to.IsAbsoluteUri && (to.Authority == http.Request.Host.Value || to.Host == http.Request.Host.Host)

@@ -17,8 +17,10 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Proxying;
 
-/// <summary>The kubelet's read-only pages under <c>nodes/NAME/proxy</c>. An agent listens on no port, so the server
-/// builds them from the store and from the agent's CPU and memory usage.</summary>
+/// <summary>
+/// Serves the kubelet's read-only endpoints under <c>nodes/NAME/proxy</c>. Agents do not listen on a port, so the
+/// server builds the responses from the store and the agent's CPU and memory usage.
+/// </summary>
 internal sealed class KubeletPages(ApiPipeline pipeline, AgentConnections agents)
 {
     public const string Port = "10250";
@@ -38,7 +40,7 @@ internal sealed class KubeletPages(ApiPipeline pipeline, AgentConnections agents
         if (http.Request.Method != HttpMethods.Get) throw ApiErrors.MethodNotAllowed();
         var usage = await UsageFigures.AskAsync(agents, [name], pipeline.Context.Time, cancellationToken);
         var node = usage.FindNode(name) ?? throw ApiErrors.ServiceUnavailable(
-            $"the agent of node \"{name}\" does not respond; try again when it is back");
+            $"the agent of node \"{name}\" does not respond; try again when it reconnects");
         var list = await pipeline.ListAsync(
             new(Selection.Parse(Pod.Resource, null, null, $"spec.nodeName={name}"), Freshness.Consistent),
             cancellationToken);

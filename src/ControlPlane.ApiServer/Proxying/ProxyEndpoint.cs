@@ -26,7 +26,7 @@ internal sealed partial class ProxyEndpoint(PodDialer dialer, KubeletPages kubel
         var path = whole[prefix.Length..];
         if (path.Length == 0 && http.Request.Method is "GET" or "HEAD" && http.Request.Headers.Upgrade.Count == 0)
         {
-            // Relative links resolve against the directory.
+            // Redirect to the trailing slash, so that relative links resolve correctly.
             http.Response.Redirect($"/{prefix.TrimStart('/')}/{http.Request.QueryString}", permanent: true);
             return;
         }

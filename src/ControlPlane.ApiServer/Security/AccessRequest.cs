@@ -1,13 +1,14 @@
 namespace ControlPlane.ApiServer.Security;
 
-/// <summary>One thing that a caller wants to do, as the authorizer judges it.</summary>
-/// <param name="Verb">Such as <c>get</c>, <c>list</c>, <c>deletecollection</c>; the HTTP method in lower case for a
-/// path that is no resource.</param>
-/// <param name="Group">"" is the core group.</param>
-/// <param name="Resource">Plural; "" for a path that is no resource.</param>
-/// <param name="Namespace">Null: cluster-scoped, or all namespaces.</param>
-/// <param name="Name">Null: no object in particular.</param>
-/// <param name="Path">The path when it is no resource, else "".</param>
+/// <summary>The attributes of a request that the authorizer evaluates.</summary>
+/// <param name="Verb">
+/// Such as <c>get</c>, <c>list</c> or <c>deletecollection</c>. For a non-resource URL, the HTTP method in lower case.
+/// </param>
+/// <param name="Group">The API group; "" for the core group.</param>
+/// <param name="Resource">The plural name; "" for a non-resource URL.</param>
+/// <param name="Namespace">Null for a cluster-scoped resource or for all namespaces.</param>
+/// <param name="Name">Null if the request is not for a single object.</param>
+/// <param name="Path">The path of a non-resource URL; otherwise "".</param>
 public readonly record struct AccessRequest(
     string Verb, string Group, string Resource, string? Subresource, string? Namespace, string? Name, string Path)
 {
@@ -15,7 +16,7 @@ public readonly record struct AccessRequest(
 
     public bool IsResource => Resource.Length > 0;
 
-    /// <summary>Kubernetes' sentence for a refusal, without the object's own prefix.</summary>
+    /// <summary>Returns Kubernetes' denial message, without the prefix that names the object.</summary>
     public string DenialFor(Caller caller)
     {
         if (!IsResource) return $"User \"{caller.Name}\" cannot {Verb} path \"{Path}\"";

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace ControlPlane.ApiServer.Security;
 
-/// <summary>The user behind a request: the same identity for REST, the live hub and in-process callers.</summary>
+/// <summary>An authenticated user. REST, the hub and in-process clients share this identity.</summary>
 /// <param name="Name">Such as <c>admin</c> or <c>system:node:n1</c>.</param>
 /// <param name="Groups">Such as <c>system:masters</c>.</param>
 public sealed record Caller(string Name, ImmutableArray<string> Groups)
@@ -11,7 +11,7 @@ public sealed record Caller(string Name, ImmutableArray<string> Groups)
 
     public const string Nodes = "system:nodes";
 
-    /// <summary>Holders of a join token: they may join as a node, and nothing else.</summary>
+    /// <summary>The group of join token holders, who may only join as a node.</summary>
     public const string Joining = "system:bootstrappers";
 
     public const string Authenticated = "system:authenticated";
@@ -21,7 +21,7 @@ public sealed record Caller(string Name, ImmutableArray<string> Groups)
     /// <summary>A caller without credentials.</summary>
     public static readonly Caller Anonymous = new("system:anonymous", [Unauthenticated]);
 
-    /// <summary>The server's own parts: controllers, scheduler, start-up.</summary>
+    /// <summary>The identity of in-process components: controllers, the scheduler and bootstrap.</summary>
     public static readonly Caller Server = new("system:apiserver", [Masters, Authenticated]);
 
     public bool IsAnonymous => ReferenceEquals(this, Anonymous);

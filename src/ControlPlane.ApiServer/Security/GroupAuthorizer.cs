@@ -3,24 +3,25 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.ApiServer.Security;
 
-/// <summary>Authorisation by group, until roles are read from the API: administrators may do everything, agents what an
-/// agent needs, every caller may ask for the health of the server, and every known caller for a review of
-/// itself.</summary>
+/// <summary>
+/// Authorizes by group. Administrators can do everything, agents have a fixed set of permissions, anyone can check
+/// health, and authenticated users can review their own access.
+/// </summary>
 public sealed class GroupAuthorizer : IAuthorizer
 {
-    // Agents: "verb group/resource[/subresource]". NodeRestriction then looks at the object.
+    // Agent permissions, as "verb group/resource[/subresource]". NodeRestriction then checks the object.
     private static readonly FrozenSet<string> NodeGrants = Grants(
         ("get list watch", "/pods /persistentvolumes"),
         ("get", "/nodes /configmaps /secrets /endpoints /persistentvolumeclaims"),
         ("patch", "/persistentvolumes/status"),
-        // Agents lead packets to the pods of other nodes, and of services (ADR 50).
+        // Agents route traffic to pods on other nodes and to Services (ADR 50).
         ("list watch", "/nodes"),
         ("get list watch", "/services discovery.k8s.io/endpointslices"),
         ("create update patch", "/nodes /nodes/status /events events.k8s.io/events"),
         ("update patch get", "/pods/status"),
         ("delete", "/pods"));
 
-    // Leases are an agent's heartbeat and nothing else.
+    // Agents use Leases only as heartbeats.
     private static readonly FrozenSet<string> LeaseVerbs = FrozenSet.Create(
         "get", "create", "update", "patch", "delete");
     private const string LeaseNamespace = "kube-node-lease";
@@ -73,14 +74,14 @@ public sealed class GroupAuthorizer : IAuthorizer
 
     private static bool IsPathFor(Caller caller, in AccessRequest request)
     {
-        // The hub's clients negotiate by POST; what they may watch is decided a watch.
+        // Hub clients negotiate with POST. Each watch is authorized separately.
         if (request.Path.StartsWith("/hubs/", StringComparison.Ordinal)) return !caller.IsAnonymous;
         if (request.Path == INodeAuthority.JoinPath) return caller.IsIn(Caller.Joining) || caller.IsIn(Caller.Nodes);
         if (request.Verb is not ("get" or "head")) return false;
         var slash = request.Path.IndexOf('/', 1);
         if (OpenPaths.Contains(slash < 0 ? request.Path : request.Path[..slash])) return true;
-        // Discovery and schemas tell what the server is, not what is in it: every known caller needs them. The agents'
-        // stream is the agents'.
+        // Discovery and OpenAPI reveal no objects, and every authenticated client needs them. Only agents may open
+        // agent streams.
         if (request.Path.StartsWith("/controlplane/", StringComparison.Ordinal))
         {
             return caller.IsIn(Caller.Nodes) && request.Path is AgentStream.Path or PodSession.Path;

@@ -1,17 +1,17 @@
 namespace ControlPlane.ApiServer.Security;
 
-/// <summary>Decides what a caller may do. The same answer for REST, the live hub and the dashboard.</summary>
+/// <summary>Authorizes requests from REST, the hub and the dashboard.</summary>
 public interface IAuthorizer
 {
-    /// <summary>Whether the request is allowed. Quick and synchronous: it is asked before every request.</summary>
+    /// <summary>Returns whether the request is allowed. Called for every request, so it must be fast.</summary>
     bool Allows(Caller caller, in AccessRequest request);
 
-    /// <summary>The rules that apply to a caller, for <c>kubectl auth can-i --list</c>.</summary>
+    /// <summary>Returns the rules that apply to a caller, for <c>kubectl auth can-i --list</c>.</summary>
     IReadOnlyList<AccessRule> RulesFor(Caller caller, string @namespace);
 }
 
-/// <summary>A row of what is allowed; <c>*</c> is everything.</summary>
-/// <param name="Paths">Paths that are no resource; groups and resources are empty then.</param>
+/// <summary>A set of permissions. <c>*</c> matches everything.</summary>
+/// <param name="Paths">Non-resource URLs. If set, groups and resources are empty.</param>
 public sealed record AccessRule(
     IReadOnlyList<string> Verbs,
     IReadOnlyList<string> Groups,

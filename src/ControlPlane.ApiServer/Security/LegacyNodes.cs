@@ -7,8 +7,10 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Security;
 
-/// <summary>Nodes of agents that had no certificate of their own and used the join token for every request. Such an
-/// agent needs a certificate for its existing node once, when it is upgraded.</summary>
+/// <summary>
+/// Handles nodes of v0.1.0 agents, which have no certificate and use the join token for every request. On upgrade, such
+/// an agent needs a certificate for its existing node.
+/// </summary>
 internal static class LegacyNodes
 {
     private const string AgentVersion = "v0.1.0";

@@ -11,17 +11,18 @@ using ControlPlane.Replica;
 
 namespace ControlPlane.ApiServer.Security;
 
-/// <summary>Keeps an agent to what belongs to its nodes: their Node objects and leases, the pods bound to them, the
-/// Secrets, ConfigMaps and claims that those pods use, and the volumes that are folders of these nodes. The authorizer
-/// has allowed the verb on the kind; this looks at the object.</summary>
+/// <summary>
+/// Restricts an agent to the objects of its own nodes: Nodes, Leases, bound pods, the Secrets, ConfigMaps and claims
+/// that those pods use, and local volumes. Runs after the authorizer has allowed the verb on the resource.
+/// </summary>
 internal sealed class NodeRestriction(IReplicatedStore store, ValueCheck values)
 {
     /// <summary>The query parameter by which an agent names the pod that needs a Secret, ConfigMap or claim.</summary>
     public const string PodParameter = "pod";
 
-    /// <summary>Checks a request on one object, before it is carried out.</summary>
+    /// <summary>Checks a request for a single object.</summary>
     /// <param name="verb">As in <see cref="AccessRequest"/>.</param>
-    /// <param name="pod">The pod named with <see cref="PodParameter"/>, or "".</param>
+    /// <param name="pod">The pod named by <see cref="PodParameter"/>, or "".</param>
     /// <exception cref="ApiException">403.</exception>
     public async ValueTask CheckAsync(
         NodeScope scope, ResourceKey key, string verb, string pod, CancellationToken cancellationToken)
@@ -32,7 +33,7 @@ internal sealed class NodeRestriction(IReplicatedStore store, ValueCheck values)
                 RequireCovered(scope, key.Resource, key.Name);
                 break;
             case "pods":
-                // A pod that is gone is answered with 404 by the request itself.
+                // If the pod does not exist, the request itself returns 404.
                 if (await PodAsync(key.Namespace!, key.Name, cancellationToken) is { } record)
                 {
                     CheckBound(scope, key, record);
@@ -44,7 +45,7 @@ internal sealed class NodeRestriction(IReplicatedStore store, ValueCheck values)
                     && !scope.Covers(StoredObjects.ToDocument(volume).Text(PersistentVolume.NodeField.Split('.'))))
                 {
                     throw ApiErrors.Forbidden(
-                        key.Resource, key.Name, $"the volume is no folder of {scope}, the node of this agent");
+                        key.Resource, key.Name, $"the volume is not on {scope}, the node of this agent");
                 }
 
                 break;
@@ -71,7 +72,7 @@ internal sealed class NodeRestriction(IReplicatedStore store, ValueCheck values)
         }
     }
 
-    /// <summary>Checks a stored pod that an agent reads or changes.</summary>
+    /// <summary>Checks that a stored pod is bound to one of the agent's nodes.</summary>
     /// <exception cref="ApiException">403.</exception>
     public static void CheckBound(NodeScope scope, ResourceKey key, Store.Record pod)
     {
@@ -97,8 +98,8 @@ internal sealed class NodeRestriction(IReplicatedStore store, ValueCheck values)
         }
     }
 
-    // An agent may have heard of the pod from a server that is ahead of this one, so "not here" and "not bound" are
-    // asked of the group once more.
+    // The agent may have seen the pod on a server that is ahead of this one, so confirm a missing or unbound pod with a
+    // linearizable read.
     private async ValueTask<Store.Record?> PodAsync(string @namespace, string name, CancellationToken cancellationToken)
     {
         var record = Find(store.Latest);

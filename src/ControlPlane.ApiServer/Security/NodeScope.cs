@@ -1,8 +1,9 @@
 namespace ControlPlane.ApiServer.Security;
 
-/// <summary>The nodes that an agent speaks for, as its certificate names them: one node (<c>worker-1</c>), or the
-/// numbered nodes of a simulated agent (<c>sim-*</c> covers <c>sim-00042</c>, and nothing whose rest is not a number of
-/// at least five digits).</summary>
+/// <summary>
+/// The nodes that an agent's certificate covers: one node (<c>worker-1</c>), or the numbered nodes of a simulated
+/// agent. <c>sim-*</c> covers <c>sim-00042</c>; the suffix must be at least five digits.
+/// </summary>
 public readonly record struct NodeScope(string Pattern)
 {
     private const string UserPrefix = "system:node:";
@@ -14,11 +15,13 @@ public readonly record struct NodeScope(string Pattern)
     /// <summary>Whether the scope covers many numbered nodes.</summary>
     public bool IsNumbered => Pattern.EndsWith("-*", StringComparison.Ordinal);
 
-    /// <summary>The scope of a caller. Null: the caller is no agent, and node rules do not apply to it.</summary>
+    /// <summary>
+    /// Returns a caller's scope, or null if the caller is not an agent and node restrictions do not apply.
+    /// </summary>
     public static NodeScope? Of(Caller caller)
     {
         if (!caller.IsIn(Caller.Nodes) || caller.IsIn(Caller.Masters)) return null;
-        // An agent whose certificate names no node speaks for none.
+        // An agent whose certificate names no node covers none.
         return new(caller.Name.StartsWith(
             UserPrefix, StringComparison.Ordinal) ? caller.Name[UserPrefix.Length..] : "");
     }

@@ -3,15 +3,17 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Security;
 
-/// <summary>Decides which web pages may use the live streams. A browser shows its certificate to any page that connects
-/// here, so pages of other addresses need leave.</summary>
-/// <param name="allowed">Such as <c>https://board.example.com</c>.</param>
+/// <summary>
+/// The CORS policy for live streams. Browsers send the client certificate on cross-origin requests too, so other
+/// origins must be on the allow list.
+/// </summary>
+/// <param name="allowed">Origins such as <c>https://board.example.com</c>.</param>
 internal sealed class PageOrigins(IReadOnlyCollection<string> allowed)
 {
     private const string LiveStreams = "/hubs/";
 
-    /// <summary>Answers a browser that asks whether a page may send a request. Such a question has no caller.</summary>
-    /// <returns>False: it is another request, or a page without leave.</returns>
+    /// <summary>Responds to a CORS preflight request, which carries no credentials.</summary>
+    /// <returns>False if this is not a preflight request from an allowed origin.</returns>
     public bool TryAnswer(HttpContext http)
     {
         if (http.Request.Method != HttpMethods.Options || !http.Request.Path.StartsWithSegments("/hubs")
@@ -29,14 +31,14 @@ internal sealed class PageOrigins(IReadOnlyCollection<string> allowed)
         return true;
     }
 
-    /// <exception cref="ApiException">403: the page has no leave.</exception>
+    /// <exception cref="ApiException">403 if the origin is not allowed.</exception>
     public void Require(HttpContext http, string path)
     {
         if (path.StartsWith(LiveStreams, StringComparison.Ordinal)) RequireLeave(http);
     }
 
-    /// <summary>The same for a stream at another path: browsers let every page open a WebSocket.</summary>
-    /// <exception cref="ApiException">403: the page has no leave.</exception>
+    /// <summary>Checks the origin on any path. Browsers do not apply CORS to WebSockets, so the server must.</summary>
+    /// <exception cref="ApiException">403 if the origin is not allowed.</exception>
     public void RequireLeave(HttpContext http)
     {
         if (http.Request.Headers.Origin.ToString() is not { Length: > 0 } origin) return;
@@ -50,9 +52,11 @@ internal sealed class PageOrigins(IReadOnlyCollection<string> allowed)
         Admit(http);
     }
 
-    /// <summary>As <see cref="RequireLeave"/>, but lets the WebSockets of client libraries pass: some must send an
-    /// arbitrary <c>Origin</c>.</summary>
-    /// <exception cref="ApiException">403: a browser's page is not on the allow list.</exception>
+    /// <summary>
+    /// Like <see cref="RequireLeave"/>, but accepts WebSockets from client libraries, some of which must send an
+    /// arbitrary <c>Origin</c>.
+    /// </summary>
+    /// <exception cref="ApiException">403 if a browser's origin is not allowed.</exception>
     public void RequireAllowedBrowser(HttpContext http)
     {
         // A script can neither set nor remove these headers in a WebSocket handshake.

@@ -2,12 +2,12 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Security;
 
-/// <summary>Keeps the caller with its request, from where it is identified to where it is asked for.</summary>
+/// <summary>Stores the authenticated caller in the HttpContext.</summary>
 internal static class RequestCaller
 {
     private static readonly object CallerItem = new();
 
-    /// <summary>The caller that <see cref="SetCaller"/> has stored; anonymous before that.</summary>
+    /// <summary>Returns the caller stored by <see cref="SetCaller"/>, or the anonymous user.</summary>
     public static Caller Caller(this HttpContext http) => http.Items[CallerItem] as Caller ?? Security.Caller.Anonymous;
 
     public static void SetCaller(this HttpContext http, Caller caller) => http.Items[CallerItem] = caller;

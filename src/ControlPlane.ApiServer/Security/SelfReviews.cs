@@ -4,8 +4,7 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Security;
 
-/// <summary>Tells callers about themselves: who they are, whether they may, and what they may. Nothing is
-/// stored.</summary>
+/// <summary>Serves SelfSubjectReview, SelfSubjectAccessReview and SelfSubjectRulesReview. Nothing is stored.</summary>
 internal sealed class SelfReviews(IAuthorizer authorizer)
 {
     private const string WhoAmI = "selfsubjectreviews.authentication.k8s.io";
@@ -14,7 +13,7 @@ internal sealed class SelfReviews(IAuthorizer authorizer)
 
     public bool Knows(ResourceDescriptor resource) => resource.QualifiedName is WhoAmI or MayI or WhatMayI;
 
-    /// <summary>The review with its status filled in.</summary>
+    /// <summary>Returns the review with its status set.</summary>
     public JsonObject Answer(ResourceDescriptor resource, JsonObject review, Caller caller)
     {
         var answer = new JsonObject

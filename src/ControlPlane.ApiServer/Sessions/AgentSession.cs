@@ -4,8 +4,10 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.ApiServer.Sessions;
 
-/// <summary>An agent's socket for one program or one connection in a pod: see <see cref="PodSession"/>. Disposing it
-/// ends the program's streams.</summary>
+/// <summary>
+/// A WebSocket to an agent for one process or one TCP connection in a pod; see <see cref="PodSession"/>. Disposing it
+/// closes the process's streams.
+/// </summary>
 internal sealed class AgentSession(WebSocket socket) : IAsyncDisposable
 {
     private const int AnswerSizeMaxBytes = 64 * 1024;
@@ -16,8 +18,8 @@ internal sealed class AgentSession(WebSocket socket) : IAsyncDisposable
     /// <summary>Completes when the session is disposed.</summary>
     public Task WhenDisposed => _disposed.Task;
 
-    /// <summary>Says what is wanted.</summary>
-    /// <returns>Null: the session is open. Else the agent's refusal.</returns>
+    /// <summary>Sends the session request.</summary>
+    /// <returns>Null if the session is open; otherwise the agent's error.</returns>
     public async Task<AgentRefusal?> BeginAsync(SessionRequest request, CancellationToken cancellationToken)
     {
         var bytes = JsonSerializer.SerializeToUtf8Bytes(request, PodSessionJson.Default.SessionRequest);
@@ -32,14 +34,14 @@ internal sealed class AgentSession(WebSocket socket) : IAsyncDisposable
             return JsonSerializer.Deserialize(answer.AsSpan(0, length), PodSessionJson.Default.SessionAnswer)?.Refusal;
         }
 
-        throw new WebSocketException("the agent closed the session without an answer");
+        throw new WebSocketException("the agent closed the session without responding");
     }
 
-    /// <summary>A part of the next message; empty and no part of one when the agent has closed the session.</summary>
+    /// <summary>Receives a fragment of the next message, or a close result if the agent closed the session.</summary>
     public ValueTask<ValueWebSocketReceiveResult> ReceiveAsync(
         Memory<byte> buffer, CancellationToken cancellationToken) => socket.ReceiveAsync(buffer, cancellationToken);
 
-    /// <summary>Sends a part of a message. One sender at a time may send messages in several parts.</summary>
+    /// <summary>Sends a message fragment. Only one sender at a time may send fragmented messages.</summary>
     public async Task SendAsync(ReadOnlyMemory<byte> part, bool isLast, CancellationToken cancellationToken)
     {
         await _sending.WaitAsync(cancellationToken);
@@ -59,10 +61,10 @@ internal sealed class AgentSession(WebSocket socket) : IAsyncDisposable
         return ValueTask.CompletedTask;
     }
 
-    /// <summary>Ends the session at once. May be called more than once.</summary>
+    /// <summary>Aborts the session. Idempotent.</summary>
     public void Abort()
     {
-        // The agent takes a broken session and a closed one for the same.
+        // The agent treats an aborted session like a closed one.
         socket.Abort();
         socket.Dispose();
         _disposed.TrySetResult();

@@ -14,13 +14,13 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Sessions;
 
-/// <summary>Opens sessions with the agents of pods. Agents only dial out, so each is asked to dial.</summary>
+/// <summary>Opens sessions with agents. Agents accept no connections, so the server asks them to dial back.</summary>
 internal sealed class AgentSessions(
     ApiPipeline pipeline, AgentConnections agents, TimeProvider time, CancellationToken stopping)
 {
     private static readonly TimeSpan AgentPatience = TimeSpan.FromSeconds(2);
 
-    // An agent that is older than this server does not know the question.
+    // An agent older than this server may not support the request.
     private static readonly TimeSpan DialPatience = TimeSpan.FromSeconds(30);
 
     private readonly ConcurrentDictionary<string, Expected> _expected = new(StringComparer.Ordinal);
@@ -28,8 +28,10 @@ internal sealed class AgentSessions(
     public static bool Serves(PathString path) => path == PodSession.Path;
 
     /// <summary>Opens a session with a pod's agent.</summary>
-    /// <param name="ask">Makes the request from the pod.</param>
-    /// <exception cref="ApiException">There is no such pod, its agent is away, or refuses.</exception>
+    /// <param name="ask">Builds the request from the pod.</param>
+    /// <exception cref="ApiException">
+    /// The pod does not exist, or its agent is disconnected or rejects the request.
+    /// </exception>
     public async Task<AgentSession> OpenAsync(
         ResourceKey key, Func<JsonObject, SessionRequest> ask, CancellationToken cancellationToken)
     {
@@ -39,13 +41,13 @@ internal sealed class AgentSessions(
     }
 
     /// <summary>Opens a session with a node's agent.</summary>
-    /// <exception cref="ApiException">The agent is away, or rejects the request.</exception>
+    /// <exception cref="ApiException">The agent is disconnected or rejects the request.</exception>
     public async Task<AgentSession> OpenAsync(string node, SessionRequest request, CancellationToken cancellationToken)
     {
         if (await agents.FindAsync(node, AgentPatience, cancellationToken) is not { } agent)
         {
-            throw ApiErrors.ServiceUnavailable($"the agent of node \"{node}\" has no stream to this server; try again"
-                + " when it is back");
+            throw ApiErrors.ServiceUnavailable($"the agent of node \"{node}\" is not connected to this server;"
+                + " try again when it reconnects");
         }
 
         var session = await DialAsync(agent, node, cancellationToken);
@@ -58,15 +60,15 @@ internal sealed class AgentSessions(
         {
             await session.DisposeAsync();
             if (exception is not WebSocketException) throw;
-            throw ApiErrors.ServiceUnavailable($"the agent of node \"{node}\" went away: {exception.Message}");
+            throw ApiErrors.ServiceUnavailable($"the agent of node \"{node}\" disconnected: {exception.Message}");
         }
     }
 
-    /// <exception cref="ApiException">There is no such pod, or it has no node yet.</exception>
+    /// <exception cref="ApiException">The pod does not exist or is not bound.</exception>
     public async Task RequireHostAsync(ResourceKey key, CancellationToken cancellationToken) =>
         HostOf((await pipeline.GetAsync(key, Freshness.Consistent, cancellationToken)).ToDocument(), key);
 
-    /// <summary>Takes the socket that an agent opened, and keeps it until its session ends.</summary>
+    /// <summary>Accepts an agent's WebSocket and keeps the request open until the session ends.</summary>
     public async Task ServeAsync(HttpContext http)
     {
         if (!http.WebSockets.IsWebSocketRequest
@@ -77,7 +79,7 @@ internal sealed class AgentSessions(
 
         if (NodeScope.Of(http.Caller()) is { } scope && !scope.Covers(expected.Node))
         {
-            throw ApiErrors.ForbiddenPath($"this agent may not speak for node {expected.Node}: its certificate is for"
+            throw ApiErrors.ForbiddenPath($"this agent may not act for node {expected.Node}: its certificate is for"
                 + $" {scope}");
         }
 
@@ -103,7 +105,7 @@ internal sealed class AgentSessions(
         }
         catch (Exception exception)
         {
-            // It may have dialled this moment.
+            // The agent may have connected concurrently.
             if (!_expected.TryRemove(key, out _)) _ = DropAsync(expected.Session.Task);
             if (exception is not (TimeoutException or WebSocketException)) throw;
             throw ApiErrors.ServiceUnavailable($"the agent of node \"{node}\" did not open a session; it may be older"

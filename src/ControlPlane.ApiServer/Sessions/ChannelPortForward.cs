@@ -14,7 +14,7 @@ internal sealed class ChannelPortForward(ChannelSocket client, PodDialer dialer,
 {
     public static readonly ImmutableArray<string> Protocols = ["v4.channel.k8s.io", "v4.base64.channel.k8s.io"];
 
-    // A channel is one byte, or in base64 one ASCII character from '0' on.
+    // A channel number is one byte, or in base64 one ASCII character starting at '0'.
     private const int PortsMax = 32;
 
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(10);
@@ -28,7 +28,7 @@ internal sealed class ChannelPortForward(ChannelSocket client, PodDialer dialer,
             : throw ApiErrors.BadRequest($"ports: {ports.Count} were given; give 1 to {PortsMax}, as in ports=80,443");
     }
 
-    /// <summary>Completes when the pod has closed every connection, or the client has gone.</summary>
+    /// <summary>Completes when the pod has closed every connection or the client disconnects.</summary>
     public async Task RunAsync(List<int> ports, CancellationToken cancellationToken)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -48,7 +48,7 @@ internal sealed class ChannelPortForward(ChannelSocket client, PodDialer dialer,
         }
         catch (Exception exception) when (SessionEnd.Is(exception))
         {
-            // The client has gone.
+            // The client disconnected.
         }
         finally
         {
@@ -103,7 +103,7 @@ internal sealed class ChannelPortForward(ChannelSocket client, PodDialer dialer,
                 }
                 catch (IOException)
                 {
-                    // The pod has closed this connection. The others go on.
+                    // The pod closed this connection. The others stay open.
                     connections[channel / 2] = Task.FromResult<PodConnection?>(null);
                 }
             }
@@ -112,7 +112,7 @@ internal sealed class ChannelPortForward(ChannelSocket client, PodDialer dialer,
         }
         catch (Exception exception) when (SessionEnd.Is(exception))
         {
-            // The client has gone, or the close frame was sent already.
+            // The client disconnected, or the close frame was already sent.
         }
 
         await ending.CancelAsync();

@@ -4,13 +4,14 @@ using System.Net.WebSockets;
 
 namespace ControlPlane.ApiServer.Sessions;
 
-/// <summary>A client's WebSocket in one of Kubernetes' <c>channel.k8s.io</c> protocols: each message starts with the
-/// number of a channel. In the base64 variants, the number is a digit and the rest is base64, in a text
-/// message.</summary>
-/// <param name="protocol">The negotiated one; "" means the first version.</param>
+/// <summary>
+/// A client WebSocket that uses one of Kubernetes' <c>channel.k8s.io</c> protocols, in which each message starts with a
+/// channel number. In the base64 variants, messages are text: a digit followed by base64.
+/// </summary>
+/// <param name="protocol">The negotiated subprotocol; "" means the first version.</param>
 internal sealed class ChannelSocket(WebSocket socket, string protocol)
 {
-    /// <summary>The least size of a buffer for <see cref="ReceiveAsync"/>.</summary>
+    /// <summary>The minimum buffer size for <see cref="ReceiveAsync"/>.</summary>
     public const int BufferSizeBytes = 32 * 1024;
 
     private readonly SemaphoreSlim _sending = new(1, 1);
@@ -24,8 +25,8 @@ internal sealed class ChannelSocket(WebSocket socket, string protocol)
     /// only for a failure.</summary>
     public bool HasStatus => protocol.StartsWith('v');
 
-    /// <summary>The next part of a message, in the binary form. One caller at a time.</summary>
-    /// <exception cref="InvalidDataException">The message is not base64.</exception>
+    /// <summary>Receives the next message fragment, decoded to binary. Not safe for concurrent calls.</summary>
+    /// <exception cref="InvalidDataException">The message is not valid base64.</exception>
     public async ValueTask<ValueWebSocketReceiveResult> ReceiveAsync(
         Memory<byte> buffer, CancellationToken cancellationToken)
     {
@@ -41,7 +42,7 @@ internal sealed class ChannelSocket(WebSocket socket, string protocol)
             _isMessageStart = false;
         }
 
-        // A part may end within a group of four characters; the rest is kept for the next.
+        // A fragment can end in the middle of a four-character group, so carry the remainder over.
         var whole = part.EndOfMessage ? input.Length : input.Length & ~3;
         if (Base64.DecodeFromUtf8(input[..whole], buffer.Span[count..], out _, out var decoded) != OperationStatus.Done)
         {
@@ -54,7 +55,7 @@ internal sealed class ChannelSocket(WebSocket socket, string protocol)
         return new(count + decoded, WebSocketMessageType.Binary, part.EndOfMessage);
     }
 
-    /// <summary>Sends one message. Safe from any thread.</summary>
+    /// <summary>Sends one message. Thread-safe.</summary>
     public async Task SendAsync(byte channel, ReadOnlyMemory<byte> data, CancellationToken cancellationToken)
     {
         var size = 1 + (_encoded is null ? data.Length : Base64.GetMaxEncodedToUtf8Length(data.Length));

@@ -7,22 +7,24 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace ControlPlane.ApiServer.Sessions;
 
-/// <summary>The way in which a client wants to go on after its request: kubectl up to 1.29 asks for SPDY/3.1, later
-/// ones for a WebSocket, for <c>port-forward</c> with SPDY in it.</summary>
-/// <param name="IsSocket">A WebSocket; else SPDY on the connection itself.</param>
-/// <param name="Protocol">The chosen one of those that the client offers; "" if it offers none.</param>
+/// <summary>
+/// The protocol upgrade that a client requests. kubectl 1.29 and earlier use SPDY/3.1. Later versions use a WebSocket,
+/// with SPDY tunneled in it for <c>port-forward</c>.
+/// </summary>
+/// <param name="IsSocket">True for a WebSocket; false for SPDY directly on the connection.</param>
+/// <param name="Protocol">The negotiated subprotocol, or "" if the client offered none.</param>
 internal readonly record struct ClientUpgrade(bool IsSocket, string Protocol)
 {
     private const string Spdy = "SPDY/3.1";
     private const string SpdyInSocket = Spdy + "+";
     private const string ProtocolHeader = "X-Stream-Protocol-Version";
 
-    /// <summary>Whether the frames are SPDY's, on the connection or in a WebSocket.</summary>
+    /// <summary>Whether the client uses SPDY framing, directly or inside a WebSocket.</summary>
     public bool IsSpdy => !IsSocket || Protocol.StartsWith(SpdyInSocket, StringComparison.Ordinal);
 
-    /// <param name="inSocket">Protocols served in a WebSocket, the best first.</param>
-    /// <param name="inSpdy">The one served in SPDY frames.</param>
-    /// <exception cref="ApiException">400: the client asks for no upgrade, or for none that is served.</exception>
+    /// <param name="inSocket">The supported WebSocket subprotocols, in order of preference.</param>
+    /// <param name="inSpdy">The supported SPDY protocol.</param>
+    /// <exception cref="ApiException">400 if the client requests no supported upgrade.</exception>
     public static ClientUpgrade Of(HttpContext http, IReadOnlyList<string> inSocket, string inSpdy)
     {
         if (http.WebSockets.IsWebSocketRequest)

@@ -10,11 +10,13 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Sessions;
 
-/// <summary><c>pods/exec</c> and <c>pods/attach</c>: pass the streams of a program between kubectl and the pod's
-/// agent.</summary>
+/// <summary>
+/// Serves <c>pods/exec</c> and <c>pods/attach</c> by relaying a process's streams between the client and the pod's
+/// agent.
+/// </summary>
 internal sealed class ExecEndpoint(AgentSessions sessions, CancellationToken stopping)
 {
-    // The fifth version says when the input ends. Its messages are those of a session with an agent.
+    // Version 5 can signal the end of stdin. Agent sessions use its message format.
     private static readonly ImmutableArray<string> InSocket =
     [
         "v5.channel.k8s.io", "v4.channel.k8s.io", "v4.base64.channel.k8s.io", "channel.k8s.io", "base64.channel.k8s.io",
@@ -78,7 +80,7 @@ internal sealed class ExecEndpoint(AgentSessions sessions, CancellationToken sto
         }, cancellationToken);
 }
 
-/// <summary>The streams of a program that a client wants.</summary>
+/// <summary>The standard streams that a client requested.</summary>
 internal readonly record struct ProgramStreams(bool HasInput, bool HasOutput, bool HasErrors, bool HasTerminal)
 {
     public bool HasAny => HasInput || HasOutput || HasErrors;

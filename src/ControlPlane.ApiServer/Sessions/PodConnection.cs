@@ -44,7 +44,7 @@ internal sealed class PodConnection(AgentSession session) : Stream
         if (!buffer.IsEmpty) await SendAsync(buffer, cancellationToken);
     }
 
-    /// <summary>Half-closes the connection: the pod reads its end, and can still write.</summary>
+    /// <summary>Half-closes the connection: the pod reads EOF and can still write.</summary>
     public Task ShutdownSendAsync(CancellationToken cancellationToken) => SendAsync(default, cancellationToken);
 
     public override Task<int> ReadAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>

@@ -24,7 +24,7 @@ internal sealed class PodDialer(ApiPipeline pipeline, AgentSessions sessions)
         new(await sessions.OpenAsync(pod, document => RequestOf(document, port), cancellationToken));
 
     /// <summary>Connects to the pod's IP address.</summary>
-    /// <param name="port">A number or a container port's name. Empty: the first container port, else 80.</param>
+    /// <param name="port">A number or a container port's name. If empty, the first container port, or 80.</param>
     public async Task<PodConnection> DialPodAsync(ResourceKey pod, string port, CancellationToken cancellationToken) =>
         new(await sessions.OpenAsync(pod, document => RequestOf(document, PortOf(document, port)) with
         {
@@ -32,8 +32,8 @@ internal sealed class PodDialer(ApiPipeline pipeline, AgentSessions sessions)
                 : throw ApiErrors.ServiceUnavailable($"pod {pod.Name} has no IP address yet; wait until it runs"),
         }, cancellationToken));
 
-    /// <summary>Connects to a random ready pod of a service.</summary>
-    /// <param name="port">The number or name of a service port. Empty: the only one.</param>
+    /// <summary>Connects to a random ready pod of a Service.</summary>
+    /// <param name="port">The number or name of a Service port. May be empty if there is only one.</param>
     public async Task<PodConnection> DialServiceAsync(
         string @namespace, string name, string port, CancellationToken cancellationToken)
     {
@@ -45,7 +45,7 @@ internal sealed class PodDialer(ApiPipeline pipeline, AgentSessions sessions)
                 + $"ports are: {string.Join(", ", ports.Select(one => one.Number("port")))}");
         var selection = Selection.Parse(EndpointSlice.Resource, @namespace, $"kubernetes.io/service-name={name}", null);
         var slices = await pipeline.ListAsync(new(selection, Freshness.Consistent), cancellationToken);
-        // Addresses that are no pod of this namespace are not dialed: a service must not lead a server elsewhere.
+        // Dial only pods in this namespace, so that a Service cannot point the server at arbitrary addresses.
         var targets = (
             from slice in slices.Records.Select(StoredObjects.ToDocument)
             from target in slice.Items("ports").Where(one => one.Text("name") == chosen.Text("name"))
@@ -77,7 +77,7 @@ internal sealed class PodDialer(ApiPipeline pipeline, AgentSessions sessions)
     /// <exception cref="ApiException">400.</exception>
     public static int ParsePort(string? port) =>
         ushort.TryParse(port, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number > 0 ? number
-            : throw ApiErrors.BadRequest($"\"{port}\" is no port; give a number from 1 to 65535");
+            : throw ApiErrors.BadRequest($"\"{port}\" is not a port; give a number from 1 to 65535");
 
     private static int PortOf(JsonObject pod, string port)
     {

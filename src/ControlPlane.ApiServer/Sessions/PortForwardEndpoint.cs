@@ -6,9 +6,10 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Sessions;
 
-/// <summary><c>pods/portforward</c>: for each connection that kubectl takes it opens two streams, one for the bytes and
-/// one for an error. Each gets a session of its own with the pod's agent. Libraries use
-/// <see cref="ChannelPortForward"/> instead.</summary>
+/// <summary>
+/// Serves <c>pods/portforward</c>. For each local connection kubectl opens a data stream and an error stream, and each
+/// pair gets its own agent session. Client libraries use <see cref="ChannelPortForward"/> instead.
+/// </summary>
 internal sealed class PortForwardEndpoint(AgentSessions sessions, PodDialer dialer, CancellationToken stopping)
 {
     private const string InSpdy = "portforward.k8s.io";
@@ -33,7 +34,7 @@ internal sealed class PortForwardEndpoint(AgentSessions sessions, PodDialer dial
         var connections = new List<Task>();
         await foreach (var stream in client.Opened.ReadAllAsync(CancellationToken.None))
         {
-            // The stream for the error comes first; both have the number of the connection.
+            // The error stream comes first. Both carry the same request ID.
             var request = stream.Headers.GetValueOrDefault("requestid", "");
             if (stream.Headers.GetValueOrDefault(SpdyRelay.StreamType) == "error") errors[request] = stream;
             else if (errors.Remove(request, out var error))
@@ -51,7 +52,7 @@ internal sealed class PortForwardEndpoint(AgentSessions sessions, PodDialer dial
         }
         catch (Exception exception) when (SessionEnd.Is(exception))
         {
-            // The client has gone.
+            // The client disconnected.
             return;
         }
     }
@@ -83,7 +84,7 @@ internal sealed class PortForwardEndpoint(AgentSessions sessions, PodDialer dial
         }
         catch (Exception exception) when (SessionEnd.Is(exception))
         {
-            // The client has gone.
+            // The client disconnected.
             return;
         }
     }
@@ -97,7 +98,7 @@ internal sealed class PortForwardEndpoint(AgentSessions sessions, PodDialer dial
         }
         catch (Exception exception) when (SessionEnd.Is(exception))
         {
-            // The pod has closed the connection.
+            // The pod closed the connection.
             return;
         }
     }
@@ -114,7 +115,7 @@ internal sealed class PortForwardEndpoint(AgentSessions sessions, PodDialer dial
         }
         catch (IOException)
         {
-            // The program in the pod has broken the connection off.
+            // The process in the pod reset the connection.
             return;
         }
     }

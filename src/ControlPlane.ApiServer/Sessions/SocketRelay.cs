@@ -5,16 +5,16 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.ApiServer.Sessions;
 
-/// <summary>Passes messages between a client's WebSocket and an agent's session.</summary>
+/// <summary>Relays messages between a client's WebSocket and an agent session.</summary>
 internal static class SocketRelay
 {
-    // An agent's largest message: the channel, and 32 KiB.
+    // An agent's largest message: the channel byte and 32 KiB of data.
     private const int PartSizeBytes = 1 + ChannelSocket.BufferSizeBytes;
 
-    /// <summary>Time for a client to take the last bytes and leave.</summary>
+    /// <summary>The time a client has to read the remaining output and disconnect.</summary>
     private static readonly TimeSpan LeavePatience = TimeSpan.FromSeconds(10);
 
-    /// <summary>Completes when the program has ended or the client has gone.</summary>
+    /// <summary>Completes when the process exits or the client disconnects.</summary>
     public static async Task RunAsync(
         ChannelSocket client, AgentSession session, ProgramStreams wanted, CancellationToken cancellationToken)
     {
@@ -23,7 +23,7 @@ internal static class SocketRelay
         var fromAgent = GiveAsync(session, client, wanted, ending.Token);
         if (await Task.WhenAny(fromClient, fromAgent) == fromAgent && await fromAgent)
         {
-            // A connection that is closed with unread bytes would take the last output with it.
+            // Closing with unread input would reset the connection and lose the last output.
             ending.CancelAfter(LeavePatience);
             await fromClient;
         }
@@ -33,7 +33,7 @@ internal static class SocketRelay
         await Task.WhenAll(fromClient, fromAgent);
     }
 
-    /// <summary>Reads the client until it leaves, also when the agent takes nothing more.</summary>
+    /// <summary>Reads from the client until it disconnects, even if the agent no longer accepts input.</summary>
     private static async Task TakeAsync(ChannelSocket client, AgentSession session, CancellationToken cancellationToken)
     {
         var buffer = new byte[PartSizeBytes];
@@ -57,12 +57,12 @@ internal static class SocketRelay
         }
         catch (Exception exception) when (SessionEnd.Is(exception))
         {
-            // The client has gone, or is sent away.
+            // The client disconnected, or the relay was canceled.
             return;
         }
     }
 
-    /// <returns>True: the client has got all, and that nothing more comes.</returns>
+    /// <returns>True if all output and the close frame were sent.</returns>
     private static async Task<bool> GiveAsync(
         AgentSession session, ChannelSocket client, ProgramStreams wanted, CancellationToken cancellationToken)
     {
@@ -98,7 +98,7 @@ internal static class SocketRelay
         Encoding.UTF8.GetBytes(EmbeddedJson.Read(Encoding.UTF8.GetString(status)).Text("message"));
 }
 
-/// <summary>The ways in which one side of a session goes away.</summary>
+/// <summary>Recognizes the exceptions that mean one side of a session has disconnected.</summary>
 internal static class SessionEnd
 {
     public static bool Is(Exception exception) => exception is WebSocketException or IOException

@@ -4,18 +4,18 @@ using ControlPlane.ApiServer.Spdy;
 
 namespace ControlPlane.ApiServer.Sessions;
 
-/// <summary>Passes a program's streams between a client that speaks SPDY and an agent's session.</summary>
+/// <summary>Relays a process's streams between a SPDY client and an agent session.</summary>
 internal sealed class SpdyRelay(SpdyConnection client, AgentSession session, ProgramStreams wanted)
 {
-    /// <summary>The header that says what a stream is for.</summary>
+    /// <summary>The header that identifies a stream's purpose.</summary>
     public const string StreamType = "streamtype";
 
     private const int PartSizeBytes = 32 * 1024;
 
-    // Time for a client to open its streams, and to leave at the end.
+    // The time a client has to open its streams, and later to disconnect.
     private static readonly TimeSpan ClientPatience = TimeSpan.FromSeconds(30);
 
-    /// <summary>Completes when the program has ended or the client has gone.</summary>
+    /// <summary>Completes when the process exits or the client disconnects.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -40,7 +40,7 @@ internal sealed class SpdyRelay(SpdyConnection client, AgentSession session, Pro
         }
         catch (Exception exception) when (SessionEnd.Is(exception))
         {
-            // The client has gone.
+            // The client disconnected.
             return;
         }
     }
@@ -67,7 +67,7 @@ internal sealed class SpdyRelay(SpdyConnection client, AgentSession session, Pro
         }
         catch (Exception exception) when (SessionEnd.Is(exception))
         {
-            // The client or the agent has gone.
+            // The client or the agent disconnected.
             return;
         }
     }
@@ -99,12 +99,12 @@ internal sealed class SpdyRelay(SpdyConnection client, AgentSession session, Pro
         }
         catch (Exception exception) when (SessionEnd.Is(exception))
         {
-            // The program has ended; what it did not read is dropped.
+            // The process has exited. Unread input is dropped.
             return;
         }
     }
 
-    /// <summary>Passes the agent's messages on until it closes the session.</summary>
+    /// <summary>Forwards the agent's messages until it closes the session.</summary>
     private async Task GiveAsync(Dictionary<byte, SpdyStream> streams, CancellationToken cancellationToken)
     {
         var buffer = new byte[PartSizeBytes];

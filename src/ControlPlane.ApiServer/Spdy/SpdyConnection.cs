@@ -5,14 +5,16 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.ApiServer.Spdy;
 
-/// <summary>The server's side of a SPDY/3.1 connection: the client opens streams, both sides write to them.</summary>
-/// <remarks>The client is told as its bytes are taken, so one that keeps to windows can go on. This side does not keep
-/// to them: kubectl never opens any, and would get 64 KiB and no more. TCP holds back a server whose client is slow.
+/// <summary>The server side of a SPDY/3.1 connection. The client opens streams, and both sides write to them.</summary>
+/// <remarks>
+/// Sends window updates as data is consumed, for clients that implement flow control. Ignores the client's window,
+/// because kubectl never sends updates and would stall after 64 KiB; TCP provides backpressure instead.
 /// </remarks>
 /// <param name="transport">Disposed with the connection.</param>
 internal sealed class SpdyConnection(Stream transport) : IAsyncDisposable
 {
-    // A browser opens a dozen through port-forward, each is two streams. Beyond this they are refused.
+    // A browser opens about a dozen connections through port-forward, with two streams each. Streams beyond the limit
+    // are refused.
     private const int StreamsMax = 2_000;
 
     private const int ControlSizeMaxBytes = 64 * 1024;
@@ -24,12 +26,12 @@ internal sealed class SpdyConnection(Stream transport) : IAsyncDisposable
     private readonly Channel<SpdyStream> _opened = Channel.CreateUnbounded<SpdyStream>();
     private bool _hasReplied;
 
-    /// <summary>Streams in the order in which the client opened them. Ends with the connection.</summary>
+    /// <summary>The streams in the order the client opened them. Completes when the connection closes.</summary>
     public ChannelReader<SpdyStream> Opened => _opened.Reader;
 
-    /// <summary>Reads frames until the client leaves.</summary>
+    /// <summary>Reads frames until the client disconnects.</summary>
     /// <exception cref="IOException">The connection broke.</exception>
-    /// <exception cref="InvalidDataException">The client does not speak SPDY/3.1.</exception>
+    /// <exception cref="InvalidDataException">The client violated SPDY/3.1.</exception>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         var head = new byte[SpdyFrame.HeadSizeBytes];
@@ -108,7 +110,7 @@ internal sealed class SpdyConnection(Stream transport) : IAsyncDisposable
         lock (_gate) stream = _streams.GetValueOrDefault(frame.StreamId);
         for (var left = frame.Length; left > 0;)
         {
-            // Long frames are handed on in parts: a client may send 16 MiB in one.
+            // Pass large frames on in chunks, since one frame can be 16 MiB.
             var part = new byte[Math.Min(left, SpdyFrame.DataSizeMaxBytes)];
             await transport.ReadExactlyAsync(part, cancellationToken);
             left -= part.Length;
@@ -118,7 +120,7 @@ internal sealed class SpdyConnection(Stream transport) : IAsyncDisposable
         if (frame.IsLast) stream?.CompleteReading();
     }
 
-    /// <returns>False: the client wants no more.</returns>
+    /// <returns>False if the client sent GOAWAY.</returns>
     private async Task<bool> TakeControlAsync(SpdyFrame frame, CancellationToken cancellationToken)
     {
         if (frame.Length > ControlSizeMaxBytes)
@@ -134,14 +136,14 @@ internal sealed class SpdyConnection(Stream transport) : IAsyncDisposable
         switch (frame.Kind)
         {
             case SpdyFrameKind.OpenStream:
-                // The id, that of a stream it belongs to, and two bytes stand before the headers.
+                // The headers follow the stream ID, the associated stream ID and two more bytes.
                 const int headersAt = 10;
                 var id = Number(0);
                 _ = Number(headersAt - sizeof(int));
                 await OpenAsync(id, _headers.Read(content.AsSpan(headersAt)), frame.IsLast, cancellationToken);
                 break;
             case SpdyFrameKind.Headers:
-                // Nothing in them matters here, but the next ones build on them.
+                // The headers are unused, but must be decompressed to keep the zlib state in sync.
                 _ = Number(0);
                 _ = _headers.Read(content.AsSpan(sizeof(int)));
                 break;

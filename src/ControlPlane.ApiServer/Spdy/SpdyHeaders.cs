@@ -4,11 +4,13 @@ using System.Text;
 
 namespace ControlPlane.ApiServer.Spdy;
 
-/// <summary>Reads the compressed headers of one connection's frames, in their order: each block builds on those before
-/// it. The first builds on a dictionary that both sides know.</summary>
+/// <summary>
+/// Decompresses the header blocks of one connection. They form a single zlib stream with a preset dictionary, so they
+/// must be read in order.
+/// </summary>
 internal sealed class SpdyHeaders : IDisposable
 {
-    // The headers that open a stream are a few words. The limit is for a client that wants to fill the memory.
+    // Real header blocks are tiny. The limit protects against decompression bombs.
     private const int SizeMaxBytes = 16 * 1024;
 
     private const int DictionaryFlag = 0x20;
@@ -21,8 +23,8 @@ internal sealed class SpdyHeaders : IDisposable
 
     public SpdyHeaders() => _inflated = new(_blocks, CompressionMode.Decompress);
 
-    /// <summary>The headers of the next frame that has any. Their names are in lower case.</summary>
-    /// <exception cref="InvalidDataException">They are damaged, or too long.</exception>
+    /// <summary>Decodes the next header block. Names are lower case.</summary>
+    /// <exception cref="InvalidDataException">The block is corrupt or too large.</exception>
     public Dictionary<string, string> Read(ReadOnlySpan<byte> block)
     {
         _blocks.Add(_isStarted ? block.ToArray() : Start(block));
@@ -36,7 +38,8 @@ internal sealed class SpdyHeaders : IDisposable
 
     public void Dispose() => _inflated.Dispose();
 
-    // .NET's decompressor takes no dictionary, but it takes one as the text before the first block.
+    // DeflateStream has no preset dictionary support, so feed the dictionary as a stored block before the first real
+    // one.
     private byte[] Start(ReadOnlySpan<byte> block)
     {
         const int headSizeBytes = 2, checksumSizeBytes = 4;
@@ -78,7 +81,7 @@ internal sealed class SpdyHeaders : IDisposable
         }
     }
 
-    /// <summary>The dictionary of the SPDY/3 specification: words behind their lengths, then text.</summary>
+    /// <summary>Builds the SPDY/3 dictionary: length-prefixed words followed by plain text.</summary>
     private static byte[] MakeDictionary()
     {
         const string words = "options head post put delete trace accept accept-charset accept-encoding accept-language "
@@ -104,8 +107,9 @@ internal sealed class SpdyHeaders : IDisposable
         return [.. bytes];
     }
 
-    /// <summary>Hands the compressed blocks to the decompressor. At their end it has to wait for the next frame, and
-    /// must not take the end for that of the stream.</summary>
+    /// <summary>
+    /// Feeds the compressed blocks to the decompressor. The end of a block is not the end of the stream.
+    /// </summary>
     private sealed class Blocks : Stream
     {
         private ReadOnlyMemory<byte> _rest;

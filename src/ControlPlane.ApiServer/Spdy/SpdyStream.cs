@@ -3,13 +3,13 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.ApiServer.Spdy;
 
-/// <summary>One stream of a connection, open in both directions until each side has said its last.</summary>
+/// <summary>A bidirectional SPDY stream. Each direction is closed separately.</summary>
 internal sealed class SpdyStream(SpdyConnection connection, int id, IReadOnlyDictionary<string, string> headers)
 {
-    // Parts of at most 32 KiB. When they are not taken, the whole connection waits, as at a Kubernetes server.
+    // Chunks are at most 32 KiB. When the buffer is full the whole connection blocks, as in kube-apiserver.
     private const int PartsMax = 16;
 
-    // Half of the window with which each stream begins.
+    // Half of a stream's initial window.
     private const int TellAfterBytes = 32 * 1024;
 
     private readonly Channel<byte[]> _parts = Channel.CreateBounded<byte[]>(
@@ -19,7 +19,9 @@ internal sealed class SpdyStream(SpdyConnection connection, int id, IReadOnlyDic
 
     public IReadOnlyDictionary<string, string> Headers => headers;
 
-    /// <summary>The next bytes from the client, or null when it has sent its last or is gone.</summary>
+    /// <summary>
+    /// Returns the next bytes from the client, or null at the end of the stream or after a disconnect.
+    /// </summary>
     public async ValueTask<byte[]?> ReadAsync(CancellationToken cancellationToken)
     {
         if (!await _parts.Reader.WaitToReadAsync(cancellationToken)
@@ -42,7 +44,7 @@ internal sealed class SpdyStream(SpdyConnection connection, int id, IReadOnlyDic
     public Task WriteAsync(ReadOnlyMemory<byte> data, CancellationToken cancellationToken) =>
         data.IsEmpty ? Task.CompletedTask : connection.SendDataAsync(id, data, isLast: false, cancellationToken);
 
-    /// <summary>Says that nothing more comes from this side. Bytes of the client are dropped from now on.</summary>
+    /// <summary>Closes the stream. Further data from the client is dropped.</summary>
     public async Task CloseAsync(CancellationToken cancellationToken)
     {
         await connection.SendDataAsync(id, default, isLast: true, cancellationToken);
@@ -50,7 +52,7 @@ internal sealed class SpdyStream(SpdyConnection connection, int id, IReadOnlyDic
         Abort();
     }
 
-    /// <summary>Says that nothing more comes from this side, and goes on to read.</summary>
+    /// <summary>Half-closes the stream; reading can continue.</summary>
     public Task CompleteWritingAsync(CancellationToken cancellationToken) =>
         connection.SendDataAsync(id, default, isLast: true, cancellationToken);
 
@@ -65,7 +67,7 @@ internal sealed class SpdyStream(SpdyConnection connection, int id, IReadOnlyDic
         catch (Exception exception) when (exception is ChannelClosedException
             || exception is OperationCanceledException && !cancellationToken.IsCancellationRequested)
         {
-            // The reader has left; the client has not heard of it yet.
+            // The reader has closed, and the client has not noticed yet.
             return;
         }
     }

@@ -4,14 +4,15 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Storage;
 
-/// <summary>Events have two APIs and are one set of objects: stored as <c>v1</c>, they are read and written as
-/// <c>events.k8s.io/v1</c> too, whose fields have other names. So kubectl shows the events of programs that speak the
-/// later one.</summary>
+/// <summary>
+/// Converts Events between their two APIs. They are stored as <c>v1</c> and also served as <c>events.k8s.io/v1</c>,
+/// which renames some fields, so kubectl shows the events of clients that use either.
+/// </summary>
 internal static class EventSpelling
 {
     private static readonly GroupVersionKind LaterKind = new("events.k8s.io", "v1", "Event");
 
-    // As stored, and in events.k8s.io/v1.
+    // Each field's name in v1 and in events.k8s.io/v1.
     private static readonly (string Stored, string Later)[] Names =
     [
         ("message", "note"),
@@ -23,11 +24,11 @@ internal static class EventSpelling
         ("reportingComponent", "reportingController"),
     ];
 
-    /// <summary>An event of <c>events.k8s.io/v1</c> as it is stored.</summary>
+    /// <summary>Converts an <c>events.k8s.io/v1</c> Event to the stored version.</summary>
     public static JsonObject ToStored(JsonObject later) => Respell(
         later, Event.Resource.Kind, name => Names.FirstOrDefault(pair => pair.Later == name).Stored);
 
-    /// <summary>A stored event as <c>events.k8s.io/v1</c>.</summary>
+    /// <summary>Converts a stored Event to <c>events.k8s.io/v1</c>.</summary>
     public static JsonObject FromStored(JsonObject stored) => Respell(
         stored, LaterKind, name => Names.FirstOrDefault(pair => pair.Stored == name).Later);
 

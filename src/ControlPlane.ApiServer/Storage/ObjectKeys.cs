@@ -4,16 +4,22 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Storage;
 
-/// <summary>The keys of objects in the store: <c>/registry/&lt;group or
-/// core&gt;/&lt;plural&gt;/[&lt;namespace&gt;/]&lt;name&gt;</c>, so that a namespace and a kind are contiguous ranges.
-/// The version is no part of the key: all versions of a kind are one set of objects.</summary>
-/// <remarks>Worked example: the Job <c>pi</c> in <c>default</c> is <c>/registry/batch/jobs/default/pi</c>; the Node
-/// <c>n1</c> is <c>/registry/core/nodes/n1</c>.</remarks>
+/// <summary>
+/// Builds and parses store keys of the form <c>/registry/&lt;group or
+/// core&gt;/&lt;plural&gt;/[&lt;namespace&gt;/]&lt;name&gt;</c>, so that each resource and namespace is a contiguous
+/// range. Keys omit the version, because all versions of a resource share their objects.
+/// </summary>
+/// <remarks>
+/// The Job <c>pi</c> in <c>default</c> is <c>/registry/batch/jobs/default/pi</c>, and the Node <c>n1</c> is
+/// <c>/registry/core/nodes/n1</c>.
+/// </remarks>
 public static class ObjectKeys
 {
     private const string Root = "/registry/";
 
-    /// <summary>The part between root and object: <c>batch/jobs</c>. Names a feed of changes.</summary>
+    /// <summary>
+    /// Returns the group and resource part of a key, such as <c>batch/jobs</c>, which identifies a change feed.
+    /// </summary>
     public static string FeedName(ResourceDescriptor resource)
     {
         var stored = Spellings.StoredAs(resource);
@@ -31,16 +37,18 @@ public static class ObjectKeys
             Root, GroupOf(stored), "/", stored.Plural, "/", @namespace, @namespace is null ? "" : "/", name));
     }
 
-    /// <summary>The common beginning of the keys of a kind, or of a kind in one namespace.</summary>
-    /// <param name="namespace">Null: all namespaces, or a cluster-scoped kind.</param>
+    /// <summary>Returns the key prefix of a resource, optionally within one namespace.</summary>
+    /// <param name="namespace">Null for all namespaces or a cluster-scoped resource.</param>
     public static byte[] Prefix(ResourceDescriptor resource, string? @namespace) =>
         Encoding.UTF8.GetBytes(
             string.IsNullOrEmpty(@namespace)
                 ? $"{Root}{FeedName(resource)}/"
                 : $"{Root}{FeedName(resource)}/{@namespace}/");
 
-    /// <summary>The first key after every key that starts with <paramref name="prefix"/>, which ends with a
-    /// slash.</summary>
+    /// <summary>
+    /// Returns the exclusive end of the range of keys that start with <paramref name="prefix"/>, which must end with a
+    /// slash.
+    /// </summary>
     public static byte[] EndOf(ReadOnlySpan<byte> prefix)
     {
         var end = prefix.ToArray();
@@ -48,7 +56,7 @@ public static class ObjectKeys
         return end;
     }
 
-    /// <summary>The <see cref="FeedName"/> in a key; null for keys that are not objects.</summary>
+    /// <summary>Returns the <see cref="FeedName"/> of a key, or null if it is not an object key.</summary>
     public static string? FeedNameOf(ReadOnlySpan<byte> key)
     {
         if (!key.StartsWith("/registry/"u8)) return null;
@@ -60,8 +68,10 @@ public static class ObjectKeys
         return second < 0 || end == rest.Length - 1 ? null : SharedTexts.Of(rest[..end]);
     }
 
-    /// <summary>Whether a key of a kind's range names an object: with a namespace exactly when the kind has
-    /// one.</summary>
+    /// <summary>
+    /// Returns whether a key in a resource's range is well formed: it has a namespace if and only if the resource is
+    /// namespaced.
+    /// </summary>
     public static bool IsOf(ResourceDescriptor resource, ReadOnlySpan<byte> key)
     {
         var path = PathOf(resource, key);
@@ -70,7 +80,7 @@ public static class ObjectKeys
         return slash > 0 && slash < path.Length - 1 && path[(slash + 1)..].IndexOf((byte)'/') < 0;
     }
 
-    /// <summary>Namespace and name of a key of a known kind.</summary>
+    /// <summary>Parses the namespace and name from a key of a known resource.</summary>
     public static (string? Namespace, string Name) NameOf(ResourceDescriptor resource, ReadOnlySpan<byte> key)
     {
         var path = PathOf(resource, key);
@@ -80,7 +90,7 @@ public static class ObjectKeys
         return (SharedTexts.Of(path[..slash]), Encoding.UTF8.GetString(path[(slash + 1)..]));
     }
 
-    // Name, or namespace/name.
+    // Returns "name" or "namespace/name".
     private static ReadOnlySpan<byte> PathOf(ResourceDescriptor resource, ReadOnlySpan<byte> key)
     {
         var stored = Spellings.StoredAs(resource);

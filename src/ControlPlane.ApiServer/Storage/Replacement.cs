@@ -3,21 +3,24 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.ApiServer.Storage;
 
-/// <summary>A second object that changes in the same revision as the one that is written: a budget, a quota.</summary>
-/// <param name="Existing">The record that must still be the newest.</param>
-/// <param name="Stored">The new bytes. Null: it stays as it is.</param>
+/// <summary>
+/// Another object, such as a quota or a disruption budget, that is checked or updated in the same transaction as a
+/// write.
+/// </summary>
+/// <param name="Existing">The record, which must be unchanged at commit.</param>
+/// <param name="Stored">The new value, or null to leave it unchanged.</param>
 internal readonly record struct Replacement(Record Existing, byte[]? Stored)
 {
-    /// <summary>The write was judged by this object, and must begin again when the object has changed since.</summary>
+    /// <summary>Makes the write conflict if the object has changed since it was read.</summary>
     public static Replacement Unchanged(Record existing) => new(existing, null);
 
-    /// <summary>The same object at a new revision, so that writes that have looked at it begin again.</summary>
+    /// <summary>Rewrites the object unchanged, so that concurrent writes that read it conflict.</summary>
     public static Replacement Touching(Record existing) => new(existing, existing.Value.ToArray());
 }
 
 internal static class Replacements
 {
-    /// <summary>The transaction with more objects in it: all of them change, or none.</summary>
+    /// <summary>Adds the objects to the transaction, so that they commit atomically with it.</summary>
     public static Transaction With(this Transaction transaction, IReadOnlyCollection<Replacement> more) =>
         more.Count == 0 ? transaction : transaction with
         {

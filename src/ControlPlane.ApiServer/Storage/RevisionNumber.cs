@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace ControlPlane.ApiServer.Storage;
 
-/// <summary>Reads a resourceVersion as the number that the store knows.</summary>
+/// <summary>Parses a resourceVersion as a store revision.</summary>
 internal static class RevisionNumber
 {
     public static bool TryParse([NotNullWhen(true)] string? text, out long revision)

@@ -7,8 +7,9 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Storage;
 
-/// <summary>Kinds that have two APIs and are one set of objects: they are stored in one spelling, and read and written
-/// in the other too.</summary>
+/// <summary>
+/// Converts between API versions that share one set of objects, which are stored in only one of the versions.
+/// </summary>
 internal static class Spellings
 {
     private static readonly Spelling Events = new(Event.Resource, EventSpelling.ToStored, EventSpelling.FromStored);
@@ -16,23 +17,23 @@ internal static class Spellings
     private static readonly Spelling Autoscalers = new(
         HorizontalPodAutoscaler.Resource, FirstAutoscalerVersion.ToSecond, FirstAutoscalerVersion.From);
 
-    /// <summary>Whether objects of a kind are stored as another kind.</summary>
+    /// <summary>Returns whether a resource is stored in a different version.</summary>
     public static bool IsOther(ResourceDescriptor resource) => Of(resource) is not null;
 
-    /// <summary>The kind whose objects a kind reads and writes: nearly always itself.</summary>
+    /// <summary>Returns the storage version of a resource, which is usually the resource itself.</summary>
     public static ResourceDescriptor StoredAs(ResourceDescriptor resource) => Of(resource)?.Stored ?? resource;
 
-    /// <summary>The bytes to store for a document of any kind.</summary>
+    /// <summary>Converts a document to its storage version and encodes it.</summary>
     public static byte[] Encode(JsonObject document, ResourceDescriptor resource) =>
         StoredForm.Encode(Of(resource) is { } spelling ? spelling.ToStored(document) : document);
 
-    /// <summary>Stored bytes in the other spelling.</summary>
-    /// <param name="other">A kind that <see cref="IsOther"/> is true for.</param>
+    /// <summary>Converts stored bytes to another version.</summary>
+    /// <param name="other">A resource for which <see cref="IsOther"/> is true.</param>
     public static byte[] Respell(ReadOnlySpan<byte> stored, ResourceDescriptor other) =>
         StoredForm.Encode(Of(other)!.FromStored((JsonObject)JsonNode.Parse(stored)!));
 
-    /// <summary>An object as clients read it, in the other spelling.</summary>
-    /// <param name="other">A kind that <see cref="IsOther"/> is true for.</param>
+    /// <summary>Converts a stored object to another version.</summary>
+    /// <param name="other">A resource for which <see cref="IsOther"/> is true.</param>
     public static ResourceObject Respell(ResourceObject item, ResourceDescriptor other)
     {
         var json = StoredForm.WithResourceVersion(Respell(item.Content.Span, other), item.ResourceVersion);
@@ -47,7 +48,7 @@ internal static class Spellings
         _ => null,
     };
 
-    // The versions of a custom kind are one set of objects, stored in one of them.
+    // All versions of a custom resource share the objects of its storage version.
     private static Spelling? OfVersion(ResourceDescriptor resource, CustomKind custom) =>
         custom.StoredAs.Version == resource.Version
             ? null

@@ -3,8 +3,10 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.ApiServer.Storage;
 
-/// <summary>Looks at <c>metadata</c> of an object's bytes without parsing the rest: it stands first in the stored form,
-/// so a selector over thousands of objects costs well under a microsecond each.</summary>
+/// <summary>
+/// Reads <c>metadata</c> from an object's bytes without parsing the rest. It comes first in the stored form, so a
+/// selector costs well under a microsecond per object.
+/// </summary>
 public static class StoredMetadata
 {
     /// <summary>The bytes of the metadata object, braces included; empty when there is none.</summary>

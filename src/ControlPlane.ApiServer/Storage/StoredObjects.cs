@@ -5,10 +5,10 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.ApiServer.Storage;
 
-/// <summary>From records of the store to objects of the API.</summary>
+/// <summary>Converts store records to API objects.</summary>
 public static class StoredObjects
 {
-    /// <summary>The object a record holds, as clients read it.</summary>
+    /// <summary>Returns a record's object as clients see it.</summary>
     public static ResourceObject ToObject(ResourceDescriptor resource, Record record)
     {
         var (@namespace, name) = ObjectKeys.NameOf(resource, record.Key.Span);

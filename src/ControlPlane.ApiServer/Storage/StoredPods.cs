@@ -3,7 +3,7 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.ApiServer.Storage;
 
-/// <summary>Looks at single facts of a pod's stored bytes.</summary>
+/// <summary>Reads individual fields of a stored pod.</summary>
 internal static class StoredPods
 {
     /// <summary>The node that the pod is bound to, or "".</summary>
@@ -15,8 +15,10 @@ internal static class StoredPods
         ? $"{pod.Text("metadata", "name")}-{volume.Text("name")}"
         : volume.TextOrNull("persistentVolumeClaim", "claimName");
 
-    /// <summary>Whether the pod takes files, variables or registry credentials from a Secret or ConfigMap, or mounts a
-    /// claim.</summary>
+    /// <summary>
+    /// Returns whether the pod references a Secret, ConfigMap or claim in its volumes, environment or image pull
+    /// secrets.
+    /// </summary>
     /// <param name="plural"><c>secrets</c>, <c>configmaps</c> or <c>persistentvolumeclaims</c>.</param>
     public static bool Uses(JsonNode? pod, string plural, string name)
     {
@@ -29,8 +31,8 @@ internal static class StoredPods
         return Mentions(pod?["spec"]) || (plural == "persistentvolumeclaims"
             && pod.Items("spec", "volumes").Any(volume => ClaimOf(pod, volume) == name));
 
-        // A pod's spec names its sources in a dozen places (volumes, projections, variables of three kinds of
-        // containers), always by these members.
+        // References appear in many places in a pod spec (volumes, projections, the env of all three container lists),
+        // but always under these field names.
         bool Mentions(JsonNode? node) => node switch
         {
             JsonObject fields => fields.Any(field =>

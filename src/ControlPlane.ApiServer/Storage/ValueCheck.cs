@@ -11,19 +11,20 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.ApiServer.Storage;
 
-/// <summary>Tells objects from values that are none. This server writes only whole objects in one spelling; the etcd
-/// port takes any bytes. A value that is no object counts as absent, and the log names its key. Safe from any
-/// thread.</summary>
+/// <summary>
+/// Validates stored values. This server writes only canonical objects, but the etcd endpoint accepts arbitrary bytes. A
+/// value that is not a valid object is treated as absent, and its key is logged. Thread-safe.
+/// </summary>
 internal sealed partial class ValueCheck(ILogger logger)
 {
-    // Reading a value to its end costs some microseconds, and a list has thousands: those found whole are remembered,
-    // by key and revision. 512 KB.
+    // Scanning a value takes microseconds and a list has thousands, so cache the valid ones by key and revision (512
+    // KB).
     private const int RememberedCount = 1 << 16;
 
-    // Values that this server has proposed lately, by key and checksum: more than wait for their commit at a time.
+    // Recently proposed values, by key and checksum. Larger than the number of writes in flight.
     private const int WrittenCount = 1 << 13;
 
-    // Damaged values that the log has named; more than this, and some are named again.
+    // The number of corrupt keys remembered as logged. Beyond that, some are logged again.
     private const int NamedCountMax = 1_000;
 
     private readonly ulong[] _whole = new ulong[RememberedCount];
@@ -31,8 +32,9 @@ internal sealed partial class ValueCheck(ILogger logger)
     private readonly ConcurrentDictionary<ResourceDescriptor, byte[]> _heads = new();
     private readonly ConcurrentDictionary<string, Revision> _named = new(StringComparer.Ordinal);
 
-    /// <summary>The record of an object, its value in the stored form; null when the value is no object of this
-    /// kind.</summary>
+    /// <summary>
+    /// Returns the record with its value in canonical form, or null if the value is not an object of this resource.
+    /// </summary>
     public Record? Check(ResourceDescriptor resource, Record record)
     {
         if (Spellings.IsOther(resource))
@@ -47,14 +49,16 @@ internal sealed partial class ValueCheck(ILogger logger)
             : Find(resource, record);
     }
 
-    /// <summary>Notes a value that this server has encoded, so that it need not be parsed when it is stored.</summary>
+    /// <summary>
+    /// Records a value that this server encoded, so that it need not be validated once it is committed.
+    /// </summary>
     public void NoteWritten(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         var print = PrintOf(key, SharedTexts.HashOf(value));
         Volatile.Write(ref _written[(print >> 32) % WrittenCount], print);
     }
 
-    // The checksum guards against accidents. A client that could forge it has the etcd port, and may delete anything.
+    // The checksum only guards against accidents. A client that could forge it has etcd access and can delete anything.
     private bool WasWrittenHere(Record record)
     {
         var print = PrintOf(record.Key.Span, SharedTexts.HashOf(record.Value.Span));
@@ -92,8 +96,9 @@ internal sealed partial class ValueCheck(ILogger logger)
         return null;
     }
 
-    /// <summary>All objects of a kind in a namespace, as typed views; values that are no objects are left out. Costs
-    /// next to nothing while the whole cluster has none.</summary>
+    /// <summary>
+    /// Returns the valid objects of a kind in a namespace as typed views. Nearly free if the cluster has none.
+    /// </summary>
     public IEnumerable<(Record Record, T Object)> All<T>(StoreView view, string? @namespace)
         where T : class, IResource<T> =>
         view.HasAny(KeysOf<T>.Start, KeysOf<T>.End) ? Read<T>(view, @namespace) : [];
@@ -109,7 +114,7 @@ internal sealed partial class ValueCheck(ILogger logger)
         }
     }
 
-    // The range of a whole kind, made once.
+    // Caches the key range of a resource.
     private static class KeysOf<T> where T : class, IResource<T>
     {
         public static readonly byte[] Start = ObjectKeys.Prefix(T.Resource, null);
@@ -123,7 +128,7 @@ internal sealed partial class ValueCheck(ILogger logger)
         {
             reader.Read();
             reader.Skip();
-            // Reads over white space; anything else throws.
+            // Skips trailing whitespace and throws on anything else.
             return !reader.Read();
         }
         catch (JsonException)
@@ -132,7 +137,7 @@ internal sealed partial class ValueCheck(ILogger logger)
         }
     }
 
-    // An object in another program's spelling: other order, or white space.
+    // Canonicalizes an object that another program wrote with different field order or whitespace.
     private static byte[]? Respell(ResourceDescriptor resource, ReadOnlySpan<byte> value)
     {
         try
@@ -144,12 +149,12 @@ internal sealed partial class ValueCheck(ILogger logger)
             }
 
             if (document["apiVersion"]?.ToString() == resource.Kind.ApiVersion) return StoredForm.Encode(document);
-            // Stored before the definition named another version for it.
+            // Stored before the CRD changed its storage version.
             return CustomKind.Of(resource)?.Convert(document) is { } converted ? StoredForm.Encode(converted) : null;
         }
         catch (Exception exception) when (exception is JsonException or ArgumentException or InvalidOperationException)
         {
-            // No JSON, a key set twice, or text that is not UTF-8.
+            // Invalid JSON, a duplicate key, or invalid UTF-8.
             return null;
         }
     }
@@ -163,8 +168,7 @@ internal sealed partial class ValueCheck(ILogger logger)
         LogDamaged(logger, key, record.Modified.Value);
     }
 
-    // Never 0, which is what an empty slot holds. The hash differs from process to process, so no client can choose a
-    // key that is taken for another.
+    // Never 0, which marks an empty slot. The hash is seeded per process, so clients cannot construct collisions.
     private static ulong PrintOf(ReadOnlySpan<byte> key, long number)
     {
         var hash = new HashCode();
@@ -172,7 +176,7 @@ internal sealed partial class ValueCheck(ILogger logger)
         return (((ulong)(uint)hash.ToHashCode() << 32) ^ ((ulong)number * 0x9E3779B97F4A7C15)) | 1;
     }
 
-    [LoggerMessage(Level = LogLevel.Error, Message = "The value of key {Key} (revision {Revision}) is no object of its"
-        + " kind and is left out everywhere; delete it, or put a whole one through the etcd port")]
+    [LoggerMessage(Level = LogLevel.Error, Message = "The value of key {Key} (revision {Revision}) is not a valid"
+        + " object and is ignored; delete it, or overwrite it through the etcd port")]
     private static partial void LogDamaged(ILogger logger, string key, long revision);
 }

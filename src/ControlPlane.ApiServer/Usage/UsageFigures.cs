@@ -7,16 +7,16 @@ using ControlPlane.ApiServer.Logs;
 
 namespace ControlPlane.ApiServer.Usage;
 
-/// <summary>The answers of agents. A pod's figures are taken only from the agent of its node.</summary>
+/// <summary>CPU and memory usage collected from agents. A pod's usage is accepted only from its node's agent.</summary>
 internal sealed class UsageFigures
 {
-    // An agent answers in milliseconds. One that hangs costs its own rows, not the whole answer.
+    // Agents normally respond in milliseconds. One that hangs loses only its own rows.
     private static readonly TimeSpan AgentPatience = TimeSpan.FromSeconds(5);
 
     private readonly Dictionary<string, Answer> _byNode = new(StringComparer.Ordinal);
 
-    /// <summary>Asks the agents of these nodes, all at once.</summary>
-    /// <param name="nodes">"" and repetitions are passed over.</param>
+    /// <summary>Queries the agents of these nodes concurrently.</summary>
+    /// <param name="nodes">Empty names and duplicates are ignored.</param>
     public static async Task<UsageFigures> AskAsync(
         AgentConnections agents, IEnumerable<string> nodes, TimeProvider time, CancellationToken cancellationToken)
     {
@@ -41,20 +41,20 @@ internal sealed class UsageFigures
         return figures;
     }
 
-    /// <summary>Null: the node's agent did not respond.</summary>
+    /// <summary>Returns null if the node's agent did not respond.</summary>
     public ResourceUsage? FindNode(string node) => _byNode.GetValueOrDefault(node)?.Nodes.GetValueOrDefault(node);
 
     /// <summary>The pod's running containers; empty if it has none, or its agent did not respond.</summary>
     public IReadOnlyList<ContainerUsage> FindPod(string node, string uid) =>
         _byNode.GetValueOrDefault(node)?.Pods.GetValueOrDefault(uid) ?? [];
 
-    /// <summary><c>usage</c> and <c>window</c>. Null: not known.</summary>
+    /// <summary>Returns a node's <c>usage</c> and <c>window</c>, or null if unknown.</summary>
     public JsonObject? OfNode(string node) =>
         FindNode(node) is { } usage
             ? new() { ["window"] = WindowOf(usage), ["usage"] = Write(usage) }
             : null;
 
-    /// <summary><c>containers</c> and <c>window</c>. Null: not known.</summary>
+    /// <summary>Returns a pod's <c>containers</c> and <c>window</c>, or null if unknown.</summary>
     public JsonObject? OfPod(string node, string uid)
     {
         if (FindPod(node, uid) is not { Count: > 0 } containers) return null;
@@ -82,7 +82,7 @@ internal sealed class UsageFigures
         catch (Exception exception) when (exception is OperationCanceledException or IOException or ApiException
             or System.Net.WebSockets.WebSocketException or JsonException or ObjectDisposedException)
         {
-            // It left, hangs, or is of a version that does not know the question.
+            // The agent disconnected, timed out, or is too old to support the request.
             return null;
         }
     }

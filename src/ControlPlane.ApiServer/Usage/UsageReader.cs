@@ -10,19 +10,22 @@ using ControlPlane.Store;
 
 namespace ControlPlane.ApiServer.Usage;
 
-/// <summary>Lists the kinds of <c>metrics.k8s.io</c>: what nodes and pods use now. Agents are asked, and nothing is
-/// stored.</summary>
+/// <summary>
+/// Serves <c>metrics.k8s.io</c>, the current usage of nodes and pods. It queries the agents and stores nothing.
+/// </summary>
 internal sealed class UsageReader(ApiPipeline pipeline, AgentConnections agents)
 {
-    /// <summary>The kinds that <see cref="ListAsync"/> answers for.</summary>
+    /// <summary>The resources that <see cref="ListAsync"/> serves.</summary>
     public static IEnumerable<ResourceDescriptor> Kinds(ResourceRegistry registry) =>
         registry.All.Where(resource => resource.Group == "metrics.k8s.io");
 
-    /// <summary>The figures of the nodes or pods that are meant. Those without figures are left out: a pod that does
-    /// not run, a node whose agent does not answer.</summary>
+    /// <summary>
+    /// Lists the metrics of the selected nodes or pods. Omits pods that are not running and nodes whose agent does not
+    /// respond.
+    /// </summary>
     public async ValueTask<ListPage> ListAsync(ListRequest request, CancellationToken cancellationToken)
     {
-        // Figures have the names and labels of their nodes and pods, so selectors choose among these.
+        // Metrics have the names and labels of their nodes and pods, so apply the selectors to those.
         var kind = request.Selection.Resource;
         var measured = kind.IsNamespaced ? Pod.Resource : Node.Resource;
         var page = await pipeline.ListAsync(

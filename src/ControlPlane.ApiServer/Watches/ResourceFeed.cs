@@ -3,16 +3,18 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.ApiServer.Watches;
 
-/// <summary>The latest changes of one kind, in a ring. One writer (the hub's loop), any number of cursors that read
-/// without locks: a slot is trusted only when it holds the sequence that was looked for, so an overtaken cursor notices
-/// and goes on from the store's own history.</summary>
+/// <summary>
+/// A ring buffer of one resource's recent changes. The <c>WatchFeeds</c> loop is the only writer, and cursors read
+/// without locks. A slot is valid only if it holds the expected sequence number, so a cursor that was lapped detects it
+/// and falls back to the store's history.
+/// </summary>
 internal sealed class ResourceFeed(ResourceDescriptor resource, long startRevision)
 {
-    // A power of two. 4,096 changes are about a second of a busy kind; who is further behind reads the store's history
-    // instead.
+    // Must be a power of two. 4,096 changes are about one second of a busy resource; slower watchers read the store's
+    // history.
     private const int Capacity = 4096;
 
-    // Objects may have a megabyte each; the ring then keeps as many as fit. Thousands of ordinary ones do.
+    // Objects can be a megabyte each, so the ring is bounded by size too. Thousands of ordinary objects fit.
     private const long SizeBytesMax = 64 * 1024 * 1024;
 
     private readonly ObjectChange?[] _ring = new ObjectChange?[Capacity];
@@ -20,11 +22,11 @@ internal sealed class ResourceFeed(ResourceDescriptor resource, long startRevisi
     private long _next;
     private bool _hasEnded;
 
-    // Only the hub's loop uses these: the sequence of the oldest change in the ring, and what all of them hold.
+    // Writer only: the sequence of the oldest change in the ring, and the ring's total size.
     private long _first;
     private long _sizeBytes;
 
-    // The changes below this sequence have let go of their forms.
+    // Changes below this sequence have released their encodings.
     private long _forgotten;
     private ImmutableArray<WatchCursor> _cursors = [];
 
@@ -38,17 +40,17 @@ internal sealed class ResourceFeed(ResourceDescriptor resource, long startRevisi
 
     public int CursorCount => _cursors.Length;
 
-    /// <summary>The kind was defined anew or is gone: what is in the ring is all that comes.</summary>
+    /// <summary>True once the CRD was changed or deleted. No more changes are appended.</summary>
     public bool HasEnded => Volatile.Read(ref _hasEnded);
 
-    /// <summary>No more changes come. Only the hub's loop calls this.</summary>
+    /// <summary>Ends the feed. Writer only.</summary>
     public void End()
     {
         Volatile.Write(ref _hasEnded, true);
         foreach (var cursor in _cursors) cursor.Wake();
     }
 
-    /// <summary>Adds the changes of whole revisions. Only the hub's loop calls this.</summary>
+    /// <summary>Appends the changes of complete revisions. Writer only.</summary>
     public void Append(List<ObjectChange> changes)
     {
         var next = _next;
@@ -74,34 +76,39 @@ internal sealed class ResourceFeed(ResourceDescriptor resource, long startRevisi
             }
         }
 
-        // Forms that lived as long as the ring would reach the collector's oldest generation, and leave holes there.
+        // Release encodings early. Otherwise they reach GC generation 2 and fragment it.
         for (_forgotten = Math.Max(_forgotten, _first); _forgotten < readByAll; _forgotten++)
         {
             At(_forgotten)!.ForgetForms();
         }
     }
 
-    /// <summary>Forgets everything: changes up to <paramref name="revision"/> were missed. Cursors find their own way
-    /// through the store's history, or learn there that it is gone. Only the hub's loop calls this.</summary>
+    /// <summary>
+    /// Clears the ring because changes up to <paramref name="revision"/> were missed. Cursors fall back to the store's
+    /// history, or find that it is compacted. Writer only.
+    /// </summary>
     public void Reset(long revision)
     {
         Volatile.Write(ref _floorRevision, revision);
         Array.Clear(_ring);
-        // A jump over the whole ring: no cursor's position can look current.
+        // Skip a whole ring's worth of sequences, so that no cursor's position looks valid.
         Volatile.Write(ref _next, _next + Capacity);
         (_first, _sizeBytes) = (_next, 0);
         foreach (var cursor in _cursors) cursor.Wake();
     }
 
-    /// <summary>The change at a sequence below <see cref="NextSequence"/>; null when it has been overwritten.</summary>
+    /// <summary>
+    /// Returns the change at a sequence below <see cref="NextSequence"/>, or null if it was overwritten.
+    /// </summary>
     public ObjectChange? At(long sequence)
     {
         var change = Volatile.Read(ref _ring[sequence & (Capacity - 1)]);
         return change?.Sequence == sequence ? change : null;
     }
 
-    /// <summary>The sequence of the first change above a revision; null when the ring no longer reaches back that
-    /// far.</summary>
+    /// <summary>
+    /// Returns the sequence of the first change after a revision, or null if the ring no longer covers it.
+    /// </summary>
     public long? FirstAfter(long revision)
     {
         var high = NextSequence;
@@ -109,8 +116,8 @@ internal sealed class ResourceFeed(ResourceDescriptor resource, long startRevisi
         while (low < high)
         {
             var middle = low + ((high - low) / 2);
-            // An overwritten slot is older than anything sought; the check of the floor below catches a ring that moved
-            // past us.
+            // An overwritten slot is older than the target. The floor check below detects a ring that advanced during
+            // the search.
             if (At(middle) is { } change && change.Revision > revision) high = middle;
             else low = middle + 1;
         }

@@ -5,9 +5,11 @@ using ControlPlane.ApiServer.Storage;
 
 namespace ControlPlane.ApiServer.Watches;
 
-/// <summary>A change as one watcher sees it.</summary>
-/// <param name="UsesPrevious">Whether the event shows the state before the change: it left the watcher's sight.</param>
-/// <param name="Other">The kind of a watcher that reads another spelling than the stored one; else null.</param>
+/// <summary>A change as seen by one watcher.</summary>
+/// <param name="UsesPrevious">
+/// True if the event carries the previous state, because the object was deleted or no longer matches.
+/// </param>
+/// <param name="Other">The watcher's resource if it differs from the storage version; otherwise null.</param>
 internal readonly record struct SelectedChange(
     WatchEventType Type, ObjectChange Change, bool UsesPrevious, ResourceDescriptor? Other = null)
 {

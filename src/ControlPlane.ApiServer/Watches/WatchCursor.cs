@@ -6,8 +6,10 @@ using ControlPlane.Store.Watches;
 
 namespace ControlPlane.ApiServer.Watches;
 
-/// <summary>One watcher's place in the history of a kind. The watcher pulls, so a slow one costs a few numbers and
-/// delays no other. Used by one task at a time; disposed by the task that opened it.</summary>
+/// <summary>
+/// A watcher's position in a resource's history. Watchers pull, so a slow one uses constant memory and delays no
+/// others. Not thread-safe; the task that opens it disposes it.
+/// </summary>
 internal sealed class WatchCursor : IDisposable
 {
     private readonly WatchFeeds _feeds;
@@ -32,29 +34,33 @@ internal sealed class WatchCursor : IDisposable
 
     public Selection Selection { get; }
 
-    /// <summary>Everything up to this revision was read; resume after it.</summary>
+    /// <summary>The revision to resume after. All changes up to it have been read.</summary>
     public long Revision => _after;
 
-    /// <summary>The watcher is done with the changes of the feed below this sequence. Any thread.</summary>
+    /// <summary>The watcher no longer needs the feed's changes below this sequence. Readable from any thread.</summary>
     public long Passed => Volatile.Read(ref _passed);
 
-    /// <summary>Everything was read that will ever come, because the kind was defined anew or is gone. The watcher
-    /// begins anew.</summary>
+    /// <summary>
+    /// True once the CRD was changed or deleted and all remaining changes were read. The client must start a new watch.
+    /// </summary>
     public bool HasEnded { get; private set; }
 
-    /// <summary>Adds what is new to <paramref name="changes"/>: whole revisions, about <paramref name="countMax"/>.
-    /// Never waits.</summary>
-    /// <exception cref="ApiException">410 Expired: the history this cursor needs is gone, or never was this
-    /// cluster's.</exception>
+    /// <summary>
+    /// Appends about <paramref name="countMax"/> new changes to <paramref name="changes"/>, in complete revisions.
+    /// Never blocks.
+    /// </summary>
+    /// <exception cref="ApiException">
+    /// 410 if the cursor's revision is compacted or is not from this cluster.
+    /// </exception>
     public void Read(List<SelectedChange> changes, int countMax)
     {
         if (_isOfAnotherHistory)
         {
-            throw ApiErrors.Expired($"resource version {_after} was not given out by this cluster, whose newest is"
+            throw ApiErrors.Expired($"resource version {_after} was not issued by this cluster, whose newest is"
                 + $" {_feeds.Store.Latest.Revision}: list again");
         }
 
-        // Asked before reading: what came until then is read below.
+        // Check before reading, so that everything appended before the end is read below.
         var isLast = _feed.HasEnded;
         var count = changes.Count;
         _position ??= _feed.FirstAfter(_after);
@@ -63,7 +69,7 @@ internal sealed class WatchCursor : IDisposable
         HasEnded = isLast && changes.Count == count;
     }
 
-    /// <summary>Completes when there may be something new, or after <see cref="Wake"/>.</summary>
+    /// <summary>Completes when there may be new changes, or after <see cref="Wake"/>.</summary>
     public ValueTask WaitAsync() => _signal.WaitAsync();
 
     public void Wake() => _signal.Set();
@@ -76,7 +82,7 @@ internal sealed class WatchCursor : IDisposable
 
     private bool ReadRing(List<SelectedChange> changes, int countMax)
     {
-        // The order matters: what the hub had processed before we looked at the ring is certainly in the ring.
+        // Read Processed first: everything processed before the ring is examined is guaranteed to be in it.
         var processed = _feeds.Processed;
         var end = _feed.NextSequence;
         var position = _position!.Value;
@@ -86,8 +92,7 @@ internal sealed class WatchCursor : IDisposable
         {
             if (_feed.At(position) is not { } change)
             {
-                // Overtaken. What was read so far is whole up to _after only if it ends with a revision; the store's
-                // history settles it.
+                // Lapped by the writer. Discard the incomplete revision and fall back to the store's history.
                 _position = null;
                 changes.RemoveAll(read => read.Revision > _after);
                 return false;
@@ -130,7 +135,7 @@ internal sealed class WatchCursor : IDisposable
                 }
 
                 _after = Math.Max(_after, read.Through.Value);
-                // More may be there already, and the hub signals only what is new to it.
+                // More changes may be available already, and the feed only signals new ones.
                 if (_after < view.Revision.Value || _feed.FirstAfter(_after) is { } next && next < _feed.NextSequence)
                 {
                     Wake();

@@ -10,11 +10,12 @@ using ControlPlane.Store.Watches;
 
 namespace ControlPlane.ApiServer.Watches;
 
-/// <summary>Reads the store's changes once for all watchers of this server and sorts them into one feed a
-/// kind.</summary>
+/// <summary>
+/// Reads the store's changes once for all of this server's watchers and dispatches them to one feed per resource.
+/// </summary>
 internal sealed class WatchFeeds : IAsyncDisposable
 {
-    // Changes taken from the store in one go: enough to batch, little enough that the first watcher does not wait long.
+    // Large enough to batch, and small enough to keep watch latency low.
     private const int ChangesPerRead = 512;
 
     private static readonly string Definitions = ObjectKeys.FeedName(CustomResourceDefinition.Resource);
@@ -38,7 +39,7 @@ internal sealed class WatchFeeds : IAsyncDisposable
 
     public IReplicatedStore Store { get; }
 
-    /// <summary>Tells objects from values that are none.</summary>
+    /// <summary>Validates stored values.</summary>
     public ValueCheck Values { get; }
 
     /// <summary>Every change up to this revision is in its feed.</summary>
@@ -47,12 +48,13 @@ internal sealed class WatchFeeds : IAsyncDisposable
     /// <summary>The number of open watchers.</summary>
     public long CursorCount => Volatile.Read(ref _cursorCount);
 
-    /// <summary>Ends only when the server stops; faulted means that watches stand still.</summary>
+    /// <summary>Completes when the server stops. If it faults, watches no longer advance.</summary>
     public Task Completion => _loop;
 
-    /// <summary>Opens a cursor that will read every change above a revision. The caller disposes it.</summary>
-    /// <param name="isOfAnotherHistory">No server of this cluster has given the revision out: the cursor can only say
-    /// so.</param>
+    /// <summary>Opens a cursor over the changes after a revision. The caller must dispose it.</summary>
+    /// <param name="isOfAnotherHistory">
+    /// True if this cluster never issued the revision. The cursor then fails on its first read.
+    /// </param>
     public WatchCursor Open(Selection selection, long afterRevision, bool isOfAnotherHistory = false)
     {
         var stored = Spellings.StoredAs(selection.Resource);
@@ -67,14 +69,13 @@ internal sealed class WatchFeeds : IAsyncDisposable
         _stopping.Dispose();
     }
 
-    /// <summary>Called by cursors.</summary>
+    /// <summary>Adjusts the number of open cursors.</summary>
     public void Count(int delta) => Interlocked.Add(ref _cursorCount, delta);
 
     private ResourceFeed FeedOf(string name, ResourceDescriptor resource)
     {
         if (_feeds.TryGetValue(name, out var feed)) return feed;
-        // A feed starts where the loop stands: under the lock that the loop holds while it sorts, so that no change
-        // falls between.
+        // Create the feed under the dispatch lock, at the loop's current revision, so that no change is missed.
         lock (_opening)
         {
             return _feeds.GetOrAdd(
@@ -99,7 +100,7 @@ internal sealed class WatchFeeds : IAsyncDisposable
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
-            // The server stops; watches end on their own tokens.
+            // Shutting down. Watches end through their own tokens.
         }
     }
 
@@ -116,7 +117,7 @@ internal sealed class WatchFeeds : IAsyncDisposable
                     Volatile.Write(ref _processed, Math.Max(_processed, read.Through.Value));
                     break;
                 case ChangesOutcome.Compacted:
-                    // We were away for longer than history lasts (a snapshot was installed). Feeds start anew; cursors
+                    // The history was compacted past our position (a snapshot was installed). Reset the feeds; cursors
                     // find out from the store.
                     foreach (var feed in _feeds.Values) feed.Reset(view.Revision.Value);
                     Volatile.Write(ref _processed, view.Revision.Value);
@@ -155,8 +156,8 @@ internal sealed class WatchFeeds : IAsyncDisposable
         _redefined.Clear();
     }
 
-    // The feed of a custom kind whose definition has changed or is gone. Its watchers begin anew, with the new columns,
-    // versions and schema, or learn that the kind is not served.
+    // Returns the feed name of a custom resource whose CRD was changed or deleted. Its watches end, so that clients
+    // pick up the new columns, versions and schema, or get a 404.
     private string? RedefinedBy(Change change)
     {
         if (change.Previous is not { } before || Values.Check(CustomResourceDefinition.Resource, before) is null)

@@ -10,8 +10,10 @@ using ControlPlane.Replica;
 
 namespace ControlPlane.Tests.ApiServer;
 
-/// <summary>A real Kestrel on a free port over a store in memory, shared by the tests of a class; each test takes a
-/// namespace of its own.</summary>
+/// <summary>
+/// A Kestrel server on a free port over an in-memory store, shared by the tests of a class. Each test uses its own
+/// namespace.
+/// </summary>
 public sealed class ServerFixture : IAsyncLifetime
 {
     public const string AdminToken = "admin-token";
@@ -19,7 +21,7 @@ public sealed class ServerFixture : IAsyncLifetime
     public const string SimulatedToken = "simulated-token";
     public const string NobodyToken = "nobody-token";
 
-    // A test that waits this long has failed; how long it waited says nothing.
+    // Only detects hangs; tests assert nothing about timing.
     public static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
 
     private int _namespaces;
@@ -58,7 +60,7 @@ public sealed class ServerFixture : IAsyncLifetime
         AuthorityPem = "-----BEGIN CERTIFICATE-----\n",
     };
 
-    /// <param name="token">Null: without credentials.</param>
+    /// <param name="token">Null for no credentials.</param>
     public HttpClient Client(string? token)
     {
         var client = new HttpClient { BaseAddress = Address, Timeout = Deadline };
@@ -66,7 +68,7 @@ public sealed class ServerFixture : IAsyncLifetime
         return client;
     }
 
-    /// <summary>Makes a namespace and gives its name.</summary>
+    /// <summary>Creates a namespace and returns its name.</summary>
     public async Task<string> NewNamespaceAsync(string? name = null)
     {
         name ??= $"space-{Interlocked.Increment(ref _namespaces)}";
@@ -107,7 +109,7 @@ public sealed class ServerFixture : IAsyncLifetime
             (int)response.StatusCode, text.Length == 0 ? null : isJson ? JsonNode.Parse(text) : JsonValue.Create(text));
     }
 
-    /// <summary>Creates a config map with data and labels.</summary>
+    /// <summary>Creates a ConfigMap with data and labels.</summary>
     public async Task<JsonObject> CreateConfigMapAsync(string @namespace, string name, string extra = "")
     {
         var (code, answer) = await SendAsync(

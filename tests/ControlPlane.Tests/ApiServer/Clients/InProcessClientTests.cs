@@ -22,8 +22,8 @@ public sealed class InProcessClientTests(ServerFixture server) : IClassFixture<S
             .GetAsyncEnumerator(stop.Token);
         await using var second = server.Host.Client.WatchAsync(ConfigMap.Resource, query, list.Revision, stop.Token)
             .GetAsyncEnumerator(stop.Token);
-        // The first change may come before a watcher has found its place in the shared feed, and is then read from the
-        // store's history by itself.
+        // The first change can arrive before the watcher has a position in the shared feed, and is then read from the
+        // store's history instead.
         foreach (var name in (string[])["found", "b"])
         {
             var waiting = (first.MoveNextAsync().AsTask(), second.MoveNextAsync().AsTask());

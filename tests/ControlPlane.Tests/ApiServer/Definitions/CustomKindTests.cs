@@ -3,7 +3,7 @@ using ControlPlane.ApiServer.Hosting;
 
 namespace ControlPlane.Tests.ApiServer.Definitions;
 
-/// <summary>Kinds that users define are served like those of the program. Each test has a group of its own.</summary>
+/// <summary>Custom resources are served like built-in ones. Each test uses its own API group.</summary>
 public sealed class CustomKindTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
     private const string Definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
@@ -44,7 +44,8 @@ public sealed class CustomKindTests(ServerFixture server) : IClassFixture<Server
         var type = schema["components"]!["schemas"]!["test.found.v1.Site"]!;
         Assert.Equal("A site.", (string?)type["description"]);
         Assert.Contains("metadata", type["properties"]!.AsObject().Select(property => property.Key));
-        // kubectl apply sends a strategic merge patch wherever one is named, and custom kinds take none.
+        // kubectl apply uses a strategic merge patch whenever one is advertised, and custom resources do not support
+        // it.
         var patch = schema["paths"]!["/apis/found.test/v1/namespaces/{namespace}/sites/{name}"]!["patch"]!;
         Assert.Equal(["application/json-patch+json", "application/merge-patch+json"],
             patch["requestBody"]!["content"]!.AsObject().Select(media => media.Key));
@@ -207,7 +208,7 @@ public sealed class CustomKindTests(ServerFixture server) : IClassFixture<Server
             "/apis/watched.test/v1/sites?watch=true", HttpCompletionOption.ResponseHeadersRead);
         using var reader = new StreamReader(await answer.Content.ReadAsStreamAsync());
         Assert.Contains("ADDED", await reader.ReadLineAsync().WaitAsync(ServerFixture.Deadline));
-        // The status says nothing about the kind, so the watch goes on.
+        // This change does not affect the served resource, so the watch continues.
         await OkAsync("PATCH", $"{Definitions}/sites.watched.test", """{"metadata":{"labels":{"a":"b"}}}""",
             "application/merge-patch+json");
         await OkAsync("DELETE", "/apis/watched.test/v1/namespaces/default/sites/a");

@@ -2,7 +2,7 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Tests.ApiServer.Definitions;
 
-/// <summary>Definitions that cannot work are refused with the field, what is wrong and what would be right.</summary>
+/// <summary>Invalid CRDs are rejected with the field, the problem and the remedy.</summary>
 public sealed class DefinitionTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
     private const string Path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
@@ -18,7 +18,7 @@ public sealed class DefinitionTests(ServerFixture server) : IClassFixture<Server
         Assert.Equal("""["v1"]""", answer["status"]!["storedVersions"]!.ToJsonString());
     }
 
-    // The first is an answer of a real server.
+    // The first case is a response recorded from kube-apiserver.
     [Theory]
     [InlineData("", """{"type":null,"properties":{"spec":{}}}""",
         "[spec.validation.openAPIV3Schema.properties[spec].type: Required value: must not be empty for specified object"

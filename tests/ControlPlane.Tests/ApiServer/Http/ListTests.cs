@@ -3,12 +3,12 @@ using ControlPlane.Tests.ApiServer.Transcripts;
 
 namespace ControlPlane.Tests.ApiServer.Http;
 
-/// <summary>Lists: pages, selectors, freshness and forms, by what a real server answered over the same
-/// objects.</summary>
+/// <summary>
+/// Compares pagination, selectors, consistency and formats of lists with responses recorded from kube-apiserver.
+/// </summary>
 public sealed class ListTests(ListTests.Filled server) : IClassFixture<ListTests.Filled>
 {
-    /// <summary>The objects of the recorded conversation: f1, kube-root-ca.crt, l00…l11 with a label n, s1 and
-    /// s3.</summary>
+    /// <summary>The objects of the recording: f1, kube-root-ca.crt, l00…l11 with a label n, s1 and s3.</summary>
     public sealed class Filled : IAsyncLifetime
     {
         public ServerFixture Server { get; } = new();
@@ -50,7 +50,7 @@ public sealed class ListTests(ListTests.Filled server) : IClassFixture<ListTests
         foreach (var step in Transcript.Steps(Transcript.Case("lists", "selectors")))
         {
             var path = step["request"]!["path"]!.ToString();
-            // The sentence of this refusal is the parser's own.
+            // This error message comes from our parser and differs.
             var (code, answer) = await server.Server.SendAsync("GET", path);
             Assert.True(step["status"]!.GetValue<int>() == code, $"{path}: {code} {answer?.ToJsonString()}");
             if (step["answer"] is JsonArray names)
@@ -81,7 +81,7 @@ public sealed class ListTests(ListTests.Filled server) : IClassFixture<ListTests
         foreach (var step in Transcript.Steps(Transcript.Case("lists", "forms of an answer")))
         {
             var request = (JsonObject)step["request"]!;
-            // YAML needs the codec that the executable wires in.
+            // YAML needs the codec that the executable supplies.
             if (request["accept"]?.ToString() == "application/yaml") continue;
             var (code, answer) = await Transcript.AskAsync(server.Server, request);
             Assert.True(step["status"]!.GetValue<int>() == code, $"{request}: {code} {answer?.ToJsonString()}");
@@ -92,7 +92,7 @@ public sealed class ListTests(ListTests.Filled server) : IClassFixture<ListTests
                 continue;
             }
 
-            // Two more objects lived there when the pages were recorded.
+            // The recorded server had two more objects.
             if (expected["metadata"] is JsonObject metadata) metadata.Remove("remainingItemCount");
             Transcript.Matches(expected, answer, request.ToJsonString());
         }

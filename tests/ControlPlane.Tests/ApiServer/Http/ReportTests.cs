@@ -8,7 +8,7 @@ using ControlPlane.Client.Http;
 
 namespace ControlPlane.Tests.ApiServer.Http;
 
-/// <summary>The agent of node n1 reports on several pods at once.</summary>
+/// <summary>Batched pod status reports from the agent of node n1.</summary>
 public sealed class ReportTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
     private const string Running = """{"status":{"phase":"Running"}}""";

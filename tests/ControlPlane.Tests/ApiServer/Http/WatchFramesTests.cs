@@ -32,7 +32,7 @@ public sealed class WatchFramesTests
         Assert.Equal(frame.Length - 4, System.Buffers.Binary.BinaryPrimitives.ReadInt32BigEndian(frame));
         Assert.Equal("0A054144444544", Convert.ToHexString(frame[4..11]));
         Assert.Equal(0x12, frame[11]);
-        // Short enough for lengths of one byte.
+        // Short enough for one-byte lengths.
         Assert.Equal(frame.Length - 13, frame[12]);
         Assert.Equal(0x0a, frame[13]);
         Assert.Equal(frame.Length - 15, frame[14]);

@@ -31,7 +31,7 @@ public sealed class SeatGateTests
         var more = TakeAsync(gate, "a");
         var other = TakeAsync(gate, "b");
         first.Dispose();
-        // Twice is harmless.
+        // Dispose is idempotent.
         first.Dispose();
         (await other.WaitAsync(ServerFixture.Deadline)).Dispose();
         (await more.WaitAsync(ServerFixture.Deadline)).Dispose();

@@ -6,7 +6,7 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.ApiServer.Limits;
 
-/// <summary>Clients that ask for much and read nothing.</summary>
+/// <summary>Clients that request large responses and never read them.</summary>
 public sealed class UnreadAnswerTests : IAsyncLifetime
 {
     private const int ObjectCount = 20;
@@ -16,7 +16,7 @@ public sealed class UnreadAnswerTests : IAsyncLifetime
     private ApiServerHost _host = null!;
     private HttpClient _client = null!;
 
-    // Twenty config maps of a megabyte.
+    // Twenty ConfigMaps of one megabyte each.
     public async ValueTask InitializeAsync()
     {
         _host = await ApiServerHost.StartAsync(
@@ -45,11 +45,11 @@ public sealed class UnreadAnswerTests : IAsyncLifetime
         PointAtServer(sleeper, ServerFixture.AdminToken);
         var before = GC.GetTotalMemory(forceFullCollection: true);
         var unread = new List<HttpResponseMessage>();
-        // As many as one client may: 24 answers of 20 MB.
+        // One client's full share of seats: 24 responses of 20 MB.
         for (var i = 0; i < 24; i++) unread.Add(await AskAsync(sleeper, "/api/v1/configmaps"));
         Assert.InRange(GC.GetTotalMemory(forceFullCollection: true) - before, long.MinValue, 100_000_000);
 
-        // Agents have seats of their own.
+        // Agents have separate seats.
         using var agent = NewClient(ServerFixture.NodeToken);
         Assert.Equal(200, (await ServerFixture.SendAsync(agent, "GET", "/api/v1/pods")).Code);
 
@@ -100,8 +100,7 @@ public sealed class UnreadAnswerTests : IAsyncLifetime
         client.DefaultRequestHeaders.Authorization = new("Bearer", token);
     }
 
-    // Linux lets the receive buffer of a connection that has read much grow to 32 MB, and a whole answer fits in. A
-    // size that is set stays.
+    // Linux autotunes the receive buffer up to 32 MB, which would hold a whole response. Setting a size disables that.
     private static async ValueTask<Stream> ConnectWithSmallBufferAsync(
         SocketsHttpConnectionContext context, CancellationToken cancellationToken)
     {

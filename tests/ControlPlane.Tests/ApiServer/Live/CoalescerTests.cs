@@ -40,7 +40,7 @@ public sealed class CoalescerTests
     [Fact]
     public void Who_applies_what_is_left_has_what_there_is()
     {
-        // A small world of three objects; each step creates, changes or deletes one.
+        // Each step creates, updates or deletes one of three objects.
         Gen.Int[0, 2].List[0, 40].Sample(steps =>
         {
             var world = new Dictionary<string, long>();

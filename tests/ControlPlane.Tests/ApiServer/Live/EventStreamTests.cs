@@ -5,7 +5,7 @@ using ControlPlane.Replica;
 
 namespace ControlPlane.Tests.ApiServer.Live;
 
-/// <summary>The live events on a plain address, and the pages that may read them.</summary>
+/// <summary>The server-sent event stream and its CORS policy.</summary>
 public sealed class EventStreamTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
     [Fact]
@@ -14,7 +14,7 @@ public sealed class EventStreamTests(ServerFixture server) : IClassFixture<Serve
         var @namespace = await server.NewNamespaceAsync();
         await server.CreateConfigMapAsync(@namespace, "a");
         using var client = server.Client(null);
-        // EventSource can send no header, so the token may stand in the address.
+        // EventSource cannot set headers, so the token can be in the query.
         using var answer = await client.GetAsync(
             $"{EventStreamEndpoint.Path}?kind=ConfigMap&namespace={@namespace}&access_token={ServerFixture.AdminToken}",
             HttpCompletionOption.ResponseHeadersRead);
@@ -44,7 +44,7 @@ public sealed class EventStreamTests(ServerFixture server) : IClassFixture<Serve
     {
         var @namespace = await server.NewNamespaceAsync();
         await server.CreateConfigMapAsync(@namespace, "a");
-        // No server of this cluster has given this revision out.
+        // This cluster never issued this revision.
         using var reader = await OpenAsync($"?kind=ConfigMap&namespace={@namespace}&resourceVersion=99999999");
         Assert.Equal("EXPIRED ", Describe(JsonNode.Parse((await LineAsync(reader))[6..])!));
         Assert.Equal("", await LineAsync(reader));
@@ -89,7 +89,7 @@ public sealed class EventStreamTests(ServerFixture server) : IClassFixture<Serve
         {
             using var request = new HttpRequestMessage(method, EventStreamEndpoint.Path + "?kind=Pod");
             request.Headers.Add("Origin", origin);
-            // A browser asks for leave without credentials.
+            // Preflight requests carry no credentials.
             if (method == HttpMethod.Get) request.Headers.Authorization = new("Bearer", ServerFixture.AdminToken);
             return await client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
         }

@@ -7,7 +7,7 @@ using Microsoft.Extensions.DependencyInjection;
 
 namespace ControlPlane.Tests.ApiServer.Live;
 
-/// <summary>The live hub with the official .NET client; the JavaScript client is a conformance test.</summary>
+/// <summary>Tests the hub with the official .NET client. The conformance tests cover the JavaScript client.</summary>
 public sealed class LiveHubTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
     [Theory]
@@ -23,7 +23,7 @@ public sealed class LiveHubTests(ServerFixture server) : IClassFixture<ServerFix
         await using (var first = await ConnectAsync(ServerFixture.AdminToken, isMessagePack))
         {
             await using var events = first.StreamAsync<LiveEvent>("Watch", request).GetAsyncEnumerator();
-            // In the order of revisions, so that every one is a place to resume from.
+            // The snapshot is in revision order, so a client can resume from any event.
             Assert.Equal("ADDED b", await NextAsync(events));
             Assert.Equal("ADDED a", await NextAsync(events));
             Assert.Equal("BOOKMARK", (await NextAsync(events)).TrimEnd());
@@ -65,7 +65,7 @@ public sealed class LiveHubTests(ServerFixture server) : IClassFixture<ServerFix
     [InlineData("Nonsense", null, null, "the server has no resource \"Nonsense\"")]
     [InlineData(null, null, null, "name what to watch")]
     [InlineData("Pod", "a b", null, "BadRequest: unable to parse requirement")]
-    [InlineData("Pod", null, "soon", "resourceVersion \"soon\" is not one this server gave out")]
+    [InlineData("Pod", null, "soon", "resourceVersion \"soon\" is not valid")]
     public async Task A_wrong_request_is_refused_with_a_clear_text(
         string? kind, string? labels, string? revision, string message)
     {

@@ -6,15 +6,14 @@ using Microsoft.AspNetCore.SignalR.Client;
 
 namespace ControlPlane.Tests.ApiServer.Live;
 
-/// <summary>The hub's logs of whole workloads, and what it tells of the scheduler. The agent and the scheduler are
-/// played by the test.</summary>
+/// <summary>The hub's workload logs and scheduling stream, with a fake agent and scheduler.</summary>
 public sealed class LiveLogsTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
     [Fact]
     public async Task The_log_of_a_workload_has_all_its_pods_and_those_that_come_later()
     {
         var @namespace = await server.NewNamespaceAsync();
-        // A config map owns another, which owns pods: it does not matter what the owners are.
+        // A ConfigMap owns another that owns the pods; the owners' kinds do not matter.
         var top = Owner("top", (string)(await server.CreateConfigMapAsync(@namespace, "top"))["metadata"]!["uid"]!);
         var middle = await server.CreateConfigMapAsync(@namespace, "middle", $",\"ownerReferences\":[{top}]");
         var owner = Owner("middle", (string)middle["metadata"]!["uid"]!);
@@ -80,7 +79,7 @@ public sealed class LiveLogsTests(ServerFixture server) : IClassFixture<ServerFi
             """{"metadata":{"name":"a"},"target":{"kind":"Node","name":"n1"}}""");
         Assert.Equal([new PlacedPod(@namespace, "a", "n1")], (await NextAsync(events)).Placed);
 
-        // Another connection goes on where this one began.
+        // Another stream resumes from this one's first revision.
         await using var again = connection.StreamAsync<SchedulingEvent>(
             "Scheduling", request with { ResourceVersion = start.ResourceVersion }).GetAsyncEnumerator();
         var both = await NextAsync(again);

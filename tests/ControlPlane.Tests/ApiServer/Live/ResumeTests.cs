@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.SignalR.Client;
 
 namespace ControlPlane.Tests.ApiServer.Live;
 
-/// <summary>Connections of the live streams are cut at random while objects change.</summary>
+/// <summary>Breaks live stream connections at random while objects change.</summary>
 public sealed class ResumeTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
     private const int WriteCount = 300;
@@ -46,11 +46,11 @@ public sealed class ResumeTests(ServerFixture server) : IClassFixture<ServerFixt
         {
             using var request = new HttpRequestMessage(
                 HttpMethod.Get, $"{EventStreamEndpoint.Path}?kind=ConfigMap&namespace={@namespace}");
-            // As a browser does when it comes back.
+            // Resume as a browser does.
             if (seen.ResourceVersion is { } last) request.Headers.Add("Last-Event-ID", last);
             using var answer = await server.Admin.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
             using var reader = new StreamReader(await answer.Content.ReadAsStreamAsync());
-            // Lines and not events: the cut falls within an event too, which then does not count.
+            // Count lines, not events, so that the connection can break in the middle of an event.
             for (var count = 0; count < 3 * cutAfter && !seen.HasLast; count++)
             {
                 var line = await reader.ReadLineAsync().WaitAsync(ServerFixture.Deadline);
@@ -62,7 +62,7 @@ public sealed class ResumeTests(ServerFixture server) : IClassFixture<ServerFixt
         });
     }
 
-    // Lets a client follow what a writer does, a stretch at a time, and compares what it saw with what there is.
+    // Follows a writer over several connections, and compares the client's state with the server's.
     private async Task FollowAsync(string @namespace, int seed, Func<Seen, int, Task> follow)
     {
         var (chance, seen, cutCount) = (new Random(seed), new Seen(), 0);
@@ -107,7 +107,7 @@ public sealed class ResumeTests(ServerFixture server) : IClassFixture<ServerFixt
     private static string Describe(JsonNode item) =>
         $"{item["metadata"]!["name"]} {item["metadata"]!["resourceVersion"]} {item["data"]?["number"]}";
 
-    /// <summary>The state of a client, which outlives its connections.</summary>
+    /// <summary>A client's state, which outlives its connections.</summary>
     private sealed class Seen
     {
         private long _revision;

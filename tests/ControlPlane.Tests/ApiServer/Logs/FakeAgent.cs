@@ -6,11 +6,11 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Tests.ApiServer.Logs;
 
-/// <summary>An agent that a test plays.</summary>
+/// <summary>An agent stream that a test drives.</summary>
 internal sealed class FakeAgent(ClientWebSocket socket) : IAsyncDisposable
 {
-    /// <summary>Makes a pod whose container "main" runs on a node.</summary>
-    /// <param name="owner">An owner reference as JSON. "": none.</param>
+    /// <summary>Creates a pod whose container "main" is running on a node.</summary>
+    /// <param name="owner">An owner reference as JSON, or "" for none.</param>
     public static async Task RunPodAsync(
         ServerFixture server, string @namespace, string name, string node, string owner = "")
     {
@@ -50,7 +50,7 @@ internal sealed class FakeAgent(ClientWebSocket socket) : IAsyncDisposable
             buffer.AsSpan(0, read.Count), AgentStreamJson.Default.AgentStreamMessage)!;
     }
 
-    /// <summary>Why the server closed the stream.</summary>
+    /// <summary>Returns the server's close reason.</summary>
     public async Task<string?> WhenClosedAsync()
     {
         using var deadline = new CancellationTokenSource(ServerFixture.Deadline);

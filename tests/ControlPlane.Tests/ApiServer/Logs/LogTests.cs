@@ -2,7 +2,7 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Tests.ApiServer.Logs;
 
-/// <summary>Logs over an agent's stream; the agent is played by the test.</summary>
+/// <summary>Pod logs over an agent stream, with a fake agent.</summary>
 public sealed class LogTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
     [Fact]
@@ -65,7 +65,7 @@ public sealed class LogTests(ServerFixture server) : IClassFixture<ServerFixture
     {
         var agent = await FakeAgent.ConnectAsync(server, "victim");
         Assert.Equal(
-            "this agent may not speak for node victim: its certificate is for sim-*", await agent.WhenClosedAsync());
+            "this agent may not act for node victim: its certificate is for sim-*", await agent.WhenClosedAsync());
         var @namespace = await RunningPodAsync("victim");
         Assert.Equal(503, (await server.SendAsync("GET", $"/api/v1/namespaces/{@namespace}/pods/p/log")).Code);
     }
@@ -76,7 +76,7 @@ public sealed class LogTests(ServerFixture server) : IClassFixture<ServerFixture
         var @namespace = await RunningPodAsync("nowhere");
         var (code, answer) = await server.SendAsync("GET", $"/api/v1/namespaces/{@namespace}/pods/p/log");
         Assert.Equal(503, code);
-        Assert.Contains("the agent of node \"nowhere\" has no stream to this server", answer!["message"]!.ToString());
+        Assert.Contains("the agent of node \"nowhere\" is not connected to this server", answer!["message"]!.ToString());
     }
 
     [Fact]

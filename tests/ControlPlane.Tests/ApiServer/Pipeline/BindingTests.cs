@@ -58,7 +58,7 @@ public sealed class BindingTests(ServerFixture server) : IClassFixture<ServerFix
         var uid = await CreatePodAsync(home, "a");
         await CreatePodAsync(home, "b");
 
-        // A binding that names no uid takes the long way.
+        // A binding without a UID takes the general path.
         Assert.Equal([null, null], await server.Host.Client.BindAsync(
             [new(home, "a", uid, "n1"), new(home, "b", "", "n1")], CancellationToken.None));
 
@@ -69,7 +69,7 @@ public sealed class BindingTests(ServerFixture server) : IClassFixture<ServerFix
             "\"metadata\":{.*?}|[-0-9]{10}T[:0-9]{8}Z", "…");
     }
 
-    // As in Kubernetes: a scheduler tells the agent more than the node, such as which GPUs.
+    // As in Kubernetes, a scheduler can pass the agent more than the node name, such as the chosen GPUs.
     [Fact]
     public async Task Annotations_of_a_binding_become_those_of_the_pod()
     {
@@ -117,7 +117,7 @@ public sealed class BindingTests(ServerFixture server) : IClassFixture<ServerFix
         Assert.Equal([null], await server.Host.Client.BindAsync(
             [new(@namespace, "a", first, "n1")], CancellationToken.None));
 
-        // The server has judged the second binding and not written it yet.
+        // The second binding is prepared but not yet committed.
         var view = server.Store.Latest;
         var pod = view.Find(Pod.Resource, @namespace, "b")!;
         var binding = Transaction.PutIf(pod.Key, pod.Modified, pod.Value)
@@ -141,7 +141,7 @@ public sealed class BindingTests(ServerFixture server) : IClassFixture<ServerFix
         return claim!;
     }
 
-    /// <returns>The uid of a new pod with the claim.</returns>
+    /// <returns>The UID of a new pod that uses the claim.</returns>
     private async Task<string> CreateUserAsync(string home, string name, string claim)
     {
         var (code, pod) = await server.SendAsync("POST", $"{home}/pods",

@@ -2,7 +2,7 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Tests.ApiServer.Pipeline;
 
-/// <summary>Evictions over HTTP. No controller runs here: the tests write the status of budgets themselves.</summary>
+/// <summary>Evictions over HTTP. No controller runs, so the tests write the budgets' status themselves.</summary>
 public sealed class EvictionTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
     [Fact]

@@ -5,8 +5,10 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Tests.ApiServer.Pipeline;
 
-/// <summary>Writes an object when it is asked for the time, as often as it is told to. A server asks between its look
-/// at the store and its write, so each meddling overtakes one attempt.</summary>
+/// <summary>
+/// Rewrites an object when the time is read, a given number of times. The server reads the time between reading the
+/// store and committing, so each rewrite makes one attempt conflict.
+/// </summary>
 internal sealed class MeddlingClock(string key) : TimeProvider
 {
     public LocalStore Store { get; } = new();

@@ -17,7 +17,7 @@ public sealed class NamespaceRaceTests
         await host.Ready.WaitAsync(ServerFixture.Deadline);
         using var client = new HttpClient { BaseAddress = host.Addresses[0] };
         client.DefaultRequestHeaders.Authorization = new("Bearer", ServerFixture.AdminToken);
-        // The clock is read between the look at the namespace and the write.
+        // The clock is read between the namespace check and the commit.
         clock.MeddlesLeft = 3;
         using var body = new StringContent("""{"metadata":{"name":"j"},"spec":{"template":{"spec":{"hostUsers":false,"restartPolicy":"Never","containers":[{"name":"c","image":"i"}]}}}}""", Encoding.UTF8, "application/json");
         using var response = await client.PostAsync("/apis/batch/v1/namespaces/default/jobs", body);
@@ -42,7 +42,7 @@ public sealed class NamespaceRaceTests
             ConfigMap.Resource, "default", """{"metadata":{"name":"a"}}"""u8.ToArray(), new(), CancellationToken.None));
         clock.MeddlesLeft = 0;
         Assert.Equal(
-            "configmaps \"a\" was not created: its namespace changes all the time; try again", refusal.Message);
+            "configmaps \"a\" was not created: its namespace is being modified concurrently; try again", refusal.Message);
         Assert.Equal(1, refusal.Status.Details!.RetryAfterSeconds);
     }
 }

@@ -15,7 +15,7 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.ApiServer.Pipeline;
 
-/// <summary>The server gives each node addresses for its pods.</summary>
+/// <summary>Allocation of pod CIDRs to nodes.</summary>
 public sealed class PodRangeTests
 {
     private readonly TestApi _api = new();

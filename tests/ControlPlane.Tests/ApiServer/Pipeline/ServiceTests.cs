@@ -2,7 +2,9 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Tests.ApiServer.Pipeline;
 
-/// <summary>Cluster IPs and node ports: given once, kept through updates, refused in Kubernetes' words.</summary>
+/// <summary>
+/// Cluster IPs and node ports are allocated once, survive updates, and are validated with Kubernetes' messages.
+/// </summary>
 public sealed class ServiceTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
     private const string MergePatch = "application/merge-patch+json";

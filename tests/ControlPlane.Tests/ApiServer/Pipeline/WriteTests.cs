@@ -263,7 +263,7 @@ public sealed class WriteTests(ServerFixture server) : IClassFixture<ServerFixtu
         var (_, answer) = await server.SendAsync("GET", "/apis/batch/v1");
         var hashes = answer!["resources"]!.AsArray().Select(row => row!["storageVersionHash"]?.ToString())
             .OfType<string>();
-        // Recorded from one.
+        // Recorded from kube-apiserver.
         Assert.Equal(["sd5LIXh4Fjs=", "mudhfqk/qZY="], hashes);
     }
 

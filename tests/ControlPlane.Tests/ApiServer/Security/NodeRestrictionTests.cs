@@ -4,7 +4,7 @@ using ControlPlane.ApiServer.Security;
 
 namespace ControlPlane.Tests.ApiServer.Security;
 
-/// <summary>The agent of node n1 asks for what belongs to n1 and for what belongs to n2.</summary>
+/// <summary>The agent of node n1 accesses objects of n1 and of n2.</summary>
 public sealed class NodeRestrictionTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
     [Theory]

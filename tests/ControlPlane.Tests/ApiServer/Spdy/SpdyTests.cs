@@ -6,8 +6,8 @@ namespace ControlPlane.Tests.ApiServer.Spdy;
 
 public sealed class SpdyTests
 {
-    // The headers of the two streams that port-forward opens for its first connection, as zlib compresses them one
-    // after the other with the dictionary of SPDY/3.
+    // The header blocks of the two streams that port-forward opens first, compressed in sequence with the SPDY/3
+    // dictionary.
     private const string First =
         "78f9e3c6a7c202253a703a2b294a4dcc851625aca9a0808614cb45a024cc64610024398b209198094adc8c0600000000ffff";
     private const string Second = "c2aa15540a2512d209000000ffff";
@@ -40,7 +40,7 @@ public sealed class SpdyTests
                 }
                 catch (InvalidDataException)
                 {
-                    // As it should; some bits change nothing but a letter.
+                    // Expected. Other bit flips only change a character.
                     continue;
                 }
             }
@@ -67,8 +67,8 @@ public sealed class SpdyTests
         Assert.Null(await stream.ReadAsync(default));
         await stream.WriteAsync("yes"u8.ToArray(), default);
         await stream.CloseAsync(default);
-        Assert.Equal("80030002000000140000000178010004" + "00FBFF00000000000000FFFF" // the stream is taken
-            + "800300060000000400000007" // the ping comes back
+        Assert.Equal("80030002000000140000000178010004" + "00FBFF00000000000000FFFF" // the stream is accepted
+            + "800300060000000400000007" // the ping is echoed
             + "0000000100000003796573" + "0000000101000000", Convert.ToHexString(wire.Written.ToArray()));
     }
 
@@ -83,7 +83,7 @@ public sealed class SpdyTests
     private static string Text(Dictionary<string, string> headers) =>
         string.Join(' ', headers.Select(header => $"{header.Key}={header.Value}"));
 
-    /// <summary>A connection whose client has sent all it will send.</summary>
+    /// <summary>A connection with fixed client input.</summary>
     private sealed class Wire(byte[] sent) : MemoryStream(sent)
     {
         public MemoryStream Written { get; } = new();

@@ -6,7 +6,7 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Tests.ApiServer.Storage;
 
-/// <summary>Values that were written past this server, as the etcd port allows.</summary>
+/// <summary>Values written directly to the store, as the etcd port allows.</summary>
 public sealed class DamagedValueTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
     [Theory]
@@ -19,7 +19,7 @@ public sealed class DamagedValueTests(ServerFixture server) : IClassFixture<Serv
         var @namespace = await server.NewNamespaceAsync();
         await server.CreateConfigMapAsync(@namespace, "a");
         await PutAsync($"/registry/core/configmaps/{@namespace}/b", value);
-        // No namespace: a key that no object can have.
+        // Without a namespace, this is not a valid object key.
         await PutAsync("/registry/core/configmaps/stray", value);
         await server.CreateConfigMapAsync(@namespace, "c");
 

@@ -25,7 +25,7 @@ public sealed class EventSpellingTests(ServerFixture server) : IClassFixture<Ser
                 read["involvedObject"]!["name"]!.ToString(), read["reportingComponent"]!.ToString()));
         Assert.Null(read["note"]);
 
-        // As client-go's recorder counts repetitions.
+        // client-go's recorder counts repetitions this way.
         (code, var patched) = await server.SendAsync(
             "PATCH", later + "/e", """{"series":{"count":2,"lastObservedTime":"2026-01-02T03:05:05.000000Z"}}""",
             "application/strategic-merge-patch+json");

@@ -3,9 +3,11 @@ using System.Text.RegularExpressions;
 
 namespace ControlPlane.Tests.ApiServer.Transcripts;
 
-/// <summary>Requests to a real server and its answers, in the files beside this one. <c>RV</c>, <c>TIME</c> and
-/// <c>UIDn</c> stand for what differs from run to run; objects were shortened, so an answer may hold more than is
-/// written, but a Status is compared whole.</summary>
+/// <summary>
+/// Requests and responses recorded from kube-apiserver, stored next to this file. <c>RV</c>, <c>TIME</c> and
+/// <c>UIDn</c> are placeholders. Recorded objects are abridged, so a response can have extra fields, but a Status is
+/// compared in full.
+/// </summary>
 internal static partial class Transcript
 {
     public static JsonArray Load(string name) =>
@@ -21,7 +23,7 @@ internal static partial class Transcript
     public static async Task<(int Code, JsonNode? Answer)> AskAsync(ServerFixture server, JsonObject request)
     {
         var body = request["body"];
-        // A body that is no JSON is written as text.
+        // A body that is not JSON is recorded as a string.
         var text = body is JsonValue ? body.GetValue<string>() : body?.ToJsonString();
         return await server.SendAsync(
             request["method"]!.GetValue<string>(),
@@ -49,11 +51,11 @@ internal static partial class Transcript
                 return actual is null ? null : $"{path} should be null";
             case JsonObject fields:
                 if (actual is not JsonObject given) return $"{path} should be an object";
-                // One that was not shortened.
+                // A Status that was not abridged.
                 var isStatus = fields["kind"]?.ToString() == "Status" && fields.ContainsKey("apiVersion");
                 foreach (var (name, value) in fields)
                 {
-                    // "details":{} says nothing.
+                    // Empty details are equivalent to none.
                     if (name == "details" && value is JsonObject { Count: 0 } && given[name] is null) continue;
                     if (!given.ContainsKey(name)) return $"{path}.{name} is missing";
                     if (Difference(value, given[name], $"{path}.{name}", bound) is { } difference) return difference;
@@ -65,7 +67,7 @@ internal static partial class Transcript
                     : null;
                 return extra is null ? null : $"{path}.{extra} is more than a real server says";
             case JsonArray written:
-                // A real server says some causes twice.
+                // kube-apiserver repeats some causes.
                 var items = path.EndsWith(".causes")
                     ? [.. written.DistinctBy(item => item!.ToJsonString()).Select(item => item!.DeepClone())]
                     : written;
@@ -87,12 +89,12 @@ internal static partial class Transcript
         "CONTINUE" => actual.Length > 0,
         _ when Uid().IsMatch(expected) =>
             Guid.TryParse(actual, out _) && (bound.TryAdd(expected, actual) || bound[expected] == actual),
-        // Ours goes on to say which operation of the patch, and why.
+        // Our message also names the patch operation and the reason.
         "the server rejected our request due to an error in our request" => actual.StartsWith(expected),
         _ => Normalise(expected) == Normalise(actual),
     };
 
-    // Uids and revisions within a sentence; ages of a row; how Go spells a list.
+    // Masks UIDs, revisions, ages and Go's list syntax.
     private static string Normalise(string text) =>
         Age().Replace(Number().Replace(AnyGuid().Replace(text.Replace("(UID)", "(GUID)"), "GUID"), "(N)"), "AGE")
             .Replace("[]string{\"ex.com/b\"}", "[\"ex.com/b\"]");

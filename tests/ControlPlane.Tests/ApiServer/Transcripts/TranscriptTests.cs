@@ -2,11 +2,11 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Tests.ApiServer.Transcripts;
 
-/// <summary>Conversations with a real server, held again with ours.</summary>
+/// <summary>Replays exchanges recorded from kube-apiserver against our server.</summary>
 public sealed class TranscriptTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
-    // Where a real server shows its inner types or another parser's words, ours says the same thing better; everything
-    // but the sentence is compared.
+    // Cases in which kube-apiserver's message exposes Go types or its parser's wording. Everything except the message
+    // is compared.
     private static readonly HashSet<string> SaidBetter =
     [
         "wrong type", "kind mismatch", "broken json", "broken yaml", "bad quantity", "immutable template",
@@ -89,7 +89,7 @@ public sealed class TranscriptTests(ServerFixture server) : IClassFixture<Server
             """{"metadata":{"name":"p"},"spec":{"containers":[{"name":"c","image":"b"}]}}""");
         var scenario = Transcript.Case("refusals", name);
         var request = (JsonObject)scenario["request"]!;
-        // Without a YAML codec wired in, YAML is another story.
+        // The fixture has no YAML codec.
         if (request["contentType"]?.ToString() == "application/yaml") return;
         var revision = server.Store.Latest.Revision;
 
@@ -130,7 +130,7 @@ public sealed class TranscriptTests(ServerFixture server) : IClassFixture<Server
         }
     }
 
-    // The recorded server had a garbage collector, which took these away.
+    // The recorded server's garbage collector removed these.
     private async Task ReleaseAsync(params string[] names)
     {
         foreach (var name in names)

@@ -2,7 +2,7 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Tests.ApiServer.Watches;
 
-/// <summary>One open watch, event by event.</summary>
+/// <summary>Reads an open watch event by event.</summary>
 internal sealed class WatchStream : IDisposable
 {
     private readonly HttpResponseMessage _response;
@@ -25,7 +25,7 @@ internal sealed class WatchStream : IDisposable
         return new WatchStream(response, await response.Content.ReadAsStreamAsync());
     }
 
-    /// <summary>The next event; null when the stream has ended.</summary>
+    /// <summary>Returns the next event, or null at the end of the stream.</summary>
     public async Task<JsonObject?> NextAsync()
     {
         using var deadline = new CancellationTokenSource(ServerFixture.Deadline);

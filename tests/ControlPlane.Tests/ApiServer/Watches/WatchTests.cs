@@ -4,7 +4,7 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Tests.ApiServer.Watches;
 
-/// <summary>Watches over HTTP, by what a real server sent.</summary>
+/// <summary>Watches over HTTP, compared with kube-apiserver's behavior.</summary>
 public sealed class WatchTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
     [Fact]
@@ -183,7 +183,7 @@ public sealed class WatchTests(ServerFixture server) : IClassFixture<ServerFixtu
         }));
     }
 
-    // Straight into the store: the test is about watching, not about writing.
+    // Write directly to the store, since this test is only about watching.
     private async Task PutRawAsync(string @namespace, string name, int value)
     {
         var key = ControlPlane.ApiServer.Storage.ObjectKeys.Of(ServerFixture.ConfigMapKey(@namespace, name));
