@@ -1,6 +1,6 @@
 namespace ControlPlane.Raft;
 
-/// <summary>A Raft term: counts elections, never goes back. 0 means "no term yet".</summary>
+/// <summary>A Raft term: the monotonically increasing election number. 0 means "no term yet".</summary>
 public readonly record struct Term(ulong Value) : IComparable<Term>
 {
     public static readonly Term Zero = new(0);

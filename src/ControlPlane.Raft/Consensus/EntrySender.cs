@@ -4,11 +4,12 @@ using ControlPlane.Raft.Steps;
 
 namespace ControlPlane.Raft.Consensus;
 
-/// <summary>Sends the leader's log to its followers: entries while they are in the log, a snapshot when they are
-/// compacted away.</summary>
+/// <summary>
+/// Replicates the leader's log to its followers. Sends a snapshot if the entries that a follower needs are compacted.
+/// </summary>
 internal sealed class EntrySender(RaftNode node)
 {
-    /// <summary>Sends entries that the follower has not been sent, as far as its window lets them.</summary>
+    /// <summary>Sends the follower's unsent entries until its in-flight window is full.</summary>
     public void SendEntries(Progress peer, Effects effects)
     {
         while (TrySend(peer, isWorthSendingEmpty: false, effects) && peer.State == ProgressState.Replicate)
@@ -16,8 +17,10 @@ internal sealed class EntrySender(RaftNode node)
         }
     }
 
-    /// <summary>Tells the commit index to a follower that has all entries; those that still have some to come learn it
-    /// with them.</summary>
+    /// <summary>
+    /// Sends the commit index to a follower that has been sent every entry. Other followers get it with their next
+    /// append.
+    /// </summary>
     public void SendCommit(Progress peer, Effects effects)
     {
         if (peer.State != ProgressState.Replicate || peer.Next <= node.Log.LastIndex || peer.ToldCommit >= node.Commit)
@@ -28,9 +31,11 @@ internal sealed class EntrySender(RaftNode node)
         TrySend(peer, isWorthSendingEmpty: true, effects);
     }
 
-    /// <summary>Sends one append, or begins a snapshot where the log does not reach back far enough.</summary>
-    /// <param name="isWorthSendingEmpty">An append without entries probes, and conveys the commit index.</param>
-    /// <returns>Whether an append was sent.</returns>
+    /// <summary>Sends one append, or starts a snapshot if the follower's next entry is compacted.</summary>
+    /// <param name="isWorthSendingEmpty">
+    /// True to send an append even without entries, as a probe or to carry the commit index.
+    /// </param>
+    /// <returns>True if an append was sent.</returns>
     public bool TrySend(Progress peer, bool isWorthSendingEmpty, Effects effects)
     {
         if (!peer.MaySend) return false;
@@ -41,8 +46,7 @@ internal sealed class EntrySender(RaftNode node)
             return false;
         }
 
-        // Before the follower's durable end is known, an entry the leader has not sent yet is as good as any to probe
-        // with.
+        // While the follower's match index is unknown, unsent entries serve as the probe.
         var entries = node.Log.Slice(peer.Next, node.Log.LastIndex, node.Options.AppendSizeBytesMax);
         if (entries.Count == 0 && !isWorthSendingEmpty) return false;
         effects.Messages.Add(new Append(node.Self, peer.Peer, node.Term, previous, previousTerm, entries, node.Commit));
@@ -52,8 +56,10 @@ internal sealed class EntrySender(RaftNode node)
         return true;
     }
 
-    /// <summary>Asks how far the follower's log agrees, without entries and whatever the window holds. The answer shows
-    /// what was lost, and waits for the follower's disk.</summary>
+    /// <summary>
+    /// Sends an empty append, even if the window is full, to find where the follower's log matches. The response
+    /// reveals lost messages, and is sent only after the follower's fsync.
+    /// </summary>
     public void Probe(Progress peer, Effects effects)
     {
         if (peer.State == ProgressState.Snapshot) return;
@@ -71,7 +77,7 @@ internal sealed class EntrySender(RaftNode node)
 
     private void SendSnapshot(Progress peer, Effects effects)
     {
-        // To a silent member it would only fill a socket.
+        // A snapshot for an inactive member would only fill the socket buffer.
         if (!peer.IsRecentlyActive) return;
         Invariant.That(node.Snapshot.Index >= node.Log.Base);
         peer.BeginSnapshot(node.Snapshot.Index);

@@ -8,8 +8,10 @@ using ControlPlane.Raft.Steps;
 
 namespace ControlPlane.Raft.Consensus;
 
-/// <summary>A leader's knowledge during one term. Made when an election is won and dropped when leadership ends, so
-/// that nothing of it can leak into another term.</summary>
+/// <summary>
+/// The leader's volatile state for one term. Created on winning an election and discarded on stepping down, so that
+/// none of it leaks into another term.
+/// </summary>
 internal sealed class LeaderTerm
 {
     private readonly RaftNode _node;
@@ -24,8 +26,8 @@ internal sealed class LeaderTerm
     public LeaderTerm(RaftNode node, Effects effects)
     {
         (_node, _sender) = (node, new EntrySender(node));
-        // Entries of earlier terms are never committed by counting copies; the no-op commits them all (Raft §5.4.2,
-        // figure 8).
+        // Entries of earlier terms are never committed by counting replicas. Committing the no-op commits them (Raft
+        // §5.4.2, figure 8).
         Opening = node.Log.LastIndex.Next;
         for (var index = node.Applied.Next; index < Opening; index = index.Next)
         {
@@ -37,11 +39,13 @@ internal sealed class LeaderTerm
         foreach (var peer in _peers.Values) _sender.SendEntries(peer, effects);
     }
 
-    /// <summary>The index of the entry that opens the term.</summary>
+    /// <summary>The index of the no-op entry that starts the term.</summary>
     public LogIndex Opening { get; }
 
-    /// <summary>True once an entry of this term is committed: then the commit index is known to be no older than any
-    /// earlier leader's.</summary>
+    /// <summary>
+    /// True once an entry of this term is committed. From then on the commit index is at least that of every earlier
+    /// leader.
+    /// </summary>
     public bool HasCommittedInTerm => _node.Commit >= Opening;
 
     public ReplicaId? TransferTarget => _transfer?.Target;
@@ -90,8 +94,8 @@ internal sealed class LeaderTerm
 
     public void ChangeConfiguration(ulong context, Configuration next, Effects effects)
     {
-        // Only after a commit in the own term: else leaders of two terms can change to majorities that do not meet
-        // (Ongaro 2015).
+        // Requires a committed entry in this term. Otherwise leaders of two terms could switch to configurations with
+        // disjoint quorums (Ongaro 2015).
         var isPossible = HasCommittedInTerm && !_node.IsChangingConfiguration;
         var step = isPossible ? ConfigurationChange.FirstStep(_node.Configuration, next) : null;
         var reason = step is null ? RefusalReason.ChangeNotPossible : RefusalNow();
@@ -108,7 +112,7 @@ internal sealed class LeaderTerm
     public void Read(IReadOnlyList<ulong> contexts, Effects effects)
     {
         foreach (var context in contexts) _reads.Add(context);
-        // One round at a time: reads that come meanwhile share the next one.
+        // Only one round is in flight. Reads that arrive meanwhile are batched into the next.
         if (HasCommittedInTerm && !_reads.HasAsked) BeginReadRound(effects);
     }
 
@@ -153,8 +157,8 @@ internal sealed class LeaderTerm
             return;
         }
 
-        // The last message may be lost; an append finds out. It carries entries only where the window has room:
-        // a member whose disk hangs goes on answering heartbeats, and keeps in memory what it is sent.
+        // The last append may have been lost, so send another. It carries entries only if the window is not full: a
+        // follower with a stalled disk still responds to heartbeats, and buffers all that it receives.
         if (!peer.MaySend) _sender.Probe(peer, effects);
         else if (_sender.TrySend(peer, isWorthSendingEmpty: true, effects)) _sender.SendEntries(peer, effects);
     }
@@ -163,7 +167,10 @@ internal sealed class LeaderTerm
 
     public void Unreachable(ReplicaId target) => ProgressOf(target)?.Lost();
 
-    /// <summary>Commits what a majority holds durably, this member's own disk included.</summary>
+    /// <summary>
+    /// Advances the commit index to the highest index that is durable on a quorum. The leader counts only after its own
+    /// fsync.
+    /// </summary>
     public void AdvanceCommit(Effects effects)
     {
         var reached = new LogIndex(Quorum.Reached(_node.Log.Configuration, MatchOf));
@@ -176,8 +183,8 @@ internal sealed class LeaderTerm
             ForgetRemoved(effects);
             if (!_node.Configuration.IsVoter(_node.Self))
             {
-                // This member was removed, and the removal is committed. The voter with the longest log is told to
-                // campaign at once, so that the group need not wait for a timeout.
+                // The leader's own removal is committed. Send TimeoutNow to the voter with the longest log, so that the
+                // cluster does not wait for an election timeout.
                 foreach (var peer in _peers.Values) _sender.TrySend(peer, isWorthSendingEmpty: true, effects);
                 var successor = _node.Configuration.Voters.Select(voter => _peers[voter.Id]).MaxBy(peer => peer.Match)!;
                 effects.Messages.Add(new TimeoutNow(_node.Self, successor.Peer, _node.Term));
@@ -191,21 +198,23 @@ internal sealed class LeaderTerm
         foreach (var peer in _peers.Values) _sender.SendCommit(peer, effects);
     }
 
-    /// <summary>The lowest index that compaction must leave, for followers that are about to go on after a
-    /// snapshot.</summary>
+    /// <summary>
+    /// Lowers the compaction index to keep the entries that followers need after receiving a snapshot.
+    /// </summary>
     public LogIndex CompactionFloor(LogIndex wanted)
     {
         if (_node.Log.SizeBytes > _node.Options.CatchUpBytesMax) return wanted;
         foreach (var peer in _peers.Values)
         {
-            // Without the floor a slow transfer would end before the log begins, and begin again, for ever.
+            // Otherwise the log could be compacted past the snapshot during a slow transfer, and the follower would
+            // never catch up.
             if (peer.IsRecentlyActive && peer.CatchUpFrom < wanted) wanted = peer.CatchUpFrom.Value;
         }
 
         return wanted;
     }
 
-    /// <summary>Told of each entry that is committed and on this member's disk.</summary>
+    /// <summary>Called for each entry that is both committed and durable on this member.</summary>
     public void Committed(Entry entry) => _uncommittedBytes -= entry.SizeBytes;
 
     public void End(Effects effects, ReplicaId? leader) => _reads.RefuseAll(effects.Answers, leader);
@@ -226,22 +235,22 @@ internal sealed class LeaderTerm
 
     private Entry AppendConfiguration(Configuration configuration, Effects effects)
     {
-        // Before the entry is appended, so that a new member is sent it at once.
+        // Track new members before appending, so that they are sent the entry immediately.
         Follow(configuration);
         var entry = Append(EntryKind.Configuration, default, configuration, effects);
         foreach (var peer in _peers.Values) _sender.SendEntries(peer, effects);
         return entry;
     }
 
-    // The leader of the moment leaves the joint configuration, also one that an earlier leader began. Not during a
-    // transfer: an entry that the target does not have could cost it the election; the target will leave then.
+    // The current leader leaves the joint configuration, even if an earlier leader entered it. During a leadership
+    // transfer this is left to the transferee, because an entry that it lacks could cost it the election.
     private void LeaveJoint(Effects effects)
     {
         var isDue = _node.Configuration.IsJoint && _node.ConfigurationIndex <= _node.Commit && HasCommittedInTerm;
         if (isDue && _transfer is null) AppendConfiguration(_node.Configuration.Left, effects);
     }
 
-    // A member that is being removed still receives the log, so that it learns of its removal and stops campaigning.
+    // A member that is being removed still receives entries, so that it learns of its removal and stops campaigning.
     private void Follow(Configuration configuration)
     {
         foreach (var member in configuration.Members)
@@ -253,7 +262,7 @@ internal sealed class LeaderTerm
         }
     }
 
-    // Once, and without waiting for an answer: a removed member may be gone for good.
+    // Sends one last append without waiting for a response, because a removed member may be down permanently.
     private void ForgetRemoved(Effects effects)
     {
         var members = _node.Configuration.Members.Select(member => member.Id).ToHashSet();
@@ -266,7 +275,7 @@ internal sealed class LeaderTerm
 
     private bool TryHear(Message message, out Progress peer)
     {
-        // A member that left may still talk.
+        // A removed member may still send messages.
         if (!_peers.TryGetValue(message.From, out peer!)) return false;
         peer.Hear();
         return true;
@@ -300,7 +309,7 @@ internal sealed class LeaderTerm
     {
         foreach (var peer in _peers.Values)
         {
-            // Never beyond what the follower is known to hold: it may have other entries there.
+            // Cap the commit index at the follower's match index, because its later entries may conflict.
             var commit = peer.Match < _node.Commit ? peer.Match : _node.Commit;
             effects.Messages.Add(new Heartbeat(_node.Self, peer.Peer, _node.Term, commit, _reads.Round));
         }

@@ -11,29 +11,36 @@ public enum Role
 {
     Follower,
 
-    /// <summary>Asks whether an election could be won; its term has not moved.</summary>
+    /// <summary>Runs a pre-vote to check whether it could win an election. Its term is not incremented yet.</summary>
     PreCandidate,
     Candidate,
     Leader,
 }
 
-/// <summary>One member of a Raft group: a deterministic machine from inputs to effects, without clock, chance, disk or
-/// network.</summary>
-/// <remarks>One caller. Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (sections
-/// named Raft §n), and Ongaro's thesis for pre-vote (§9.6), leadership transfer (§3.10), read index (§6.4) and writing
-/// to the leader's disk in parallel (§10.2.1).</remarks>
+/// <summary>
+/// One member of a Raft cluster: a deterministic state machine that maps inputs to effects. It uses no clock, random
+/// source, disk or network.
+/// </summary>
+/// <remarks>
+/// Not thread-safe. "Raft §n" refers to Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm".
+/// Ongaro's thesis describes pre-vote (§9.6), leadership transfer (§3.10), ReadIndex (§6.4) and writing to the leader's
+/// disk in parallel (§10.2.1).
+/// </remarks>
 public sealed class RaftNode
 {
     private readonly ElectionClock _clock;
     private Ballot? _ballot;
 
-    /// <param name="options">This member.</param>
-    /// <param name="hardState">As last persisted.</param>
-    /// <param name="snapshot">The newest durable snapshot; index 0 with the initial configuration when there is none.
-    /// Its state is the driver's to restore.</param>
-    /// <param name="entries">The durable log after <paramref name="logBase"/>, in order.</param>
-    /// <param name="logBase">Where the log begins when it reaches back before the snapshot; null when it begins at the
-    /// snapshot.</param>
+    /// <param name="options">This member's settings.</param>
+    /// <param name="hardState">The last persisted term and vote.</param>
+    /// <param name="snapshot">
+    /// The latest durable snapshot, or index 0 with the initial configuration if there is none. The driver restores its
+    /// state.
+    /// </param>
+    /// <param name="entries">The durable entries after <paramref name="logBase"/>, in order.</param>
+    /// <param name="logBase">
+    /// The start of the log if it precedes the snapshot. Null if the log starts at the snapshot.
+    /// </param>
     public RaftNode(
         RaftOptions options, HardState hardState, SnapshotMark snapshot, IEnumerable<Entry> entries,
         SnapshotMark? logBase = null)
@@ -60,48 +67,59 @@ public sealed class RaftNode
 
     public HardState HardState { get; private set; }
 
-    /// <summary>The leader of the present term; null when this member does not know it.</summary>
+    /// <summary>The leader of the current term, or null if it is unknown.</summary>
     public ReplicaId? Leader { get; private set; }
 
-    /// <summary>Entries up to this index are on a majority and will never change.</summary>
+    /// <summary>The commit index. Entries up to it are replicated on a quorum and never change.</summary>
     public LogIndex Commit { get; private set; }
 
-    /// <summary>Entries up to this index were handed out in <see cref="Effects.Committed"/> or are in the
-    /// snapshot.</summary>
+    /// <summary>
+    /// The last index that was returned in <see cref="Effects.Committed"/> or is covered by the snapshot.
+    /// </summary>
     public LogIndex Applied { get; private set; }
 
-    /// <summary>Entries up to this index are on this member's disk.</summary>
+    /// <summary>The last index that is durable on this member.</summary>
     public LogIndex Durable => Writes.Durable;
 
     public LogIndex LastIndex => Log.LastIndex;
 
-    /// <summary>The last index compacted away.</summary>
+    /// <summary>The index of the last compacted entry.</summary>
     public LogIndex CompactedTo => Log.Base;
 
-    /// <summary>The size of the entries after it, which are all in memory.</summary>
+    /// <summary>The size of the uncompacted entries, all of which are in memory.</summary>
     public long LogSizeBytes => Log.SizeBytes;
 
-    /// <summary>The newest snapshot, which followers that are too far behind receive.</summary>
+    /// <summary>The latest snapshot. It is sent to followers that are too far behind.</summary>
     public SnapshotMark Snapshot { get; private set; }
 
-    /// <summary>The newest configuration in the log.</summary>
+    /// <summary>The latest configuration in the log, committed or not.</summary>
     public Configuration Configuration => Log.Configuration;
 
-    /// <summary>From which index on <see cref="Configuration"/> holds; 0 for the one the group started with.</summary>
+    /// <summary>
+    /// The index at which <see cref="Configuration"/> took effect, or 0 for the initial configuration.
+    /// </summary>
     public LogIndex ConfigurationIndex => Log.ConfigurationIndex;
 
-    /// <summary>The newest configuration known to be committed. Differs from <see cref="Configuration"/> while a change
-    /// may still be cut from the log.</summary>
+    /// <summary>
+    /// The latest configuration known to be committed. Differs from <see cref="Configuration"/> while a change can
+    /// still be truncated from the log.
+    /// </summary>
     public Configuration CommittedConfiguration => Log.ConfigurationAt(Commit);
 
-    /// <summary>A change is not committed yet, or only half way through; another one would be refused.</summary>
+    /// <summary>
+    /// True while a configuration change is uncommitted or joint. Further changes are rejected meanwhile.
+    /// </summary>
     public bool IsChangingConfiguration => Log.ConfigurationIndex > Commit || Configuration.IsJoint;
 
-    /// <summary>The member that leadership is being transferred to; null when it is not. When it becomes null and
-    /// <see cref="Role"/> stays the same, the transfer has failed.</summary>
+    /// <summary>
+    /// The target of the pending leadership transfer, or null. If it becomes null while <see cref="Role"/> is
+    /// unchanged, the transfer has failed.
+    /// </summary>
     public ReplicaId? TransferTarget => LeaderTerm?.TransferTarget;
 
-    /// <summary>True on a leader that has applied an entry of its own term, so that its state is complete.</summary>
+    /// <summary>
+    /// True on a leader that has applied an entry of its own term, and therefore every earlier committed entry.
+    /// </summary>
     public bool IsReady => LeaderTerm is not null && Applied >= LeaderTerm.Opening;
 
     internal RaftOptions Options { get; }
@@ -112,19 +130,21 @@ public sealed class RaftNode
 
     internal LeaderTerm? LeaderTerm { get; private set; }
 
-    /// <summary>Term and configuration at <paramref name="index"/>, for a snapshot of the state after it. The index
-    /// must not be compacted.</summary>
+    /// <summary>
+    /// Returns the metadata for a snapshot taken after <paramref name="index"/>, which must not be compacted.
+    /// </summary>
     public SnapshotMark MarkAt(LogIndex index) => new(index, Log.TermAt(index)!.Value, Log.ConfigurationAt(index));
 
-    /// <summary>An entry's term, or null when it is compacted or beyond the end.</summary>
+    /// <summary>Returns the term of an entry, or null if the entry is compacted or past the end of the log.</summary>
     public Term? TermAt(LogIndex index) => Log.TermAt(index);
 
-    /// <summary>The last index at which a follower's log is known to agree; null when this member does not lead or does
-    /// not know the peer.</summary>
+    /// <summary>
+    /// Returns a follower's match index, or null if this member is not the leader or the peer is unknown.
+    /// </summary>
     public LogIndex? MatchOf(ReplicaId peer) =>
         peer == Self && LeaderTerm is not null ? Writes.Durable : LeaderTerm?.ProgressOf(peer)?.Match;
 
-    /// <summary>Takes one input and adds what must be done about it to <paramref name="effects"/>.</summary>
+    /// <summary>Processes one input and appends the resulting work to <paramref name="effects"/>.</summary>
     public void Step(Input input, Effects effects)
     {
         switch (input)
@@ -196,7 +216,9 @@ public sealed class RaftNode
         Commit = index;
     }
 
-    /// <summary>Ends leadership in the same term: no majority answers any more, or this member was removed.</summary>
+    /// <summary>
+    /// Steps down without changing the term, because the quorum is inactive or this member was removed.
+    /// </summary>
     internal void StepDown(Effects effects) => BecomeFollower(Term, null, effects);
 
     private void Tick(Effects effects)
@@ -220,8 +242,8 @@ public sealed class RaftNode
 
     private void CampaignIfPromising(Effects effects)
     {
-        // A member whose removal is not known to be committed may hold the only log that can win. It campaigns without
-        // counting its own vote (thesis §4.2.2).
+        // A member whose removal is not known to be committed may have the only log that can win an election. It
+        // campaigns without counting its own vote (thesis §4.2.2).
         if (!Log.ConfigurationsFrom(Commit).Any(configuration => configuration.IsVoter(Self)))
         {
             _clock.Redraw();
@@ -252,8 +274,8 @@ public sealed class RaftNode
         _clock.Redraw();
         _ballot = new Ballot();
         Persist(new HardState(Term.Next, Self), effects);
-        // Asking waits for the disk as well: a candidate that forgets its term in a crash, and the tail of its log with
-        // it, could count votes that were given to a longer log.
+        // Vote requests also wait for the fsync. A candidate that lost its term and the tail of its log in a crash
+        // could otherwise count votes that were granted to the longer log.
         foreach (var peer in OtherVoters())
         {
             Writes.SendWhenDurable(new VoteRequest(Self, peer, Term, Log.LastIndex, Log.LastTerm, isTransfer));
@@ -325,12 +347,14 @@ public sealed class RaftNode
         }
     }
 
-    /// <summary>While this member hears a leader, it ignores elections of members that do not hear that leader (thesis
-    /// §4.2.3).</summary>
+    /// <summary>
+    /// Returns true for vote requests that arrive while a leader is active, which prevents disruption by members that
+    /// cannot reach it (thesis §4.2.3).
+    /// </summary>
     private bool IsToBeIgnored(Message message) => message switch
     {
-        // The candidate that has this member's vote of the present term may ask for it again, because the answer may be
-        // lost; it is no promise for the next term.
+        // The candidate that has this member's vote in the current term may retry, because the response may have been
+        // lost. This exception does not extend to the next term.
         VoteRequest { IsTransfer: false } => message.Term >= Term
             && (
                 LeaderTerm is not null
@@ -344,7 +368,8 @@ public sealed class RaftNode
         switch (message)
         {
             case Messages.Append or Heartbeat or InstallSnapshot:
-                // Else a member with a higher term and a leader that ignores its elections would never meet again.
+                // Reveal the higher term. Otherwise this member could never rejoin, because the leader ignores its vote
+                // requests.
                 effects.Messages.Add(new HeartbeatResponse(Self, message.From, Term, Round: 0));
                 break;
             case PreVoteRequest:
@@ -370,7 +395,7 @@ public sealed class RaftNode
 
     private void Receive(VoteRequest request, Effects effects)
     {
-        // Whether the candidate is in the configuration is not asked: this member's may be older than the candidate's.
+        // Do not check that the candidate is in the configuration: this member's may be older than the candidate's.
         var isFree = HardState.Vote == request.From || (HardState.Vote is null && Leader is null);
         var isGranted = isFree && Log.IsNoNewerThan(request.LastTerm, request.LastIndex);
         if (!isGranted)
@@ -379,7 +404,7 @@ public sealed class RaftNode
             return;
         }
 
-        // Persist before answering: a vote forgotten in a crash can elect two leaders in one term (Raft §5.2).
+        // Persist before responding: a vote lost in a crash could elect two leaders in one term (Raft §5.2).
         if (HardState.Vote is null) Persist(HardState with { Vote = request.From }, effects);
         _clock.Restart();
         Writes.SendWhenDurable(new VoteResponse(Self, request.From, Term, Granted: true));
@@ -394,7 +419,7 @@ public sealed class RaftNode
         if (verdict == Verdict.Lost) BecomeFollower(Term, null, effects);
     }
 
-    /// <summary>The sender leads the present term.</summary>
+    /// <summary>Recognizes the sender as the leader of the current term.</summary>
     private void AcceptLeader(Message fromLeader)
     {
         Invariant.That(LeaderTerm is null);
@@ -409,7 +434,7 @@ public sealed class RaftNode
     {
         if (append.PreviousIndex < Commit)
         {
-            // An old message: both logs agree up to the commit index, and the answer tells the leader so.
+            // A stale message. Both logs match up to the commit index, so report that index.
             Writes.SendWhenDurable(new AppendAccepted(Self, append.From, Term, Commit));
             return;
         }
@@ -417,7 +442,7 @@ public sealed class RaftNode
         if (Log.TermAt(append.PreviousIndex) != append.PreviousTerm)
         {
             var (hintIndex, hintTerm) = Log.LastAtOrBelow(append.PreviousIndex, append.PreviousTerm);
-            // A refusal promises nothing, so it need not wait for the disk.
+            // A rejection makes no durability claim, so it does not wait for the fsync.
             effects.Messages.Add(
                 new AppendRejected(Self, append.From, Term, append.PreviousIndex, hintIndex, hintTerm));
             return;
@@ -425,8 +450,8 @@ public sealed class RaftNode
 
         foreach (var entry in append.Entries)
         {
-            // Cut at a real conflict only: a late, shorter message must not shorten the log behind a newer one (Raft
-            // §5.3).
+            // Truncate only on a real conflict: a delayed, shorter append must not remove entries that a later one
+            // added (Raft §5.3).
             if (Log.TermAt(entry.Index) == entry.Term) continue;
             if (entry.Index <= Log.LastIndex) CutFrom(entry.Index, effects);
             Append(entry, effects);
@@ -448,7 +473,7 @@ public sealed class RaftNode
 
         if (Log.TermAt(snapshot.Index) == snapshot.Term)
         {
-            // The log already holds what the snapshot stands for; it only did not know that it is committed.
+            // The log already contains the snapshot's entries. Only the commit index was behind.
             CommitTo(snapshot.Index);
             Writes.SendWhenDurable(new AppendAccepted(Self, install.From, Term, snapshot.Index));
             return;
@@ -523,8 +548,8 @@ public sealed class RaftNode
 
     private void HandOutCommitted(Effects effects)
     {
-        // Not before it is durable here: then "applied" means the same on every member, and a restart never goes back
-        // behind an answer.
+        // Apply only entries that are durable locally. "Applied" then means the same on every member, and a restart
+        // never rolls back past an acknowledged write.
         var last = Commit < Writes.Durable ? Commit : Writes.Durable;
         while (Applied < last)
         {

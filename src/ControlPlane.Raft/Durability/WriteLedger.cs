@@ -3,10 +3,14 @@ using ControlPlane.Raft.Steps;
 
 namespace ControlPlane.Raft.Durability;
 
-/// <summary>Knows which part of the log is durable while writes are still on their way to the disk, and holds back the
-/// messages that depend on them.</summary>
-/// <remarks>Writes are numbered, because (term, index) does not name a write: an entry can be cut and written again,
-/// and the late end of the first write would then vouch for the second.</remarks>
+/// <summary>
+/// Tracks the durable prefix of the log while writes are in flight, and holds back the messages that depend on those
+/// writes.
+/// </summary>
+/// <remarks>
+/// Writes are numbered because (term, index) does not identify one. An entry can be truncated and written again, and
+/// the late completion of the first write must not count for the second.
+/// </remarks>
 internal sealed class WriteLedger(LogIndex durable)
 {
     private readonly List<Write> _inFlight = [];
@@ -14,10 +18,10 @@ internal sealed class WriteLedger(LogIndex durable)
     private ulong _last;
     private (ulong WriteNumber, AppendAccepted Message)? _newestAccepted;
 
-    /// <summary>The log is durable up to here.</summary>
+    /// <summary>The last durable index.</summary>
     public LogIndex Durable { get; private set; } = durable;
 
-    /// <summary>Opens the write that these effects will be, unless it is open already.</summary>
+    /// <summary>Assigns a write number to the effects, unless they already have one.</summary>
     public void Open(Effects effects)
     {
         if (effects.WriteNumber != 0) return;
@@ -25,15 +29,16 @@ internal sealed class WriteLedger(LogIndex durable)
         _inFlight.Add(new Write(_last, LogIndex.Zero));
     }
 
-    /// <summary>The open write extends the log to <paramref name="last"/>.</summary>
+    /// <summary>Records that the current write extends the log to <paramref name="last"/>.</summary>
     public void Extend(LogIndex last)
     {
         Invariant.That(_inFlight.Count > 0);
         _inFlight[^1] = _inFlight[^1] with { Last = last };
     }
 
-    /// <summary>The log is cut at <paramref name="from"/>: what earlier writes say about it and beyond no longer
-    /// counts.</summary>
+    /// <summary>
+    /// Records a truncation at <paramref name="from"/>. Earlier writes no longer count for that index or later ones.
+    /// </summary>
     public void Cut(LogIndex from)
     {
         var last = new LogIndex(from.Value - 1);
@@ -44,23 +49,22 @@ internal sealed class WriteLedger(LogIndex durable)
         }
     }
 
-    /// <summary>The log is replaced by a snapshot at <paramref name="index"/>.</summary>
+    /// <summary>Records that a snapshot at <paramref name="index"/> replaced the log.</summary>
     public void Reset(LogIndex index)
     {
-        // The acknowledgement is held until the write is durable; for applying, a received snapshot is as good as
-        // committed.
+        // The acknowledgment still waits for the write. A received snapshot is committed, so it can be applied now.
         Durable = index;
         for (var i = 0; i < _inFlight.Count; i++) _inFlight[i] = _inFlight[i] with { Last = LogIndex.Zero };
     }
 
-    /// <summary>Sends <paramref name="message"/> once everything written so far, the open write included, is
-    /// durable.</summary>
+    /// <summary>
+    /// Queues <paramref name="message"/> until all writes so far, including the current one, are durable.
+    /// </summary>
     public void SendWhenDurable(Message message)
     {
         if (message is AppendAccepted accepted)
         {
-            // The leader asks again with every heartbeat; while the disk hangs, one answer waits for all of these
-            // questions.
+            // The leader probes on every heartbeat. While the disk is stalled, queue only one response for all probes.
             if (_held.Count > 0 && _newestAccepted == (_last, accepted)) return;
             _newestAccepted = (_last, accepted);
         }
@@ -68,7 +72,7 @@ internal sealed class WriteLedger(LogIndex durable)
         _held.Enqueue((_last, message));
     }
 
-    /// <summary>The write and all before it are durable.</summary>
+    /// <summary>Marks the write and all earlier ones as durable.</summary>
     public void Complete(ulong writeNumber)
     {
         Invariant.That(writeNumber <= _last);
@@ -79,7 +83,7 @@ internal sealed class WriteLedger(LogIndex durable)
         }
     }
 
-    /// <summary>The next message whose writes are durable.</summary>
+    /// <summary>Dequeues the next message whose writes are durable.</summary>
     public bool TryRelease(out Message message)
     {
         var firstInFlight = _inFlight.Count > 0 ? _inFlight[0].Number : ulong.MaxValue;

@@ -2,7 +2,7 @@ using ControlPlane.Raft.Membership;
 
 namespace ControlPlane.Raft.Elections;
 
-/// <summary>The answers to one election or pre-election.</summary>
+/// <summary>The votes received in one election or pre-vote.</summary>
 internal sealed class Ballot
 {
     private readonly Dictionary<ReplicaId, bool> _votes = [];

@@ -1,6 +1,8 @@
 namespace ControlPlane.Raft.Elections;
 
-/// <summary>Counts ticks since the leader was last heard, against a timeout drawn from the seed.</summary>
+/// <summary>
+/// The election timer. Counts ticks since the last leader contact, against a randomized timeout derived from the seed.
+/// </summary>
 internal sealed class ElectionClock
 {
     private readonly int _electionTicks;
@@ -19,8 +21,10 @@ internal sealed class ElectionClock
 
     public bool IsExpired => Elapsed >= _timeoutTicks;
 
-    /// <summary>A leader of any term was heard within the shortest election timeout, so this member does not help to
-    /// depose it.</summary>
+    /// <summary>
+    /// True if a leader of any term made contact within the minimum election timeout. Vote requests are ignored
+    /// meanwhile.
+    /// </summary>
     public bool IsLeaderFresh => _sinceLeaderTicks < _electionTicks;
 
     public void Tick()
@@ -29,28 +33,27 @@ internal sealed class ElectionClock
         if (_sinceLeaderTicks < _electionTicks) _sinceLeaderTicks++;
     }
 
-    /// <summary>The leader was heard.</summary>
+    /// <summary>Resets the timer after a message from the leader.</summary>
     public void Hear()
     {
         Elapsed = 0;
         _sinceLeaderTicks = 0;
     }
 
-    /// <summary>Stops protecting the leader that was heard last.</summary>
+    /// <summary>Discards the last leader contact, so that vote requests are accepted again.</summary>
     public void Forget() => _sinceLeaderTicks = _electionTicks;
 
-    /// <summary>Starts counting again; the drawn timeout stays.</summary>
+    /// <summary>Resets the timer and keeps the current timeout.</summary>
     public void Restart() => Elapsed = 0;
 
-    /// <summary>Starts counting again with a new timeout, so that candidates that split the votes do not collide for
-    /// ever.</summary>
+    /// <summary>Resets the timer with a new random timeout, so that split votes do not repeat indefinitely.</summary>
     public void Redraw()
     {
         Elapsed = 0;
         _timeoutTicks = _electionTicks + (int)(NextRandom() % (ulong)_electionTicks);
     }
 
-    // SplitMix64 (Steele, Lea and Flood, OOPSLA 2014): enough for jitter, and the same everywhere.
+    // SplitMix64 (Steele, Lea and Flood, OOPSLA 2014): good enough for jitter, and identical on every platform.
     private ulong NextRandom()
     {
         _state += 0x9E3779B97F4A7C15;

@@ -2,15 +2,17 @@ using ControlPlane.Raft.Membership;
 
 namespace ControlPlane.Raft.Entries;
 
-/// <summary>The tail of the log that a member keeps in memory: everything after the compaction point.</summary>
-/// <remarks>Entries share their bytes with the store, so that keeping some thousands beyond the snapshot costs little
-/// and saves slow followers a snapshot.</remarks>
+/// <summary>The in-memory log: all entries after the compaction point.</summary>
+/// <remarks>
+/// Entries share their bytes with the store, so retaining a few thousand beyond the snapshot is cheap, and lets slow
+/// followers catch up without a snapshot.
+/// </remarks>
 internal sealed class RaftLog
 {
     private readonly List<Entry> _entries = [];
 
-    // Configurations by the index from which they hold, ascending; the first holds at the base. Cut and compacted
-    // together with the entries.
+    // Configurations in ascending order of the index at which they take effect. The first applies at the base.
+    // Truncated and compacted together with the entries.
     private readonly List<(LogIndex Index, Configuration Configuration)> _configurations = [];
 
     public RaftLog(LogIndex baseIndex, Term baseTerm, Configuration configuration)
@@ -20,7 +22,7 @@ internal sealed class RaftLog
         _configurations.Add((baseIndex, configuration));
     }
 
-    /// <summary>The last compacted index; its term is still known, its entry is not.</summary>
+    /// <summary>The last compacted index. Its term is retained, but not its entry.</summary>
     public LogIndex Base { get; private set; }
 
     public Term BaseTerm { get; private set; }
@@ -32,10 +34,10 @@ internal sealed class RaftLog
     /// <summary>Total size of the entries in memory, in bytes.</summary>
     public long SizeBytes { get; private set; }
 
-    /// <summary>The newest configuration in the log, committed or not (Raft §6).</summary>
+    /// <summary>The latest configuration in the log, committed or not (Raft §6).</summary>
     public Configuration Configuration => _configurations[^1].Configuration;
 
-    /// <summary>From which index <see cref="Configuration"/> holds.</summary>
+    /// <summary>The index at which <see cref="Configuration"/> took effect.</summary>
     public LogIndex ConfigurationIndex => _configurations[^1].Index;
 
     public Entry this[LogIndex index]
@@ -47,7 +49,7 @@ internal sealed class RaftLog
         }
     }
 
-    /// <summary>The term of an entry, or null when the index is compacted away or beyond the end.</summary>
+    /// <summary>Returns the term of an entry, or null if the index is compacted or past the end.</summary>
     public Term? TermAt(LogIndex index)
     {
         if (index == Base) return BaseTerm;
@@ -55,22 +57,26 @@ internal sealed class RaftLog
         return this[index].Term;
     }
 
-    /// <summary>The configuration in force at an index that is not compacted.</summary>
+    /// <summary>Returns the configuration in effect at an uncompacted index.</summary>
     public Configuration ConfigurationAt(LogIndex index)
     {
         Invariant.That(index >= Base);
         return _configurations.FindLast(held => held.Index <= index).Configuration;
     }
 
-    /// <summary>The configuration in force at an index and all that follow it: with the commit index, those that may be
-    /// in force for the group.</summary>
+    /// <summary>
+    /// Returns the configuration in effect at an index and all later ones. For the commit index, these are all that may
+    /// be in effect in the cluster.
+    /// </summary>
     public IEnumerable<Configuration> ConfigurationsFrom(LogIndex index)
     {
         var first = _configurations.FindLastIndex(held => held.Index <= index);
         return _configurations.Skip(Math.Max(first, 0)).Select(held => held.Configuration);
     }
 
-    /// <summary>Whether a log that ends with these is at least as complete as this one (Raft §5.4.1).</summary>
+    /// <summary>
+    /// Returns true if a log with this last term and index is at least as up-to-date as this log (Raft §5.4.1).
+    /// </summary>
     public bool IsNoNewerThan(Term lastTerm, LogIndex lastIndex) =>
         lastTerm > LastTerm || (lastTerm == LastTerm && lastIndex >= LastIndex);
 
@@ -83,8 +89,9 @@ internal sealed class RaftLog
         if (entry.Kind == EntryKind.Configuration) _configurations.Add((entry.Index, entry.Configuration!));
     }
 
-    /// <summary>Forgets the entry at <paramref name="index"/> and all after it, with the configurations they
-    /// brought.</summary>
+    /// <summary>
+    /// Removes the entry at <paramref name="index"/> and all later ones, including their configurations.
+    /// </summary>
     public void CutFrom(LogIndex index)
     {
         Invariant.That(index > Base);
@@ -93,7 +100,7 @@ internal sealed class RaftLog
         _configurations.RemoveAll(held => held.Index >= index && held.Index > Base);
     }
 
-    /// <summary>Forgets entries up to and including <paramref name="index"/>.</summary>
+    /// <summary>Discards entries up to and including <paramref name="index"/>.</summary>
     public void CompactTo(LogIndex index)
     {
         if (index <= Base) return;
@@ -106,7 +113,7 @@ internal sealed class RaftLog
         (Base, BaseTerm) = (index, term.Value);
     }
 
-    /// <summary>Forgets everything and starts anew after a snapshot.</summary>
+    /// <summary>Discards all entries and restarts the log after a snapshot.</summary>
     public void ResetTo(SnapshotMark snapshot)
     {
         _entries.Clear();
@@ -122,7 +129,9 @@ internal sealed class RaftLog
         _entries.RemoveRange(start, count);
     }
 
-    /// <summary>Entries from <paramref name="from"/> on: at least one when there is one, then as many as fit.</summary>
+    /// <summary>
+    /// Returns entries starting at <paramref name="from"/>, up to the size limit. Returns at least one if any exists.
+    /// </summary>
     public IReadOnlyList<Entry> Slice(LogIndex from, LogIndex through, int sizeBytesMax)
     {
         if (from > through) return [];
@@ -140,8 +149,10 @@ internal sealed class RaftLog
         return _entries.GetRange(start, end - start);
     }
 
-    /// <summary>The greatest index at or below <paramref name="index"/> whose term is at most <paramref name="term"/>,
-    /// so that a whole term of conflict is skipped in one round trip (Raft §5.3). Never below the base.</summary>
+    /// <summary>
+    /// Returns the greatest index at or below <paramref name="index"/> whose term is at most <paramref name="term"/>.
+    /// This skips a whole conflicting term in one round trip (Raft §5.3). The search stops at the base.
+    /// </summary>
     public (LogIndex Index, Term Term) LastAtOrBelow(LogIndex index, Term term)
     {
         var candidate = index > LastIndex ? LastIndex : index;

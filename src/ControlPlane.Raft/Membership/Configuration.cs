@@ -2,54 +2,66 @@ using System.Collections.Immutable;
 
 namespace ControlPlane.Raft.Membership;
 
-/// <summary>A member as the group knows it. The core uses the id; name and address travel with it so that every member
-/// can find the others.</summary>
+/// <summary>
+/// A cluster member. The Raft core uses only the ID. The name and address are replicated with it so that members can
+/// find each other.
+/// </summary>
 /// <param name="Id">Never reused.</param>
-/// <param name="Name">The operator's name for it.</param>
+/// <param name="Name">The name given by the operator.</param>
 /// <param name="PeerAddress"><c>host:port</c>.</param>
 public sealed record Member(ReplicaId Id, string Name, string PeerAddress)
 {
-    /// <summary>Names the disk that holds the member's log; 0 while the group does not know it. A member that comes
-    /// back with another disk has lost what it promised.</summary>
+    /// <summary>
+    /// The ID of the disk that holds the member's log, or 0 if it is not known yet. A member that returns with another
+    /// disk has lost its votes and acknowledged entries.
+    /// </summary>
     public ulong DiskId { get; init; }
 }
 
-/// <summary>The members of the group: voters, and learners that only follow. Carried by log entries and
-/// snapshots.</summary>
-/// <param name="Voters">Decide by majority.</param>
-/// <param name="OutgoingVoters">Not empty while a joint change is under way: then a majority of these is needed as
-/// well.</param>
-/// <param name="Learners">Receive the log and count in no majority. A voter on its way to learner is here and among the
-/// outgoing, and votes until the change is through.</param>
+/// <summary>The cluster membership: voters and non-voting learners. Stored in log entries and snapshots.</summary>
+/// <param name="Voters">The members that form quorums.</param>
+/// <param name="OutgoingVoters">
+/// The old voters during joint consensus, when a majority of them is required too. Otherwise empty.
+/// </param>
+/// <param name="Learners">
+/// Members that receive the log but do not count toward a quorum. A voter that is being demoted is listed here and
+/// among the outgoing voters, and votes until the change completes.
+/// </param>
 public sealed record Configuration(
     ImmutableArray<Member> Voters, ImmutableArray<Member> OutgoingVoters, ImmutableArray<Member> Learners)
 {
-    /// <summary>The ids of members that were removed, oldest first: they are never used again, and a member that calls
-    /// with one is refused.</summary>
+    /// <summary>
+    /// The IDs of removed members, oldest first. They are never reused, and connections from them are rejected.
+    /// </summary>
     public ImmutableArray<ReplicaId> Removed { get; init; } = [];
 
-    /// <summary>The version level that every program in the group must understand. Raised when all members do, never
-    /// lowered; 0 in groups older than this number.</summary>
+    /// <summary>
+    /// The minimum version level that every member's binary must support. Raised once all members support a higher one,
+    /// and never lowered. 0 in clusters that predate this field.
+    /// </summary>
     public int VersionFloor { get; init; }
 
     public static Configuration Of(IEnumerable<Member> voters) => new([.. voters.OrderBy(voter => voter.Id)], [], []);
 
-    /// <summary>All members that receive the log, each once.</summary>
+    /// <summary>All members that receive the log, without duplicates.</summary>
     public IEnumerable<Member> Members =>
         Voters.Concat(OutgoingVoters).Concat(Learners).DistinctBy(member => member.Id);
 
     public bool IsVoter(ReplicaId id) =>
         Voters.Any(voter => voter.Id == id) || OutgoingVoters.Any(voter => voter.Id == id);
 
-    /// <summary>On the way between two sets of voters. The leader goes on to <see cref="Left"/> once this is
-    /// committed.</summary>
+    /// <summary>
+    /// True during joint consensus. Once this configuration is committed, the leader appends <see cref="Left"/>.
+    /// </summary>
     public bool IsJoint => !OutgoingVoters.IsEmpty;
 
-    /// <summary>The configuration that follows a joint one.</summary>
+    /// <summary>The configuration after leaving joint consensus.</summary>
     public Configuration Left => this with { OutgoingVoters = [] };
 
-    /// <summary>Whether a change may aim at this: it is not joint, it has a voter, and no member is listed twice or was
-    /// removed.</summary>
+    /// <summary>
+    /// True if this is a valid target of a change: it is not joint, has a voter, and lists no duplicate or removed
+    /// member.
+    /// </summary>
     public bool IsTarget
     {
         get
@@ -60,12 +72,14 @@ public sealed record Configuration(
         }
     }
 
-    /// <summary>True when <paramref name="id"/> alone is a majority.</summary>
+    /// <summary>Returns true if <paramref name="id"/> is a quorum by itself.</summary>
     public bool IsSoleVoter(ReplicaId id) =>
         Voters.Length == 1 && Voters[0].Id == id && OutgoingVoters.All(voter => voter.Id == id);
 
-    /// <summary>Whether any majority of this and any majority of <paramref name="next"/> must share a member: at most
-    /// one voter comes or goes (thesis §4.1).</summary>
+    /// <summary>
+    /// Returns true if at most one voter is added or removed, so that every majority of this configuration overlaps
+    /// every majority of <paramref name="next"/> (thesis §4.1).
+    /// </summary>
     public bool IsOneStepFrom(Configuration next)
     {
         if (!OutgoingVoters.IsEmpty || !next.OutgoingVoters.IsEmpty) return false;

@@ -1,13 +1,16 @@
 namespace ControlPlane.Raft.Membership;
 
-/// <summary>The way from one configuration to another.</summary>
-/// <remarks>One step where any two majorities must meet, which is cheaper and is what operators mostly do; a joint
-/// configuration, which the leader leaves once it is committed, where they need not (Raft §6). ADR 0011 has the
-/// reasons.</remarks>
+/// <summary>Plans the transition between two configurations.</summary>
+/// <remarks>
+/// Uses a single step if all majorities overlap, which is cheaper and covers most operations. Otherwise uses a joint
+/// configuration, which the leader leaves once it is committed (Raft §6). See ADR 0011.
+/// </remarks>
 internal static class ConfigurationChange
 {
-    /// <summary>The configuration to append first on the way to <paramref name="target"/>; null when there is no way
-    /// from here.</summary>
+    /// <summary>
+    /// Returns the first configuration to append in order to reach <paramref name="target"/>, or null if the change is
+    /// not allowed.
+    /// </summary>
     public static Configuration? FirstStep(Configuration present, Configuration target)
     {
         if (present.IsJoint || !target.IsTarget || target.Members.Any(member => present.Removed.Contains(member.Id)))

@@ -9,10 +9,10 @@ internal enum Verdict
     Lost,
 }
 
-/// <summary>Majorities. While a change is joint, both sets must agree.</summary>
+/// <summary>Quorum calculations. A joint configuration requires a majority of both voter sets.</summary>
 internal static class Quorum
 {
-    /// <summary>The greatest value that a majority has reached.</summary>
+    /// <summary>Returns the greatest value that a quorum has reached.</summary>
     public static ulong Reached(Configuration configuration, Func<ReplicaId, ulong> valueOf)
     {
         var reached = Reached(configuration.Voters, valueOf);
@@ -21,7 +21,7 @@ internal static class Quorum
             : Math.Min(reached, Reached(configuration.OutgoingVoters, valueOf));
     }
 
-    /// <summary>The state of a vote; null is "has not answered".</summary>
+    /// <summary>Tallies a vote. A null vote means that the voter has not responded.</summary>
     public static Verdict Decide(Configuration configuration, Func<ReplicaId, bool?> voteOf)
     {
         var verdict = Decide(configuration.Voters, voteOf);
@@ -33,7 +33,7 @@ internal static class Quorum
 
     private static ulong Reached(ImmutableArray<Member> voters, Func<ReplicaId, ulong> valueOf)
     {
-        // Every voter counts, answered or not: a median of the answers so far would commit on a minority.
+        // Include voters that have not responded: the median of only the responses could commit on a minority.
         var values = new ulong[voters.Length];
         for (var i = 0; i < values.Length; i++) values[i] = valueOf(voters[i].Id);
         Array.Sort(values);

@@ -2,16 +2,20 @@ using ControlPlane.Raft.Steps;
 
 namespace ControlPlane.Raft.Reads;
 
-/// <summary>Reads of one term that wait for proof of leadership. A read is ready when a majority has answered a round
-/// that began after it arrived.</summary>
-/// <remarks>Rounds are numbered and never repeated, so that a late answer cannot vouch for a later read; the object
-/// dies with the term.</remarks>
+/// <summary>
+/// The ReadIndex requests of one term that wait for confirmation of leadership. A read is ready once a quorum has
+/// acknowledged a heartbeat round that started after it arrived.
+/// </summary>
+/// <remarks>
+/// Round numbers are never reused, so a delayed response cannot confirm a later read. The object is discarded with the
+/// term.
+/// </remarks>
 internal sealed class ReadRounds
 {
     private readonly List<ulong> _waiting = [];
     private readonly Queue<(ulong Round, LogIndex Index, ulong Context)> _asked = new();
 
-    /// <summary>The newest round; carried by every heartbeat.</summary>
+    /// <summary>The latest round number. Every heartbeat carries it.</summary>
     public ulong Round { get; private set; }
 
     public bool HasWaiting => _waiting.Count > 0;
@@ -20,7 +24,7 @@ internal sealed class ReadRounds
 
     public void Add(ulong context) => _waiting.Add(context);
 
-    /// <summary>Begins a round for all that wait, at the present commit index.</summary>
+    /// <summary>Starts a round for all waiting reads at the current commit index.</summary>
     public void Begin(LogIndex commit)
     {
         Round++;
@@ -28,7 +32,9 @@ internal sealed class ReadRounds
         _waiting.Clear();
     }
 
-    /// <summary>A majority has confirmed <paramref name="round"/>: everything asked in it or before is ready.</summary>
+    /// <summary>
+    /// Completes the reads of <paramref name="round"/> and earlier rounds, after a quorum has acknowledged it.
+    /// </summary>
     public void Confirm(ulong round, List<Answer> answers)
     {
         while (_asked.TryPeek(out var read) && read.Round <= round)

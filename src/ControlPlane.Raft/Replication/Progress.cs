@@ -4,17 +4,17 @@ namespace ControlPlane.Raft.Replication;
 
 internal enum ProgressState
 {
-    /// <summary>Looking for the last index both logs share: one message at a time.</summary>
+    /// <summary>The match index is unknown. One append is in flight at a time.</summary>
     Probe,
 
-    /// <summary>Logs agree; messages are pipelined up to the window.</summary>
+    /// <summary>The logs match. Appends are pipelined up to the in-flight window.</summary>
     Replicate,
 
-    /// <summary>A snapshot is on its way; nothing else is sent.</summary>
+    /// <summary>A snapshot is in flight. No appends are sent.</summary>
     Snapshot,
 }
 
-/// <summary>The state of one follower, as the leader knows it.</summary>
+/// <summary>The leader's view of one follower's replication progress.</summary>
 internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions options)
 {
     private readonly Queue<(LogIndex Last, int SizeBytes)> _window = new();
@@ -26,26 +26,28 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
 
     public ProgressState State { get; private set; } = ProgressState.Probe;
 
-    /// <summary>Durable at the follower and equal to the leader's log.</summary>
+    /// <summary>The last index known to be durable on the follower and to match the leader's log.</summary>
     public LogIndex Match { get; private set; }
 
-    /// <summary>The next entry to send; always above <see cref="Match"/>.</summary>
+    /// <summary>The next index to send. Always above <see cref="Match"/>.</summary>
     public LogIndex Next { get; private set; } = lastIndex.Next;
 
-    /// <summary>Anything came from it within an election timeout.</summary>
+    /// <summary>True if the follower sent any message within the last election timeout.</summary>
     public bool IsRecentlyActive => _silentTicks < options.ElectionTicks;
 
-    /// <summary>The newest read round it has confirmed.</summary>
+    /// <summary>The latest read round that the follower acknowledged.</summary>
     public ulong ConfirmedRound { get; set; }
 
-    /// <summary>The commit index it was last told.</summary>
+    /// <summary>The last commit index sent to the follower.</summary>
     public LogIndex ToldCommit { get; set; }
 
-    /// <summary>The snapshot on its way, in that state.</summary>
+    /// <summary>The index of the in-flight snapshot. Set only in the <c>Snapshot</c> state.</summary>
     public LogIndex PendingSnapshot { get; private set; }
 
-    /// <summary>The last index the follower does not need any more, from when a snapshot was sent until it has caught
-    /// up; null at other times.</summary>
+    /// <summary>
+    /// The last index that the follower no longer needs. Set from the start of a snapshot transfer until it has caught
+    /// up, and null otherwise.
+    /// </summary>
     public LogIndex? CatchUpFrom { get; private set; }
 
     public void Tick() => _silentTicks = Math.Min(_silentTicks + 1, options.ElectionTicks);
@@ -60,8 +62,9 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
         _ => throw UnknownState(),
     };
 
-    /// <summary>An append with entries up to <paramref name="last"/> was sent (or none, to probe or to convey the
-    /// commit index).</summary>
+    /// <summary>
+    /// Records an append that ends at <paramref name="last"/>. A probe or a commit update has no entries.
+    /// </summary>
     public void Sent(LogIndex last, int entryCount, int sizeBytes)
     {
         if (State == ProgressState.Probe)
@@ -77,7 +80,10 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
         _windowBytes += sizeBytes;
     }
 
-    /// <summary>The follower holds the log up to <paramref name="match"/>. True when that is news.</summary>
+    /// <summary>
+    /// Records that the follower's log matches up to <paramref name="match"/>. Returns true if the match index
+    /// advanced.
+    /// </summary>
     public bool Accepted(LogIndex match, LogIndex commit)
     {
         var isNews = match > Match;
@@ -90,7 +96,8 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
             _window.Dequeue();
         }
 
-        // A snapshot is over when the follower says that it stands at or beyond it, whatever the transfer reports.
+        // The snapshot is complete once the follower acknowledges its index, regardless of the transfer's reported
+        // result.
         if (State == ProgressState.Probe || (State == ProgressState.Snapshot && Match >= PendingSnapshot))
         {
             Become(ProgressState.Replicate, Match.Next);
@@ -99,7 +106,9 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
         return isNews;
     }
 
-    /// <summary>The follower refused. True when the refusal is news and another probe should go out.</summary>
+    /// <summary>
+    /// Handles a rejected append. Returns true if the rejection is not stale and another probe should be sent.
+    /// </summary>
     public bool Rejected(LogIndex rejected, LogIndex agreement)
     {
         switch (State)
@@ -109,7 +118,7 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
                 Become(ProgressState.Probe, Match.Next);
                 return true;
             case ProgressState.Probe:
-                // Only the answer to the probe that is out counts; older ones were overtaken.
+                // Only the response to the outstanding probe counts. Earlier ones are stale.
                 if (Next.Value - 1 != rejected.Value) return false;
                 var next = Math.Min(rejected.Value, agreement.Value + 1);
                 Become(ProgressState.Probe, new LogIndex(Math.Max(next, Match.Value + 1)));
@@ -126,8 +135,9 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
         CatchUpFrom = snapshot;
     }
 
-    /// <summary>The transfer ended. The follower's own answer, not this report, says that it holds the
-    /// snapshot.</summary>
+    /// <summary>
+    /// Handles the end of a snapshot transfer. Only the follower's own acknowledgment advances the match index.
+    /// </summary>
     public void EndSnapshot(bool delivered)
     {
         if (State != ProgressState.Snapshot) return;
@@ -135,7 +145,7 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
         Become(ProgressState.Probe, next);
     }
 
-    /// <summary>Sends are known to be lost: what is in the window may never arrive.</summary>
+    /// <summary>Falls back to probing, because in-flight appends may have been lost.</summary>
     public void Lost()
     {
         if (State == ProgressState.Replicate) Become(ProgressState.Probe, Match.Next);

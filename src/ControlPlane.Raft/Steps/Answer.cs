@@ -3,17 +3,19 @@ namespace ControlPlane.Raft.Steps;
 /// <summary>The outcome of a proposal or a read.</summary>
 public abstract record Answer(ulong Context)
 {
-    /// <summary>It is in the leader's log at this place. It is committed if, and only if, the entry applied at
-    /// <paramref name="Index"/> has this <paramref name="Term"/>.</summary>
+    /// <summary>
+    /// The proposal was appended to the leader's log. It is committed if and only if the entry applied at
+    /// <paramref name="Index"/> has this <paramref name="Term"/>.
+    /// </summary>
     public sealed record Proposed(ulong Context, Term Term, LogIndex Index) : Answer(Context);
 
-    /// <summary>It never entered the log.</summary>
+    /// <summary>The proposal was not appended to the log.</summary>
     public sealed record ProposalRefused(ulong Context, RefusalReason Reason, ReplicaId? Leader) : Answer(Context);
 
-    /// <summary>A state that includes <paramref name="Index"/> is linearizable for this read.</summary>
+    /// <summary>The read is linearizable on any state that has applied <paramref name="Index"/>.</summary>
     public sealed record ReadReady(ulong Context, LogIndex Index) : Answer(Context);
 
-    /// <summary>Leadership could not be confirmed here.</summary>
+    /// <summary>This member could not confirm that it is the leader.</summary>
     public sealed record ReadRefused(ulong Context, ReplicaId? Leader) : Answer(Context);
 }
 
@@ -21,13 +23,15 @@ public enum RefusalReason
 {
     NotLeader,
 
-    /// <summary>Leadership is being transferred; the next leader will take it.</summary>
+    /// <summary>A leadership transfer is in progress. Retry with the next leader.</summary>
     Transferring,
 
-    /// <summary>Too many bytes wait for their commit; try again when some are through.</summary>
+    /// <summary>The limit on uncommitted bytes is reached. Retry after some entries commit.</summary>
     TooMuchInFlight,
 
-    /// <summary>A configuration change is under way, the term has committed nothing yet, or the aim is not a valid
-    /// configuration (no voter, or a member twice).</summary>
+    /// <summary>
+    /// A configuration change is in progress, no entry of this term is committed yet, or the target is invalid (no
+    /// voter, or a duplicate member).
+    /// </summary>
     ChangeNotPossible,
 }

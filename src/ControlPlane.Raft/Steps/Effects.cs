@@ -3,31 +3,35 @@ using ControlPlane.Raft.Messages;
 
 namespace ControlPlane.Raft.Steps;
 
-/// <summary>The work that a step leaves to the driver, in this order: persist, send, apply, answer.</summary>
-/// <remarks>Several steps may add to one <see cref="Effects"/>; that is how a batch shares one sync. The driver hands
-/// the write to the disk, may send and apply while it is under way, clears the effects, and steps
-/// <see cref="Input.Persisted"/> when the write is durable. Messages that depend on a write are not in
-/// <see cref="Messages"/> until then, so that everything listed may be sent at once.</remarks>
+/// <summary>The work that the driver must do after a step, in this order: persist, send, apply, respond.</summary>
+/// <remarks>
+/// Several steps may append to one <see cref="Effects"/>, so that a batch shares one fsync. The driver starts the
+/// write, may send and apply while it is in flight, clears the effects, and steps <see cref="Input.Persisted"/> once
+/// the write is durable. Messages that depend on a write are added to <see cref="Messages"/> only then, so every listed
+/// message can be sent immediately.
+/// </remarks>
 public sealed class Effects
 {
-    /// <summary>Numbers the write; 0 when there is nothing to persist.</summary>
+    /// <summary>The sequence number of the write, or 0 if there is nothing to persist.</summary>
     public ulong WriteNumber { get; internal set; }
 
-    /// <summary>To persist, when it changed.</summary>
+    /// <summary>The hard state to persist, or null if it is unchanged.</summary>
     public HardState? HardState { get; internal set; }
 
-    /// <summary>To install before <see cref="Entries"/>: the received state becomes the state, the log is emptied and
-    /// goes on after it.</summary>
+    /// <summary>
+    /// The snapshot to install before appending <see cref="Entries"/>. It replaces both the state and the log.
+    /// </summary>
     public SnapshotMark? Install { get; internal set; }
 
-    /// <summary>To append. The first index may lie at or below the log's end: then the log is cut there
-    /// first.</summary>
+    /// <summary>
+    /// The entries to append. If the first index already exists in the log, truncate the log there first.
+    /// </summary>
     public List<Entry> Entries { get; } = [];
 
-    /// <summary>To send now.</summary>
+    /// <summary>The messages to send now.</summary>
     public List<Message> Messages { get; } = [];
 
-    /// <summary>To apply, in order; durable here and on a majority.</summary>
+    /// <summary>The entries to apply, in order. They are committed and locally durable.</summary>
     public List<Entry> Committed { get; } = [];
 
     public List<Answer> Answers { get; } = [];
