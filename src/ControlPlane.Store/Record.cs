@@ -2,14 +2,16 @@ using System.Runtime.InteropServices;
 
 namespace ControlPlane.Store;
 
-/// <summary>One key at one revision. Immutable; the bytes are shared with the event, the answer and perhaps the log
-/// entry, and must not be written to.</summary>
-/// <param name="Key">The key's bytes, ordered as unsigned bytes.</param>
-/// <param name="Value">The value's bytes, stored once.</param>
-/// <param name="Created">The revision at which the key came into being (since its last deletion).</param>
+/// <summary>
+/// An immutable key-value pair at one revision. Its bytes are shared with events, results and possibly the log entry,
+/// and must not be modified.
+/// </summary>
+/// <param name="Key">The key. Keys are ordered as unsigned bytes.</param>
+/// <param name="Value">The value, stored once.</param>
+/// <param name="Created">The revision at which the key was last created.</param>
 /// <param name="Modified">The revision of this value.</param>
-/// <param name="Version">1 at creation, raised by one at every put.</param>
-/// <param name="Lease">The lease the key lives under, or <see cref="LeaseId.None"/>.</param>
+/// <param name="Version">1 at creation, incremented by each put.</param>
+/// <param name="Lease">The lease that the key is attached to, or <see cref="LeaseId.None"/>.</param>
 public sealed record Record(
     ReadOnlyMemory<byte> Key,
     ReadOnlyMemory<byte> Value,
@@ -18,22 +20,24 @@ public sealed record Record(
     long Version,
     LeaseId Lease)
 {
-    /// <summary>The memory that the record takes beside the key's and value's bytes: object, two arrays' headers, its
-    /// slot in a leaf.</summary>
+    /// <summary>
+    /// The memory per record in addition to its key and value: the object, two array headers and a leaf slot.
+    /// </summary>
     internal const int OverheadBytes = 144;
 
-    // Foreign bytes that a record may keep in memory: a copy costs about as much.
+    // The unrelated bytes that a record may keep alive. A copy would cost about as much.
     private const int ForeignBytesMax = 256;
 
-    /// <summary>The key's and the value's bytes.</summary>
+    /// <summary>The combined size of the key and the value.</summary>
     internal int DataBytes => Key.Length + Value.Length;
 
-    /// <summary>The memory that the record takes, by estimate.</summary>
+    /// <summary>The estimated memory that the record uses.</summary>
     internal int SizeBytes => OverheadBytes + DataBytes;
 
-    /// <summary>This record, with its bytes copied when they are a small part of a larger array: an entry of the log, a
-    /// frame or a part of a snapshot would stay in memory as long as the last of the records that came with
-    /// it.</summary>
+    /// <summary>
+    /// Returns this record, or a copy if its bytes are a small slice of a larger array. Otherwise a log entry, frame or
+    /// snapshot part would stay in memory as long as any record that came from it.
+    /// </summary>
     internal Record WithOwnBytes()
     {
         if (HeldBytes(Value) <= (2 * DataBytes) + ForeignBytesMax

@@ -1,7 +1,8 @@
 namespace ControlPlane.Store;
 
-/// <summary>The store's version: one global counter, raised by one for each mutating transaction. 0 is the empty
-/// store.</summary>
+/// <summary>
+/// The store revision: a global counter that each mutating transaction increments. 0 is the empty store.
+/// </summary>
 public readonly record struct Revision(long Value) : IComparable<Revision>
 {
     public static readonly Revision Zero = new(0);

@@ -2,10 +2,14 @@ using System.Buffers.Binary;
 
 namespace ControlPlane.Store;
 
-/// <summary>The hash that members compare: a wrapping sum over records, so that it can be kept up record by record and
-/// depends on what is stored only, not on the order of arrival nor the shape of the tree.</summary>
-/// <remarks>Guards against divergence, not against an adversary. Equal on every machine: integers only,
-/// little-endian.</remarks>
+/// <summary>
+/// The state hash that members compare. It is a wrapping sum over records, so it can be updated incrementally and is
+/// independent of insertion order and tree shape.
+/// </summary>
+/// <remarks>
+/// Detects divergence, but is not cryptographic. Uses only little-endian integer arithmetic, so it is identical on
+/// every platform.
+/// </remarks>
 internal static class StateHashing
 {
     private const ulong KeySeed = 0x9E3779B97F4A7C15;
@@ -13,7 +17,7 @@ internal static class StateHashing
     private const ulong LaneA = 0xA0761D6478BD642F;
     private const ulong LaneB = 0xE7037ED1A0B428DB;
 
-    /// <summary>One record's share of the sum.</summary>
+    /// <summary>Returns one record's contribution to the sum.</summary>
     public static ulong Of(Record record)
     {
         var hash = OfBytes(record.Key.Span, KeySeed);
@@ -22,16 +26,18 @@ internal static class StateHashing
         return Fold(hash ^ (ulong)record.Version, LaneB ^ (ulong)record.Lease.Value);
     }
 
-    /// <summary>The state's hash from its record sum.</summary>
+    /// <summary>Returns the state hash for a record sum.</summary>
     public static ulong OfState(ulong recordSum, Revision revision) =>
         Fold(recordSum ^ LaneB, (ulong)revision.Value ^ KeySeed);
 
-    /// <summary>One lease's share of the leases' sum; its keys name it and are counted with the records.</summary>
+    /// <summary>
+    /// Returns one lease's contribution to the lease sum. Its keys refer to it and are hashed with the records.
+    /// </summary>
     public static ulong OfLease(LeaseId id, long timeToLiveSeconds, long remainingSeconds, long renewal) => Fold(
         Fold((ulong)id.Value ^ KeySeed, (ulong)timeToLiveSeconds ^ LaneA),
         Fold((ulong)remainingSeconds ^ ValueSeed, (ulong)renewal ^ LaneB));
 
-    /// <summary>The hash of everything that members must agree on: records, leases and limits.</summary>
+    /// <summary>Returns the hash of all replicated state: records, leases and limits.</summary>
     public static ulong OfWhole(
         ulong stateHash, ulong leaseSum, long leaseRenewals, Revision compactionFloor, long quotaBytes,
         bool countsOverhead, IEnumerable<Alarm> alarms)
@@ -64,8 +70,10 @@ internal static class StateHashing
             BinaryPrimitives.ReadUInt64LittleEndian(tail[8..]) ^ hash);
     }
 
-    /// <summary>Multiplies to 128 bits and folds the halves together; the factors are mixed in again, so that a zero
-    /// does not swallow the other.</summary>
+    /// <summary>
+    /// Multiplies to 128 bits and XORs the halves. The factors are mixed in again, so that a zero factor does not
+    /// cancel the other.
+    /// </summary>
     private static ulong Fold(ulong left, ulong right)
     {
         var high = Math.BigMul(left, right, out var low);

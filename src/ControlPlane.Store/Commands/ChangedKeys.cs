@@ -1,7 +1,9 @@
 namespace ControlPlane.Store.Commands;
 
-/// <summary>The keys that the parts of one transaction change. A part is an operation; of a nested transaction, both
-/// branches are one part.</summary>
+/// <summary>
+/// The keys changed by each part of a transaction. A part is one operation. Both branches of a nested transaction count
+/// as one part.
+/// </summary>
 internal sealed class ChangedKeys
 {
     private readonly List<(ReadOnlyMemory<byte> Key, int Part)> _puts = [];
@@ -11,15 +13,17 @@ internal sealed class ChangedKeys
 
     public void Add(Operation.Delete delete, int part) => _deletes.Add((delete, part));
 
-    /// <summary>Adds all that a nested transaction changes.</summary>
+    /// <summary>Adds every key that a nested transaction changes.</summary>
     public void Add(ChangedKeys nested, int part)
     {
         foreach (var (key, _) in nested._puts) _puts.Add((key, part));
         foreach (var (delete, _) in nested._deletes) _deletes.Add((delete, part));
     }
 
-    /// <summary>A key that two parts put, or that one puts and another deletes: which of both would win is not the
-    /// store's to guess. Null when there is none; keys deleted twice do not count.</summary>
+    /// <summary>
+    /// Returns a key that two parts put, or that one puts and another deletes, since the result would be ambiguous.
+    /// Returns null if there is none. Deleting a key twice is allowed.
+    /// </summary>
     public ReadOnlyMemory<byte>? FindTwiceChanged()
     {
         if (_puts.Count == 0) return null;

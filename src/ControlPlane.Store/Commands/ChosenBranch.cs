@@ -4,11 +4,12 @@ using ControlPlane.Store.Trees;
 
 namespace ControlPlane.Store.Commands;
 
-/// <summary>The part of a transaction that runs in one state: one of its branches, and branches of the transactions
-/// nested in that one.</summary>
-/// <param name="Succeeded">True when every comparison held.</param>
-/// <param name="Operations">The branch.</param>
-/// <param name="Nested">One element a nested transaction of the branch, in order.</param>
+/// <summary>
+/// The branch of a transaction that runs in a given state, with the chosen branches of its nested transactions.
+/// </summary>
+/// <param name="Succeeded">True if all comparisons succeeded.</param>
+/// <param name="Operations">The operations of the branch.</param>
+/// <param name="Nested">One element per nested transaction of the branch, in order.</param>
 internal sealed record ChosenBranch(
     bool Succeeded, ImmutableArray<Operation> Operations, ImmutableArray<ChosenBranch> Nested)
 {
@@ -16,7 +17,7 @@ internal sealed record ChosenBranch(
     {
         var succeeded = AllHold(transaction.Compares, tree);
         var operations = succeeded ? transaction.Success : transaction.Failure;
-        // Loops, not queries: this runs for every put.
+        // Avoid LINQ: this runs for every put.
         var nested = ImmutableArray<ChosenBranch>.Empty;
         foreach (var operation in operations)
         {
@@ -26,7 +27,7 @@ internal sealed record ChosenBranch(
         return new ChosenBranch(succeeded, operations, nested);
     }
 
-    /// <summary>Why the branch can not be carried out in this state, or null.</summary>
+    /// <summary>Returns the reason why the branch cannot run in this state, or null if it can.</summary>
     public RefusedResult? Refusal(RecordTree tree, LeaseTable leases)
     {
         var nested = 0;
@@ -34,11 +35,11 @@ internal sealed record ChosenBranch(
         {
             if (operation is Operation.Nested && Nested[nested++].Refusal(tree, leases) is { } inner) return inner;
             if (operation is not Operation.Put put) continue;
-            // First the key, then the lease, as etcd judges: a client may act on which of both it is told.
+            // Check the key before the lease, as etcd does. Clients may depend on which error they get.
             if ((put.KeepsValue || put.KeepsLease) && tree.Find(put.Key.Span) is null)
             {
                 return new RefusedResult(
-                    $"key {Convert.ToHexString(put.Key.Span)} (hex) does not exist, so that there is nothing to keep")
+                    $"key {Convert.ToHexString(put.Key.Span)} (hex) does not exist: there is no value or lease to keep")
                 {
                     Refusal = Commands.Refusal.NoSuchKey,
                 };

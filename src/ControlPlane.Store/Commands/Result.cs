@@ -2,63 +2,69 @@ using System.Collections.Immutable;
 
 namespace ControlPlane.Store.Commands;
 
-/// <summary>The deterministic answer to a <see cref="Command"/>; equal on every member.</summary>
+/// <summary>The deterministic result of a <see cref="Command"/>, identical on every member.</summary>
 public abstract record Result;
 
-/// <param name="Succeeded">True when every comparison held.</param>
-/// <param name="Revision">The store's revision after the transaction; unchanged when nothing was mutated.</param>
-/// <param name="Operations">One element an operation of the branch that ran, in order.</param>
+/// <param name="Succeeded">True if all comparisons succeeded.</param>
+/// <param name="Revision">The store's revision after the transaction. Unchanged if nothing was modified.</param>
+/// <param name="Operations">One result per operation of the executed branch, in order.</param>
 public sealed record TransactionResult(
     bool Succeeded, Revision Revision, ImmutableArray<OperationResult> Operations) : Result;
 
-/// <param name="Transactions">One element a transaction, in order: a <see cref="TransactionResult"/>, or a
-/// <see cref="RefusedResult"/> for one that may not run.</param>
+/// <param name="Transactions">
+/// One result per transaction, in order: a <see cref="TransactionResult"/>, or a <see cref="RefusedResult"/> if it was
+/// rejected.
+/// </param>
 public sealed record BatchResult(ImmutableArray<Result> Transactions) : Result;
 
-/// <param name="Unknown">Leases named by the command that do not exist (or, for a grant, exist already; for an expiry
-/// or a checkpoint, were renewed since).</param>
+/// <param name="Unknown">
+/// The leases that were skipped: they do not exist, already exist (grant), or were renewed in the meantime (expiry and
+/// checkpoint).
+/// </param>
 public sealed record LeaseResult(ImmutableArray<LeaseId> Unknown, Revision Revision) : Result;
 
-/// <param name="Floor">The committed floor in force after the command; a member's own history may start later.</param>
-/// <param name="HasMoved">False when the floor was as high before.</param>
+/// <param name="Floor">
+/// The committed compaction revision after the command. A member's local history may start later.
+/// </param>
+/// <param name="HasMoved">False if the store was already compacted that far.</param>
 public sealed record CompactResult(Revision Floor, bool HasMoved) : Result;
 
-/// <param name="Alarms">All that are raised after the command.</param>
+/// <param name="Alarms">All active alarms after the command.</param>
 public sealed record AlarmResult(ImmutableArray<Alarm> Alarms) : Result;
 
-/// <param name="Bytes">The quota in force.</param>
+/// <param name="Bytes">The quota in effect.</param>
 public sealed record QuotaResult(long Bytes) : Result;
 
-/// <summary>The command may not run; nothing changed.</summary>
-/// <param name="Reason">A sentence for the caller: what was wrong and what would be right.</param>
+/// <summary>The command was rejected and changed nothing.</summary>
+/// <param name="Reason">A message for the user that states the cause and the remedy.</param>
 public sealed record RefusedResult(string Reason) : Result
 {
-    /// <summary>The same for programs.</summary>
+    /// <summary>The machine-readable reason.</summary>
     public Refusal Refusal { get; init; }
 }
 
-/// <summary>Why a command may not run.</summary>
+/// <summary>The reason why a command was rejected.</summary>
 public enum Refusal
 {
-    /// <summary>It makes no sense in any state.</summary>
+    /// <summary>The command is invalid in any state.</summary>
     Malformed,
 
     /// <summary>A transaction changes a key twice.</summary>
     ChangedTwice,
 
-    /// <summary>A put names a lease that does not exist.</summary>
+    /// <summary>A put refers to a lease that does not exist.</summary>
     NoSuchLease,
 
-    /// <summary>A put keeps the value or the lease of a key that does not exist.</summary>
+    /// <summary>A put keeps the value or lease of a key that does not exist.</summary>
     NoSuchKey,
 
-    /// <summary>It names a revision that is not reached yet.</summary>
+    /// <summary>The command refers to a future revision.</summary>
     InTheFuture,
 
-    /// <summary>Live data would outgrow its quota.</summary>
+    /// <summary>Live data would exceed the quota.</summary>
     NoSpace,
 
-    /// <summary>Members disagree about the state, and an operator must decide.</summary>
+    /// <summary>The members' states have diverged, and an operator must resolve it.</summary>
     Corrupt,
 }
 
@@ -69,11 +75,11 @@ public abstract record OperationResult
 
     public sealed record Delete(ImmutableArray<Record> Deleted) : OperationResult;
 
-    /// <param name="Records">In key order, at most as many as the limit.</param>
-    /// <param name="Count">Number of records without the limit.</param>
+    /// <param name="Records">The records in key order, up to the limit.</param>
+    /// <param name="Count">The number of matching records, ignoring the limit.</param>
     public sealed record Read(ImmutableArray<Record> Records, long Count) : OperationResult;
 
-    /// <param name="Succeeded">True when every comparison of the nested transaction held.</param>
-    /// <param name="Operations">One element an operation of its branch that ran, in order.</param>
+    /// <param name="Succeeded">True if all comparisons of the nested transaction succeeded.</param>
+    /// <param name="Operations">One result per operation of its executed branch, in order.</param>
     public sealed record Nested(bool Succeeded, ImmutableArray<OperationResult> Operations) : OperationResult;
 }

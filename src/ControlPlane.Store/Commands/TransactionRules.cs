@@ -2,11 +2,13 @@ using System.Collections.Immutable;
 
 namespace ControlPlane.Store.Commands;
 
-/// <summary>Checks the operations of a transaction, and decides its comparisons.</summary>
+/// <summary>Validates transactions and evaluates their comparisons.</summary>
 public static class TransactionRules
 {
-    /// <summary>Why the transaction may not run whatever the state, or null. Both branches must be well-formed, also of
-    /// nested transactions, so that the answer does not depend on which one would have run.</summary>
+    /// <summary>
+    /// Returns the reason why the transaction is invalid in any state, or null if it is valid. Checks both branches,
+    /// including nested ones, so that the result does not depend on which would run.
+    /// </summary>
     public static RefusedResult? Refusal(Transaction transaction) => Refusal(transaction, 1, null, 0);
 
     private static RefusedResult? Refusal(Transaction transaction, int depth, ChangedKeys? outer, int part)
@@ -18,14 +20,16 @@ public static class TransactionRules
 
         foreach (var compare in transaction.Compares)
         {
-            if (compare.Key.IsEmpty && compare.End is null) return new RefusedResult("a comparison names an empty key");
+            if (compare.Key.IsEmpty && compare.End is null) return new RefusedResult("a comparison has an empty key");
         }
 
         return Refusal(transaction.Success, depth, outer, part) ?? Refusal(transaction.Failure, depth, outer, part);
     }
 
-    /// <summary>Whether the comparison holds for <paramref name="record"/>; null stands for revisions 0, version 0, no
-    /// lease and an empty value.</summary>
+    /// <summary>
+    /// Evaluates the comparison on <paramref name="record"/>. Null compares as revisions 0, version 0, no lease and an
+    /// empty value.
+    /// </summary>
     public static bool Holds(Compare compare, Record? record)
     {
         var order = compare switch
@@ -47,10 +51,10 @@ public static class TransactionRules
         };
     }
 
-    /// <param name="outer">Where the transaction around this one collects what its parts change; null for the
-    /// outermost.</param>
-    /// <param name="part">Which part of the outer transaction this is: what its two branches change may be the same,
-    /// since only one runs.</param>
+    /// <param name="outer">Collects the changed keys for the enclosing transaction. Null for the outermost.</param>
+    /// <param name="part">
+    /// The position within the enclosing transaction. Both branches may change the same key, since only one runs.
+    /// </param>
     private static RefusedResult? Refusal(ImmutableArray<Operation> operations, int depth, ChangedKeys? outer, int part)
     {
         var changed = operations.Length > 1 ? new ChangedKeys() : null;
@@ -59,7 +63,7 @@ public static class TransactionRules
             switch (operations[index])
             {
                 case Operation.Put put:
-                    if (put.Key.IsEmpty) return new RefusedResult("a put names an empty key");
+                    if (put.Key.IsEmpty) return new RefusedResult("a put has an empty key");
                     changed?.Add(put, index);
                     outer?.Add(put, part);
                     break;

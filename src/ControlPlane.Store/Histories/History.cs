@@ -3,27 +3,35 @@ using ControlPlane.Store.Watches;
 
 namespace ControlPlane.Store.Histories;
 
-/// <summary>The bounded log of changes, as its one writer sees it. Readers get <see cref="HistoryView"/>s.</summary>
+/// <summary>The bounded change history, used by the single writer. Readers use a <see cref="HistoryView"/>.</summary>
 internal sealed class History(Revision floor, long bytesMax)
 {
-    /// <summary>The cost of one change beside the record it replaced: its slot (32 bytes), and when keys come in no
-    /// order its share of the path copies between the bases that are kept.</summary>
+    /// <summary>
+    /// The memory cost of one change, excluding the record it replaced: its slot (32 bytes) plus, for random key order,
+    /// its share of the tree paths copied between retained base trees.
+    /// </summary>
     private const long ChangeCostBytes = 240;
 
-    /// <summary>The youngest chunks keep their bases, so that the revisions that are read most (pages of a list) cost
-    /// at most 256 repeated changes.</summary>
+    /// <summary>
+    /// The number of recent chunks that keep their base tree, so that reading a recent revision (as paginated lists do)
+    /// replays at most 256 changes.
+    /// </summary>
     private const int YoungChunks = 32;
 
-    /// <summary>The number of older chunks of which only the first keeps its base: reading there repeats up to 16,384
-    /// changes, some ten milliseconds, and a change in no order of keys costs a third of the copies that a base for
-    /// every chunk would hold.</summary>
+    /// <summary>
+    /// The number of older chunks per group, of which only the first keeps its base tree. A read there replays up to
+    /// 16,384 changes (about 10 ms). In return, changes in random key order retain a third of the copies that one base
+    /// per chunk would.
+    /// </summary>
     private const int GroupChunks = 64;
 
-    /// <summary>1 MiB: what dropped chunks may hold until the array that still refers to them is copied; the copy costs
-    /// some kilobytes.</summary>
+    /// <summary>
+    /// The maximum size of dropped chunks that the array may still reference before it is reallocated (1 MiB).
+    /// Reallocating costs a few kilobytes.
+    /// </summary>
     private const long DroppedBytesMax = 1 << 20;
 
-    // A group is let go as a whole, so that large values make small groups: 8 MiB of the usual 256.
+    // Groups are dropped whole, so their size is limited too: 8 MiB of the default 256 MiB.
     private readonly long _groupBytesMax = bytesMax / 32;
 
     private HistoryChunk[] _chunks = new HistoryChunk[16];
@@ -33,27 +41,29 @@ internal sealed class History(Revision floor, long bytesMax)
     private long _groupBytes;
     private long _droppedBytes;
 
-    /// <summary>The oldest revision that can be read.</summary>
+    /// <summary>The oldest readable revision.</summary>
     public Revision Floor { get; private set; } = floor;
 
-    /// <summary>Changes at and below this revision are gone: the floor, or the revision before it when the floor was
-    /// asked for and did not come of dropping a chunk.</summary>
+    /// <summary>
+    /// Changes at and below this revision are discarded. Equals the floor, or the revision before it if the floor was
+    /// set by compaction instead of by dropping a chunk.
+    /// </summary>
     public Revision ChangesFloor { get; private set; } = floor;
 
-    /// <summary>The bytes that history keeps alive beyond the live state, by estimate.</summary>
+    /// <summary>The estimated memory that history retains in addition to the live state.</summary>
     public long Bytes { get; private set; }
 
     public HistoryView View =>
         new(_chunks, _first, _end, _end > _first ? _chunks[_end - 1].Count : 0, Floor, ChangesFloor);
 
-    /// <summary>Adds the changes of one revision.</summary>
-    /// <param name="before">The revision before them, with its tree and record sum.</param>
-    /// <param name="sumAfter">The record sum after them.</param>
+    /// <summary>Appends the changes of one revision.</summary>
+    /// <param name="before">The previous revision, whose tree and record sum are passed too.</param>
+    /// <param name="sumAfter">The record sum after the changes.</param>
     public void Append(
         IReadOnlyList<Change> changes, Revision before, RecordTree treeBefore, ulong sumBefore, ulong sumAfter)
     {
-        // A revision lies in one chunk, so that a chunk's base is always a whole revision. A group ends by its bytes
-        // too: 256 changes of 1 MiB would be all that may be kept.
+        // A revision never spans chunks, so a chunk's base is always a complete revision. Groups are also limited by
+        // size: 256 changes of 1 MiB would fill the whole budget.
         if (_end == _first || _groupBytes >= _groupBytesMax || !_chunks[_end - 1].HasRoomFor(changes.Count))
             AppendChunk(
                 new HistoryChunk(
@@ -68,7 +78,7 @@ internal sealed class History(Revision floor, long bytesMax)
             _groupBytes += bytes;
         }
 
-        // The group being written stays, so that a follower of changes that keeps up never falls off.
+        // Never drop the current group, so that a watcher that keeps up is never compacted.
         while (Bytes > bytesMax && EndOfFirstGroup() is { } end)
         {
             DropTo(end);
@@ -77,8 +87,10 @@ internal sealed class History(Revision floor, long bytesMax)
         }
     }
 
-    /// <summary>Forgets changes below <paramref name="floor"/>. What the floor itself changed stays, for watches that
-    /// begin there.</summary>
+    /// <summary>
+    /// Discards changes below <paramref name="floor"/>. Keeps the changes of that revision itself, for watches that
+    /// start there.
+    /// </summary>
     public void Compact(Revision floor)
     {
         if (floor <= Floor) return;
@@ -90,7 +102,7 @@ internal sealed class History(Revision floor, long bytesMax)
 
     private static Revision LastOf(HistoryChunk chunk) => chunk[chunk.Count - 1];
 
-    /// <summary>The start of the second group; null while there is one only.</summary>
+    /// <summary>Returns the start of the second group, or null if there is only one.</summary>
     private int? EndOfFirstGroup()
     {
         for (var index = _first + 1; index < _end; index++)
@@ -121,7 +133,8 @@ internal sealed class History(Revision floor, long bytesMax)
             _droppedBytes += _chunks[_first].Bytes;
         }
 
-        // Slots of dropped chunks are not cleared, a reader may be looking at them; a fresh array lets go of them.
+        // A reader may still use the slots of dropped chunks, so do not clear them. Copying to a new array releases
+        // them.
         if (_droppedBytes >= DroppedBytesMax || (_first >= 16 && _first >= (_end - _first) / 8))
         {
             Resize(Math.Max(16, 2 * (_end - _first)));

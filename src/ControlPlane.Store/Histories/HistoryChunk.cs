@@ -3,18 +3,19 @@ using ControlPlane.Store.Watches;
 
 namespace ControlPlane.Store.Histories;
 
-/// <summary>A run of whole revisions and the state just before them. Written to by the one writer, beyond what any
-/// reader looks at.</summary>
-/// <param name="baseRevision">The revision of <paramref name="baseTree"/>; every change in the chunk comes after
-/// it.</param>
+/// <summary>
+/// A sequence of complete revisions and the state just before them. The single writer appends only past the part that
+/// readers can see.
+/// </summary>
+/// <param name="baseRevision">The revision of <paramref name="baseTree"/>. All changes in the chunk are later.</param>
 /// <param name="baseTree">The state before the first change.</param>
 /// <param name="baseSum">The record sum of that state.</param>
-/// <param name="capacity">Number of changes that fit.</param>
-/// <param name="isGroupStart">Its base is never let go.</param>
+/// <param name="capacity">The maximum number of changes.</param>
+/// <param name="isGroupStart">True if the base tree is never released.</param>
 internal sealed class HistoryChunk(
     Revision baseRevision, RecordTree baseTree, ulong baseSum, int capacity, bool isGroupStart)
 {
-    /// <summary>Changes of an ordinary chunk.</summary>
+    /// <summary>The default number of changes per chunk.</summary>
     public const int CapacityUsual = 256;
 
     private readonly Slot[] _slots = new Slot[capacity];
@@ -26,10 +27,10 @@ internal sealed class HistoryChunk(
 
     public bool IsGroupStart { get; } = isGroupStart;
 
-    /// <summary>For the writer, and for readers once a later chunk exists.</summary>
+    /// <summary>The number of changes. Readers may use it only once a later chunk exists.</summary>
     public int Count { get; private set; }
 
-    /// <summary>The bytes that the chunk keeps alive beyond the live state; for the writer.</summary>
+    /// <summary>The memory that the chunk retains in addition to the live state. For the writer only.</summary>
     public long Bytes { get; private set; }
 
     public Revision this[int index] => _slots[index].Revision;
@@ -42,8 +43,7 @@ internal sealed class HistoryChunk(
         return new Change(slot.Revision, (slot.Current ?? slot.Previous)!.Key, slot.Current, slot.Previous);
     }
 
-    /// <summary>The record sum after the change at <paramref name="index"/> and all of its revision, if it is the last
-    /// of it.</summary>
+    /// <summary>Returns the record sum after the revision whose last change is at <paramref name="index"/>.</summary>
     public ulong SumAfter(int index) => _slots[index].SumAfter;
 
     public void Append(Change change, ulong sumAfterRevision, long bytes)
@@ -53,8 +53,10 @@ internal sealed class HistoryChunk(
         Bytes += bytes;
     }
 
-    /// <summary>The state before the first change; false when it was let go, and must be made from an earlier
-    /// chunk's.</summary>
+    /// <summary>
+    /// Gets the state before the first change. Returns false if it was released and must be rebuilt from an earlier
+    /// chunk.
+    /// </summary>
     public bool TryGetBase(out RecordTree tree)
     {
         var kept = _base;
@@ -62,10 +64,10 @@ internal sealed class HistoryChunk(
         return kept is not null;
     }
 
-    /// <summary>Lets go of the state before the first change. Readers that hold it keep it.</summary>
+    /// <summary>Releases the base tree. Readers that already hold it are unaffected.</summary>
     public void ForgetBase() => _base = null;
 
-    /// <summary>The tree after the first <paramref name="count"/> changes, made from the one before them.</summary>
+    /// <summary>Replays the first <paramref name="count"/> changes on the given base tree.</summary>
     public RecordTree Repeat(RecordTree tree, int count)
     {
         foreach (ref readonly var slot in _slots.AsSpan(0, count))
@@ -73,8 +75,10 @@ internal sealed class HistoryChunk(
         return tree;
     }
 
-    /// <summary>The first of <paramref name="count"/> changes whose revision is above
-    /// <paramref name="revision"/>.</summary>
+    /// <summary>
+    /// Returns the index of the first of <paramref name="count"/> changes whose revision is above
+    /// <paramref name="revision"/>.
+    /// </summary>
     public int FirstAfter(Revision revision, int count)
     {
         int low = 0, high = count;
@@ -90,6 +94,6 @@ internal sealed class HistoryChunk(
 
     private sealed record Base(RecordTree Tree);
 
-    // A change without its object: most are never looked at again.
+    // A change stored inline, without an allocation, because most changes are never read again.
     private readonly record struct Slot(Revision Revision, ulong SumAfter, Record? Current, Record? Previous);
 }

@@ -3,8 +3,10 @@ using ControlPlane.Store.Watches;
 
 namespace ControlPlane.Store.Histories;
 
-/// <summary>The change log as it was when the view was taken. The arrays are shared with the writer, who only ever
-/// writes beyond what this view looks at.</summary>
+/// <summary>
+/// A point-in-time view of the change history. It shares its arrays with the writer, which writes only past the end of
+/// this view.
+/// </summary>
 internal readonly struct HistoryView(
     HistoryChunk[] chunks, int first, int end, int lastCount, Revision floor, Revision changesFloor)
 {
@@ -13,18 +15,20 @@ internal readonly struct HistoryView(
     private readonly int _end = end;
     private readonly int _lastCount = lastCount;
 
-    /// <summary>The oldest revision that can be read.</summary>
+    /// <summary>The oldest readable revision.</summary>
     public Revision Floor { get; } = floor;
 
-    /// <summary>Changes at and below this revision are gone.</summary>
+    /// <summary>Changes at and below this revision are discarded.</summary>
     public Revision ChangesFloor { get; } = changesFloor;
 
-    /// <summary>Nothing changed between the floor and the newest revision.</summary>
+    /// <summary>True if nothing changed between the floor and the latest revision.</summary>
     public bool IsEmpty => _first == _end;
 
-    /// <summary>The state at <paramref name="revision"/>, which lies at or above the floor and below the newest
-    /// revision.</summary>
-    /// <param name="history">The log as it was at that revision.</param>
+    /// <summary>
+    /// Returns the state at <paramref name="revision"/>, which must be at or above the floor and below the latest
+    /// revision.
+    /// </summary>
+    /// <param name="history">The history as of that revision.</param>
     /// <param name="recordSum">The record sum at that revision.</param>
     public RecordTree TreeAt(Revision revision, out HistoryView history, out ulong recordSum)
     {
@@ -34,7 +38,7 @@ internal readonly struct HistoryView(
         history = new HistoryView(_chunks, _first, index + 1, count, Floor, ChangesFloor);
         recordSum = count == 0 ? chunk.BaseSum : chunk.SumAfter(count - 1);
 
-        // The first chunk of a view always has its base; younger ones may have let go of theirs, even while this looks.
+        // The first chunk of a view always has its base tree. Later ones may have released theirs, even concurrently.
         var start = index;
         RecordTree tree;
         while (!_chunks[start].TryGetBase(out tree)) start--;
@@ -42,8 +46,10 @@ internal readonly struct HistoryView(
         return chunk.Repeat(tree, count);
     }
 
-    /// <summary>Changes above <paramref name="after"/> (at or above the changes' floor): whole revisions, at least one,
-    /// until <paramref name="limit"/> is reached.</summary>
+    /// <summary>
+    /// Returns the changes after <paramref name="after"/>, which must be at or above <c>ChangesFloor</c>. Returns
+    /// complete revisions, at least one, until <paramref name="limit"/> is reached.
+    /// </summary>
     public List<Change> Read(Revision after, int limit, out bool reachedEnd)
     {
         var changes = new List<Change>();
@@ -70,7 +76,7 @@ internal readonly struct HistoryView(
 
     private int CountOf(int index) => index == _end - 1 ? _lastCount : _chunks[index].Count;
 
-    /// <summary>The last chunk whose base is at or below <paramref name="revision"/>.</summary>
+    /// <summary>Returns the last chunk whose base is at or below <paramref name="revision"/>.</summary>
     private int ChunkOf(Revision revision)
     {
         int low = _first + 1, high = _end - 1;

@@ -1,25 +1,31 @@
 namespace ControlPlane.Store.Leases;
 
-/// <summary>A time-to-live that keys may share. The store knows no clock: members count the seconds by their own, and
-/// the leader proposes <c>ExpireLeases</c> when they are over.</summary>
-/// <param name="Id">Chosen by the client that granted it; not 0.</param>
-/// <param name="TimeToLiveSeconds">Above 0; what a renewal gives again.</param>
+/// <summary>
+/// A TTL that keys can share. The store has no clock: each member counts down locally, and the leader proposes
+/// <c>ExpireLeases</c> when the TTL has elapsed.
+/// </summary>
+/// <param name="Id">A nonzero ID chosen by the client that granted the lease.</param>
+/// <param name="TimeToLiveSeconds">The positive TTL that each renewal restores.</param>
 public sealed record Lease(LeaseId Id, long TimeToLiveSeconds)
 {
-    /// <summary>Above 9,000,000,000 s (285 years) a lease means "never", which no lease says better.</summary>
+    /// <summary>The maximum TTL (285 years). A key that should never expire needs no lease.</summary>
     public const long TimeToLiveSecondsMax = 9_000_000_000;
 
-    /// <summary>The memory that a lease takes, by estimate: in the store, and where members count its time.</summary>
+    /// <summary>The estimated memory per lease, in the store and in the member's expiry tracking.</summary>
     internal const int SizeBytes = 320;
 
-    /// <summary>The time that was left when the leader last said so, else the whole time-to-live. A member that starts
-    /// counts from here.</summary>
+    /// <summary>
+    /// The remaining TTL at the last checkpoint, or the full TTL if there is none. A starting member counts down from
+    /// this value.
+    /// </summary>
     public long RemainingSeconds { get; init; } = TimeToLiveSeconds;
 
-    /// <summary>Which of the store's grants and renewals was this lease's last; names the life that an expiry was
-    /// decided for.</summary>
+    /// <summary>
+    /// The store-wide sequence number of this lease's last grant or renewal. An expiry applies only to the number that
+    /// the leader observed.
+    /// </summary>
     public long Renewal { get; init; }
 
-    /// <summary>The lease's share of the hash that members compare.</summary>
+    /// <summary>The lease's contribution to the state hash.</summary>
     internal ulong Hash => StateHashing.OfLease(Id, TimeToLiveSeconds, RemainingSeconds, Renewal);
 }

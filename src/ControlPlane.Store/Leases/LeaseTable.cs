@@ -3,7 +3,7 @@ using ControlPlane.Store.Trees;
 
 namespace ControlPlane.Store.Leases;
 
-/// <summary>The leases and the keys under each: immutable, as everything a view shows.</summary>
+/// <summary>An immutable table of the leases and the keys attached to each.</summary>
 internal sealed class LeaseTable
 {
     public static readonly LeaseTable Empty = new(ImmutableSortedDictionary<long, Holding>.Empty, 0, 0);
@@ -13,8 +13,9 @@ internal sealed class LeaseTable
     private LeaseTable(ImmutableSortedDictionary<long, Holding> holdings, long renewals, ulong sum) =>
         (_holdings, Renewals, Sum) = (holdings, renewals, sum);
 
-    /// <summary>The number of grants and renewals so far; each gets the next number, so that a number never names two
-    /// lives of a lease.</summary>
+    /// <summary>
+    /// The number of grants and renewals so far. Each takes the next number, so renewal numbers are unique.
+    /// </summary>
     public long Renewals { get; }
 
     /// <summary>The wrapping sum of the leases' hashes.</summary>
@@ -28,9 +29,8 @@ internal sealed class LeaseTable
 
     public RecordTree KeysOf(LeaseId id) => _holdings.TryGetValue(id.Value, out var holding) ? holding.Keys : default;
 
-    /// <summary>The table that a snapshot describes.</summary>
-    /// <exception cref="ArgumentException">A lease comes twice, or was renewed more recently than anything
-    /// was.</exception>
+    /// <summary>Builds the table from a snapshot.</summary>
+    /// <exception cref="ArgumentException">A lease is duplicated, or its renewal number exceeds the total.</exception>
     public static LeaseTable Restore(IEnumerable<Lease> leases, long renewals)
     {
         var holdings = ImmutableSortedDictionary.CreateBuilder<long, Holding>();
@@ -40,12 +40,12 @@ internal sealed class LeaseTable
             if (lease.Renewal > renewals)
             {
                 throw new ArgumentException(
-                    $"lease {lease.Id} was renewed as number {lease.Renewal} of {renewals}", nameof(leases));
+                    $"lease {lease.Id} has renewal number {lease.Renewal}, above the total {renewals}", nameof(leases));
             }
 
             if (!holdings.TryAdd(lease.Id.Value, new Holding(lease, default)))
             {
-                throw new ArgumentException($"lease {lease.Id} comes twice", nameof(leases));
+                throw new ArgumentException($"duplicate lease {lease.Id}", nameof(leases));
             }
 
             sum += lease.Hash;
@@ -60,22 +60,22 @@ internal sealed class LeaseTable
         return new LeaseTable(_holdings.Add(id.Value, new Holding(lease, default)), Renewals + 1, Sum + lease.Hash);
     }
 
-    /// <summary>Takes over a lease of another store, with the keys it has here if it is known.</summary>
+    /// <summary>Imports a lease from a mirrored store. An existing lease keeps its attached keys.</summary>
     public LeaseTable Adopt(LeaseId id, long timeToLiveSeconds) => Find(id) is null
         ? Grant(id, timeToLiveSeconds)
         : With(new Lease(id, timeToLiveSeconds) { Renewal = Renewals + 1 }, Renewals + 1);
 
-    /// <summary>Gives a lease its whole time again.</summary>
+    /// <summary>Resets a lease to its full TTL.</summary>
     public LeaseTable Renew(Lease lease) =>
         With(lease with { RemainingSeconds = lease.TimeToLiveSeconds, Renewal = Renewals + 1 }, Renewals + 1);
 
-    /// <summary>Notes how much of its time a lease has left.</summary>
+    /// <summary>Records the remaining TTL of a lease.</summary>
     public LeaseTable Checkpoint(Lease lease, long remainingSeconds) =>
         With(lease with { RemainingSeconds = remainingSeconds }, Renewals);
 
     public LeaseTable Remove(Lease lease) => new(_holdings.Remove(lease.Id.Value), Renewals, Sum - lease.Hash);
 
-    /// <summary>Follows one change of a key: it leaves the lease it had and enters the one it has.</summary>
+    /// <summary>Detaches a changed key from its previous lease and attaches it to its current one.</summary>
     public LeaseTable Follow(Record? previous, Record? current)
     {
         var holdings = _holdings;

@@ -2,9 +2,10 @@ using System.Collections.Immutable;
 
 namespace ControlPlane.Store.States;
 
-/// <summary>The quota of a store and the alarms of the group.</summary>
-/// <param name="CountsOverhead">True when the quota counts more than the bytes of keys and values; see
-/// <see cref="StoreState.CountOverhead"/>.</param>
+/// <summary>The store's quota and the cluster's alarms.</summary>
+/// <param name="CountsOverhead">
+/// True if the quota includes memory overhead. See <see cref="StoreState.CountOverhead"/>.
+/// </param>
 internal sealed record StoreLimits(long QuotaBytes, ImmutableSortedSet<Alarm> Alarms, bool CountsOverhead)
 {
     public static readonly StoreLimits Usual = new(
@@ -13,7 +14,7 @@ internal sealed record StoreLimits(long QuotaBytes, ImmutableSortedSet<Alarm> Al
     public bool Has(AlarmKind kind) => Alarms.Any(alarm => alarm.Kind == kind);
 }
 
-/// <summary>By member, then by kind: the order in which every member keeps alarms.</summary>
+/// <summary>Orders alarms by member and then by kind, so that all members store them in the same order.</summary>
 internal sealed class AlarmOrder : IComparer<Alarm>
 {
     public static readonly AlarmOrder Instance = new();

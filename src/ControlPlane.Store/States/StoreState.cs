@@ -7,15 +7,16 @@ using ControlPlane.Store.Watches;
 
 namespace ControlPlane.Store.States;
 
-/// <summary>The deterministic state machine behind the log. One caller applies; readers use the immutable
-/// <see cref="View"/>.</summary>
+/// <summary>
+/// The deterministic MVCC state machine. A single thread applies commands. Readers use the immutable
+/// <see cref="View"/>.
+/// </summary>
 public sealed class StoreState
 {
-    /// <summary>256 MiB: at 1 KB objects about 160,000 changes, half an hour of a busy cluster's writes.</summary>
+    /// <summary>256 MiB: about 160,000 changes of 1 KB objects, or half an hour of writes in a busy cluster.</summary>
     public const long HistoryBytesMaxUsual = 256L << 20;
 
-    /// <summary>2 GiB, as operators of etcd know it: with history, the log and the collector's share a process of about
-    /// 3 GiB.</summary>
+    /// <summary>2 GiB, as in etcd. With history, the log and GC overhead, the process then uses about 3 GiB.</summary>
     public const long QuotaBytesUsual = 2L << 30;
 
     private readonly History _history;
@@ -28,12 +29,13 @@ public sealed class StoreState
     private long _dataBytes;
     private StoreLimits _limits = StoreLimits.Usual;
 
-    // Made when it is read: commands that are applied one after another need none between them.
+    // Created lazily, because consecutive commands need no view between them.
     private StoreView? _view;
 
-    /// <summary>An empty store at revision 0.</summary>
-    /// <param name="historyBytesMax">Size of the history to keep readable, in bytes, by estimate. A member's own
-    /// choice: no result depends on it.</param>
+    /// <summary>Creates an empty store at revision 0.</summary>
+    /// <param name="historyBytesMax">
+    /// The estimated size of the history to retain, in bytes. A local setting that affects no command result.
+    /// </param>
     public StoreState(long historyBytesMax = HistoryBytesMaxUsual)
         : this(Revision.Zero, historyBytesMax)
     {
@@ -45,18 +47,20 @@ public sealed class StoreState
         _history = new History(revision, historyBytesMax);
     }
 
-    /// <summary>The newest state. A new object after every command; for the one caller, who publishes it to other
-    /// threads with one volatile write.</summary>
+    /// <summary>
+    /// The latest state, a new object after each command. Only the applying thread may read this property. It publishes
+    /// the view to other threads with a volatile write.
+    /// </summary>
     public StoreView View =>
         _view ??= new StoreView(
             _revision, _compactionFloor, _tree, _leases, _history.View, _recordSum, UsedBytes, _limits);
 
-    /// <summary>Leases that the last command granted, renewed, noted or ended, for the member that counts their
-    /// time.</summary>
+    /// <summary>
+    /// The leases that the last command granted, renewed, checkpointed or revoked, for expiry tracking.
+    /// </summary>
     public IReadOnlyList<LeaseId> TouchedLeases => _touchedLeases;
 
-    /// <summary>The number of transactions that this object has refused because live data would have outgrown its
-    /// quota.</summary>
+    /// <summary>The number of commands that this instance has rejected for exceeding the quota.</summary>
     public long SpaceRefusals { get; private set; }
 
     /// <summary>The bytes that count against the quota.</summary>
@@ -64,13 +68,16 @@ public sealed class StoreState
         ? _dataBytes + ((long)_tree.Count * Record.OverheadBytes) + ((long)_leases.Count * Lease.SizeBytes)
         : _dataBytes;
 
-    /// <summary>Builds a store from what a snapshot holds: the <see cref="StoreView.Head"/> and full <c>Range</c> of
-    /// some view. History begins there: <c>Floor</c> is the head's revision.</summary>
-    /// <param name="head">All but the records.</param>
-    /// <param name="records">In strictly ascending order of keys; enumerated once.</param>
-    /// <param name="historyBytesMax">As for a new store.</param>
-    /// <exception cref="ArgumentException">The parts contradict each other: order of keys, an unknown lease, a revision
-    /// from the future. The snapshot does not come from a view.</exception>
+    /// <summary>
+    /// Restores a store from a snapshot: the <see cref="StoreView.Head"/> and the full <c>Range</c> of a view. History
+    /// starts there, so <c>Floor</c> is the head's revision.
+    /// </summary>
+    /// <param name="head">The state other than the records.</param>
+    /// <param name="records">The records in strictly ascending key order. Enumerated once.</param>
+    /// <param name="historyBytesMax">The history size limit, as for a new store.</param>
+    /// <exception cref="ArgumentException">
+    /// The snapshot is inconsistent: unordered keys, an unknown lease or a future revision.
+    /// </exception>
     public static StoreState Restore(
         StoreHead head, IEnumerable<Record> records, long historyBytesMax = HistoryBytesMaxUsual)
     {
@@ -78,7 +85,7 @@ public sealed class StoreState
         if (head.CompactionFloor > revision)
         {
             throw new ArgumentException(
-                $"the floor {head.CompactionFloor} lies above revision {revision}", nameof(head));
+                $"compaction revision {head.CompactionFloor} is above revision {revision}", nameof(head));
         }
 
         var table = LeaseTable.Restore(head.Leases, head.LeaseRenewals);
@@ -101,10 +108,10 @@ public sealed class StoreState
         {
             if (record.Modified > revision)
                 throw new ArgumentException(
-                    $"a record of revision {record.Modified} lies above revision {revision}", nameof(records));
+                    $"a record of revision {record.Modified} is above revision {revision}", nameof(records));
             if (record.Lease != LeaseId.None && table.Find(record.Lease) is null)
                 throw new ArgumentException(
-                    $"a record is under lease {record.Lease}, which does not exist", nameof(records));
+                    $"a record refers to lease {record.Lease}, which does not exist", nameof(records));
             record = record.WithOwnBytes();
             table = table.Follow(null, record);
             sum += StateHashing.Of(record);
@@ -135,14 +142,14 @@ public sealed class StoreState
         return result;
     }
 
-    /// <summary>Takes over what another store did in one revision, so that this store is its copy: revisions and
-    /// versions stay as they were given there.</summary>
-    /// <param name="revision">Above the newest one here; the revisions in between touched nothing that is
-    /// copied.</param>
-    /// <param name="changes">The new state of each changed key; each key once. Empty when only the revision is
-    /// known.</param>
-    /// <exception cref="ArgumentException">The revision is not above the newest, or a record names a lease that was not
-    /// adopted before.</exception>
+    /// <summary>Applies one revision of a mirrored store, preserving its revisions and versions.</summary>
+    /// <param name="revision">Must be above the current revision. Skipped revisions changed no mirrored key.</param>
+    /// <param name="changes">
+    /// The new state of each changed key, without duplicates. Empty to advance only the revision.
+    /// </param>
+    /// <exception cref="ArgumentException">
+    /// The revision is not above the current one, or a record refers to a lease that was not imported.
+    /// </exception>
     public void Adopt(Revision revision, IReadOnlyList<AdoptedChange> changes)
     {
         if (revision <= _revision)
@@ -154,7 +161,7 @@ public sealed class StoreState
         {
             if (change.Current is { } current && current.Lease != LeaseId.None && _leases.Find(current.Lease) is null)
                 throw new ArgumentException(
-                    $"a record is under lease {current.Lease}, which does not exist", nameof(changes));
+                    $"a record refers to lease {current.Lease}, which does not exist", nameof(changes));
         }
 
         var edit = new Edit(this, revision);
@@ -164,17 +171,21 @@ public sealed class StoreState
         _view = null;
     }
 
-    /// <summary>Takes over a lease of another store; one that is known already gets this time-to-live.</summary>
+    /// <summary>Imports a lease from a mirrored store, or updates its TTL if it exists.</summary>
     public void AdoptLease(LeaseId lease, long timeToLiveSeconds)
     {
         _leases = _leases.Adopt(lease, timeToLiveSeconds);
         _view = null;
     }
 
-    /// <summary>From now on the quota counts what keys and leases cost in memory beside their bytes, so that many small
-    /// ones cannot take many times the quota.</summary>
-    /// <remarks>Decides which writes are refused: every member must call it after the same command. Once is for
-    /// ever.</remarks>
+    /// <summary>
+    /// Makes the quota include the per-key and per-lease memory overhead, so that many small keys cannot use many times
+    /// the quota.
+    /// </summary>
+    /// <remarks>
+    /// This affects which writes are rejected, so every member must call it after the same command. It cannot be
+    /// undone.
+    /// </remarks>
     public void CountOverhead()
     {
         _limits = _limits with { CountsOverhead = true };
@@ -185,17 +196,17 @@ public sealed class StoreState
     {
         if (TransactionRules.Refusal(transaction) is { } malformed) return malformed;
         if (!_limits.Alarms.IsEmpty && _limits.Has(AlarmKind.Corrupt))
-            return new RefusedResult("members differ in their state; replace the one that is wrong, then end the alarm")
+            return new RefusedResult("member states have diverged; replace the corrupt member, then disarm the alarm")
             {
                 Refusal = Refusal.Corrupt,
             };
         var branch = ChosenBranch.Of(transaction, _tree);
-        // Everything that can be refused is refused before the first change: a transaction is whole or nothing.
+        // Validate before the first change, because a transaction is atomic.
         if (branch.Refusal(_tree, _leases) is { } refused) return refused;
         var edit = new Edit(this, _revision.Next);
         var results = edit.Run(branch);
-        // Told after the fact, so that what a transaction changes is reckoned in one place; nothing that shrinks is
-        // refused, however full the store is.
+        // Check the quota after the changes, so that their size is computed in one place. A transaction that shrinks
+        // the store is accepted even above the quota.
         if (UsedBytes > _limits.QuotaBytes && edit.GrowthBytes > 0)
         {
             var wanted = UsedBytes;
@@ -212,12 +223,12 @@ public sealed class StoreState
         if (grant.Lease == LeaseId.None) return new RefusedResult("a lease id must not be 0");
         if (grant.TimeToLiveSeconds <= 0)
         {
-            return new RefusedResult($"a lease lives at least one second, not {grant.TimeToLiveSeconds}");
+            return new RefusedResult($"the lease TTL must be at least 1 second, not {grant.TimeToLiveSeconds}");
         }
 
         if (grant.TimeToLiveSeconds > Lease.TimeToLiveSecondsMax)
             return new RefusedResult(
-                $"a lease lives at most {Lease.TimeToLiveSecondsMax} seconds, not {grant.TimeToLiveSeconds}");
+                $"the lease TTL must be at most {Lease.TimeToLiveSecondsMax} seconds, not {grant.TimeToLiveSeconds}");
         if (_limits.Has(AlarmKind.NoSpace))
             return new RefusedResult("the store is full; delete what is not needed, or raise the quota")
             {
@@ -293,7 +304,7 @@ public sealed class StoreState
         return new LeaseResult(kept.DrainToImmutable(), _revision);
     }
 
-    /// <summary>The lease in the life it was seen in; null when that is over.</summary>
+    /// <summary>Returns the lease, or null if it was revoked or renewed after it was observed.</summary>
     private Lease? Find(LeaseSighting sighting) =>
         _leases.Find(sighting.Lease) is { } lease && lease.Renewal == sighting.Renewal ? lease : null;
 
@@ -327,7 +338,7 @@ public sealed class StoreState
 
     private Result ApplyQuota(SetQuota quota)
     {
-        if (quota.Bytes <= 0) return new RefusedResult($"a quota is some bytes, not {quota.Bytes}");
+        if (quota.Bytes <= 0) return new RefusedResult($"the quota must be positive, not {quota.Bytes}");
         _limits = _limits with { QuotaBytes = quota.Bytes };
         return new QuotaResult(quota.Bytes);
     }
@@ -342,7 +353,7 @@ public sealed class StoreState
         return new AlarmResult([.. _limits.Alarms]);
     }
 
-    /// <summary>The changes of one revision while they are made.</summary>
+    /// <summary>Accumulates the changes of one revision.</summary>
     private sealed class Edit(StoreState state, Revision revision)
     {
         private readonly Revision _revision = revision;
@@ -353,7 +364,7 @@ public sealed class StoreState
         private readonly long _usedBytesBefore = state.UsedBytes;
         private readonly List<Change> _changes = [];
 
-        /// <summary>The growth of the bytes that count against the quota; below zero when they shrank.</summary>
+        /// <summary>The change in the bytes that count against the quota. Negative if they shrank.</summary>
         public long GrowthBytes => state.UsedBytes - _usedBytesBefore;
 
         public ImmutableArray<OperationResult> Run(ChosenBranch branch)
@@ -424,12 +435,12 @@ public sealed class StoreState
             return new OperationResult.Read(records, count);
         }
 
-        /// <summary>Leaves everything as it was before the first change.</summary>
+        /// <summary>Rolls back all changes.</summary>
         public void Undo() =>
             (state._tree, state._leases, state._recordSum, state._dataBytes) =
                 (_treeBefore, _leasesBefore, _sumBefore, _dataBytesBefore);
 
-        /// <summary>Makes the changes a revision; without any, the store stays at the revision it has.</summary>
+        /// <summary>Commits the changes as a new revision. Without changes, the revision stays the same.</summary>
         public void Finish()
         {
             if (_changes.Count == 0) return;

@@ -5,10 +5,10 @@ using ControlPlane.Store.Watches;
 
 namespace ControlPlane.Store.States;
 
-/// <summary>The store at one revision: immutable, safe to read from any thread while newer revisions are
-/// written.</summary>
-/// <remarks>Holding a view keeps its state and its part of the history in memory; it is meant for a request, not for a
-/// day.</remarks>
+/// <summary>
+/// An immutable view of the store at one revision. Any thread can read it while later revisions are written.
+/// </summary>
+/// <remarks>A view keeps its state and history in memory. Hold it only for the duration of a request.</remarks>
 public sealed class StoreView
 {
     private readonly RecordTree _tree;
@@ -32,29 +32,36 @@ public sealed class StoreView
         _limits = limits;
     }
 
-    /// <summary>The revision this view shows.</summary>
+    /// <summary>The revision of this view.</summary>
     public Revision Revision { get; }
 
-    /// <summary>History at and below this revision is gone. A member's own: it rises with
-    /// <see cref="CompactionFloor"/>, when history outgrows its bytes, and after a restore from a snapshot.</summary>
+    /// <summary>
+    /// The revision up to which this member has discarded history. It rises with <see cref="CompactionFloor"/>, when
+    /// history exceeds its size limit, and when a snapshot is restored.
+    /// </summary>
     public Revision Floor => _history.Floor;
 
-    /// <summary>The first revision whose changes can be followed: the floor itself when it was committed, the one after
-    /// it when history was dropped or begins with a snapshot.</summary>
+    /// <summary>
+    /// The first revision that can be watched: the floor itself after a compaction, or the next revision if history was
+    /// dropped or starts at a snapshot.
+    /// </summary>
     public Revision OldestChange => _history.ChangesFloor.Next;
 
-    /// <summary>The floor that a committed <c>Compact</c> has set; equal on every member that has applied as
-    /// much.</summary>
+    /// <summary>
+    /// The revision of the last committed <c>Compact</c>. Equal on all members at the same applied index.
+    /// </summary>
     public Revision CompactionFloor { get; }
 
     /// <summary>The number of keys.</summary>
     public long KeyCount => _tree.Count;
 
-    /// <summary>A hash of every record and the revision: equal on members with equal state at an equal revision,
-    /// however they got there. Leases without keys do not count, since granting one makes no revision.</summary>
+    /// <summary>
+    /// A hash of all records and the revision. Equal on members with the same state at the same revision, regardless of
+    /// their history. Excludes leases without keys, because a grant creates no revision.
+    /// </summary>
     public ulong StateHash => StateHashing.OfState(_recordSum, Revision);
 
-    /// <summary>All of this view but its records and history: what a snapshot keeps beside them.</summary>
+    /// <summary>The state other than records and history, as stored in a snapshot's head.</summary>
     public StoreHead Head => new(Revision, CompactionFloor)
     {
         Leases = [.. _leases.Leases],
@@ -64,57 +71,63 @@ public sealed class StoreView
         Alarms = [.. Alarms],
     };
 
-    /// <summary>The bytes that count against the quota: those of all keys and values, and since
-    /// <see cref="StoreState.CountOverhead"/> the cost of each key and lease beside them. A view from <see cref="At"/>
-    /// shows those of the view it was taken from, as it does for the quota and the alarms.</summary>
+    /// <summary>
+    /// The bytes that count against the quota: all keys and values, plus the per-key and per-lease overhead after
+    /// <see cref="StoreState.CountOverhead"/>. A view from <see cref="At"/> inherits this value, the quota and the
+    /// alarms from its source view.
+    /// </summary>
     public long LiveBytes { get; }
 
-    /// <summary>Transactions that would make <see cref="LiveBytes"/> grow beyond this are refused.</summary>
+    /// <summary>The quota. Transactions that would grow <see cref="LiveBytes"/> beyond it are rejected.</summary>
     public long QuotaBytes => _limits.QuotaBytes;
 
-    /// <summary>The group's open alarms, by member.</summary>
+    /// <summary>The cluster's active alarms, ordered by member.</summary>
     public IReadOnlyCollection<Alarm> Alarms => _limits.Alarms;
 
-    /// <summary>As <see cref="StateHash"/>, with the leases, the quota and the alarms: equal on members that have
-    /// applied the same commands.</summary>
+    /// <summary>
+    /// <see cref="StateHash"/> combined with the leases, the quota and the alarms. Equal on members that have applied
+    /// the same commands.
+    /// </summary>
     public ulong WholeHash => StateHashing.OfWhole(
         StateHash, _leases.Sum, _leases.Renewals, CompactionFloor, _limits.QuotaBytes, _limits.CountsOverhead,
         _limits.Alarms);
 
-    /// <summary>The leases that exist, by id. A view from <see cref="At"/> shows those of the view it was taken
-    /// from.</summary>
+    /// <summary>The leases, ordered by ID. A view from <see cref="At"/> inherits them from its source view.</summary>
     public IEnumerable<Lease> Leases => _leases.Leases;
 
-    /// <summary>The lease, or null.</summary>
+    /// <summary>Returns the lease, or null if it does not exist.</summary>
     public Lease? GetLease(LeaseId id) => _leases.Find(id);
 
-    /// <summary>The records under a lease, in key order; empty when the lease does not exist.</summary>
+    /// <summary>Returns the records attached to a lease, in key order. Empty if the lease does not exist.</summary>
     public IEnumerable<Record> KeysUnder(LeaseId id) => _leases.KeysOf(id).Range(ReadOnlyMemory<byte>.Empty, null);
 
-    /// <summary>The record of <paramref name="key"/>, or null.</summary>
+    /// <summary>Returns the record for <paramref name="key"/>, or null if it does not exist.</summary>
     public Record? Get(ReadOnlySpan<byte> key) => _tree.Find(key);
 
-    /// <summary>Records with <c>start ≤ key &lt; end</c> in key order, lazily; <paramref name="end"/> null means "to
-    /// the last key".</summary>
+    /// <summary>
+    /// Lazily enumerates the records with <c>start ≤ key &lt; end</c> in key order. A null <paramref name="end"/> means
+    /// "to the last key".
+    /// </summary>
     public IEnumerable<Record> Range(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte>? end) => _tree.Range(start, end);
 
-    /// <summary>The number of keys in [start, end). O(log n).</summary>
+    /// <summary>Returns the number of keys in [start, end), in O(log n).</summary>
     public long Count(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte>? end) =>
         Math.Max(0, (end is { } bound ? _tree.Rank(bound.Span) : _tree.Count) - _tree.Rank(start.Span));
 
-    /// <summary>Whether a key lies in [start, end). Cheaper than <see cref="Count"/>.</summary>
+    /// <summary>Returns true if any key is in [start, end). Cheaper than <see cref="Count"/>.</summary>
     public bool HasAny(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte>? end) =>
         _tree.Root?.KeyFrom(start.Span) is { } key
         && (end is not { } bound || key.Span.SequenceCompareTo(bound.Span) < 0);
 
-    /// <summary>The store as it was at <paramref name="revision"/>; null below <see cref="Floor"/> and above
-    /// <see cref="Revision"/>. The floor itself can still be read: what is gone there are the changes that led to
-    /// it.</summary>
+    /// <summary>
+    /// Returns the store as of <paramref name="revision"/>, or null if that is below <see cref="Floor"/> or above
+    /// <see cref="Revision"/>. The floor itself is readable: only the changes that led to it are discarded.
+    /// </summary>
     public StoreView? At(Revision revision)
     {
         if (revision == Revision) return this;
         if (revision < Floor || revision > Revision) return null;
-        // Revisions that touched nothing here (Adopt) leave no change behind.
+        // Mirrored revisions that changed no local key leave no history.
         if (_history.IsEmpty)
         {
             return new StoreView(revision, CompactionFloor, _tree, _leases, _history, _recordSum, LiveBytes, _limits);
@@ -124,11 +137,14 @@ public sealed class StoreView
         return new StoreView(revision, CompactionFloor, tree, _leases, history, recordSum, LiveBytes, _limits);
     }
 
-    /// <summary>Changes after <paramref name="after"/>, which may be the revision before a committed
-    /// <see cref="Floor"/> (so that what the floor itself changed, deletions too, can be told), up to this view's
-    /// revision, at least one whole revision and about <paramref name="limit"/> changes.</summary>
-    /// <remarks>A cursor ahead of this view (its reader came from a member that is further) gets nothing and keeps its
-    /// place.</remarks>
+    /// <summary>
+    /// Returns the changes after <paramref name="after"/> up to this view's revision: at least one complete revision,
+    /// and about <paramref name="limit"/> changes. The cursor may be one below a committed <see cref="Floor"/>, so that
+    /// the floor's own changes, including deletions, can be reported.
+    /// </summary>
+    /// <remarks>
+    /// A cursor ahead of this view (from a member that has applied more) gets no changes and keeps its position.
+    /// </remarks>
     public ChangesOutcome ReadChanges(Revision after, int limit)
     {
         if (after < _history.ChangesFloor) return new ChangesOutcome.Compacted(Floor);

@@ -1,11 +1,11 @@
 namespace ControlPlane.Store.Trees;
 
-/// <summary>Children in key order, all of one depth.</summary>
+/// <summary>An internal B+tree node. Its children are in key order and have equal depth.</summary>
 internal sealed class Branch(TreeNode[] children, int count) : TreeNode(children[0].FirstKey, count)
 {
     private readonly TreeNode[] _children = children;
 
-    /// <summary>Counts the records, which takes a look at every child.</summary>
+    /// <summary>Computes the record count by visiting every child.</summary>
     public Branch(TreeNode[] children) : this(children, CountOf(children))
     {
     }
@@ -76,8 +76,10 @@ internal sealed class Branch(TreeNode[] children, int count) : TreeNode(children
         return (new Branch(joined[..cut]), new Branch(joined[cut..]));
     }
 
-    /// <summary>The child that holds <paramref name="key"/> if any does: the last one that starts at or below it, else
-    /// the first.</summary>
+    /// <summary>
+    /// Returns the child that would contain <paramref name="key"/>: the last one that starts at or below it, or else
+    /// the first.
+    /// </summary>
     public int ChildOf(ReadOnlySpan<byte> key)
     {
         int low = 1, high = _children.Length - 1;

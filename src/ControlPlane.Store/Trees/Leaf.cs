@@ -1,6 +1,6 @@
 namespace ControlPlane.Store.Trees;
 
-/// <summary>Records in key order.</summary>
+/// <summary>A B+tree leaf, with its records in key order.</summary>
 internal sealed class Leaf(Record[] records) : TreeNode(records[0].Key, records.Length)
 {
     private readonly Record[] _records = records;
@@ -42,7 +42,7 @@ internal sealed class Leaf(Record[] records) : TreeNode(records[0].Key, records.
         var wider = PersistentArray.Inserted(_records, ~index, record);
         if (wider.Length <= WidthMax) return new Leaf(wider);
 
-        // Keys often arrive in order (names with a counter): a split at the end leaves the left leaf full.
+        // Keys often arrive in order (names with a counter). Splitting near the end keeps the left leaf mostly full.
         var cut = ~index == _records.Length ? _records.Length - WidthMin : wider.Length / 2;
         right = new Leaf(wider[cut..]);
         return new Leaf(wider[..cut]);
@@ -64,7 +64,7 @@ internal sealed class Leaf(Record[] records) : TreeNode(records[0].Key, records.
         return (new Leaf(joined[..cut]), new Leaf(joined[cut..]));
     }
 
-    /// <summary>The slot of <paramref name="key"/>, or the complement of the slot where it would go.</summary>
+    /// <summary>Returns the slot of <paramref name="key"/>, or the bitwise complement of its insertion point.</summary>
     private int IndexOf(ReadOnlySpan<byte> key)
     {
         int low = 0, high = _records.Length - 1;

@@ -1,6 +1,6 @@
 namespace ControlPlane.Store.Trees;
 
-/// <summary>Copies of small arrays with one difference. The source is never written to.</summary>
+/// <summary>Copy-on-write operations on small arrays. The source is never modified.</summary>
 internal static class PersistentArray
 {
     public static T[] With<T>(T[] source, int index, T item)

@@ -1,7 +1,9 @@
 namespace ControlPlane.Store.Trees;
 
-/// <summary>A persistent ordered map from key to <see cref="Record"/>: a change copies the path from the root to one
-/// leaf and shares the rest. The default value is the empty tree. Any thread may read any tree.</summary>
+/// <summary>
+/// A persistent ordered map from key to <see cref="Record"/>. A change copies the path from the root to one leaf and
+/// shares the rest. The default value is the empty tree. Thread-safe.
+/// </summary>
 internal readonly struct RecordTree
 {
     private readonly TreeNode? _root;
@@ -23,10 +25,10 @@ internal readonly struct RecordTree
         {
             if (last is not null && last.Key.Span.SequenceCompareTo(record.Key.Span) >= 0)
                 throw new ArgumentException(
-                    "records must come in strictly ascending order of their keys", nameof(records));
+                    "records must be in strictly ascending order of their keys", nameof(records));
             last = record;
             pending.Add(record);
-            // Two leaves' worth stay pending, so that the last leaf is never too narrow.
+            // Keep up to two leaves of records pending, so that the last leaf is never underfull.
             if (pending.Count < 2 * TreeNode.WidthMax) continue;
             leaves.Add(new Leaf([.. pending[..TreeNode.WidthMax]]));
             pending.RemoveRange(0, TreeNode.WidthMax);
@@ -60,10 +62,12 @@ internal readonly struct RecordTree
 
     public Record? Find(ReadOnlySpan<byte> key) => _root?.Find(key);
 
-    /// <summary>The number of keys lower than <paramref name="key"/>.</summary>
+    /// <summary>Returns the number of keys less than <paramref name="key"/>.</summary>
     public int Rank(ReadOnlySpan<byte> key) => _root?.Rank(key) ?? 0;
 
-    /// <summary>The number of keys in [start, end); an empty <paramref name="end"/> means "to the last key".</summary>
+    /// <summary>
+    /// Returns the number of keys in [start, end). An empty <paramref name="end"/> means "to the last key".
+    /// </summary>
     public long CountIn(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end) =>
         Math.Max(0, (end.IsEmpty ? Count : Rank(end)) - Rank(start));
 
@@ -80,7 +84,7 @@ internal readonly struct RecordTree
         return new RecordTree(right is null ? left : new Branch([left, right]));
     }
 
-    /// <param name="removed">The record removed, or null when the key is absent and the tree unchanged.</param>
+    /// <param name="removed">The removed record, or null if the key is absent and the tree is unchanged.</param>
     public RecordTree Remove(ReadOnlySpan<byte> key, out Record? removed)
     {
         removed = null;
@@ -90,8 +94,10 @@ internal readonly struct RecordTree
         return new RecordTree(root);
     }
 
-    /// <summary>Records with <c>start ≤ key &lt; end</c> in key order, lazily; <paramref name="end"/> null means "to
-    /// the last key".</summary>
+    /// <summary>
+    /// Lazily enumerates the records with <c>start ≤ key &lt; end</c> in key order. A null <paramref name="end"/> means
+    /// "to the last key".
+    /// </summary>
     public IEnumerable<Record> Range(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte>? end)
     {
         if (_root is null) yield break;

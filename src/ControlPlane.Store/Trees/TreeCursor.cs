@@ -1,13 +1,13 @@
 namespace ControlPlane.Store.Trees;
 
-/// <summary>Walks the records of one tree in key order. Costs one small stack; one reader.</summary>
+/// <summary>Iterates over the records of a tree in key order. Allocates one small stack. Not thread-safe.</summary>
 internal sealed class TreeCursor
 {
     private readonly Stack<(Branch Branch, int Child)> _path = new();
     private Leaf? _leaf;
     private int _slot;
 
-    /// <summary>Stands at the first record at or above <paramref name="start"/>.</summary>
+    /// <summary>Positions the cursor at the first record at or after <paramref name="start"/>.</summary>
     public TreeCursor(TreeNode root, ReadOnlySpan<byte> start)
     {
         var node = root;
@@ -23,7 +23,7 @@ internal sealed class TreeCursor
         if (_slot == _leaf.Width) NextLeaf();
     }
 
-    /// <summary>Null past the last record.</summary>
+    /// <summary>The current record, or null past the last one.</summary>
     public Record? Current => _leaf?.Records[_slot];
 
     public void MoveNext()

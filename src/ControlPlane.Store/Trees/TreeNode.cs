@@ -1,44 +1,52 @@
 namespace ControlPlane.Store.Trees;
 
-/// <summary>A node of the persistent B+tree: immutable, shared by every tree that contains it. Never empty.</summary>
-/// <param name="firstKey">The lowest key below this node.</param>
-/// <param name="count">Number of records below this node.</param>
+/// <summary>A node of the persistent B+tree. Immutable, never empty, and shared by all trees that contain it.</summary>
+/// <param name="firstKey">The lowest key in the subtree.</param>
+/// <param name="count">The number of records in the subtree.</param>
 internal abstract class TreeNode(ReadOnlyMemory<byte> firstKey, int count)
 {
-    /// <summary>Slots of a full node. 32 pointers: a path copy of a tree of 200,000 keys is 4 nodes, about 1.2 KB, and
-    /// a leaf is half a page.</summary>
+    /// <summary>
+    /// The maximum fanout. With 32 pointers, a path copy in a tree of 200,000 keys is 4 nodes (about 1.2 KB), and a
+    /// leaf is half a page.
+    /// </summary>
     public const int WidthMax = 32;
 
-    /// <summary>A node with fewer slots is joined with a neighbour. A quarter, not half, so that a put after a delete
-    /// does not split again.</summary>
+    /// <summary>
+    /// A node with fewer slots is merged with a sibling. A quarter instead of a half, so that a put after a delete does
+    /// not split it again.
+    /// </summary>
     public const int WidthMin = WidthMax / 4;
 
-    /// <summary>Separators are not stored: a node knows its lowest key, so a replaced or deleted record's bytes are not
-    /// kept alive by the tree.</summary>
+    /// <summary>
+    /// The lowest key in the subtree. Used instead of separator keys, which would keep the bytes of replaced or deleted
+    /// records alive.
+    /// </summary>
     public readonly ReadOnlyMemory<byte> FirstKey = firstKey;
 
     public readonly int Count = count;
 
-    /// <summary>Slots in use: records of a leaf, children of a branch.</summary>
+    /// <summary>The number of slots in use: records in a leaf, children in a branch.</summary>
     public abstract int Width { get; }
 
     public abstract Record? Find(ReadOnlySpan<byte> key);
 
-    /// <summary>The lowest key at or above <paramref name="start"/>, or null.</summary>
+    /// <summary>Returns the lowest key at or above <paramref name="start"/>, or null.</summary>
     public abstract ReadOnlyMemory<byte>? KeyFrom(ReadOnlySpan<byte> start);
 
-    /// <summary>The number of records below that have a key lower than <paramref name="key"/>.</summary>
+    /// <summary>Returns the number of records in the subtree whose key is less than <paramref name="key"/>.</summary>
     public abstract int Rank(ReadOnlySpan<byte> key);
 
-    /// <param name="previous">The record replaced, or null.</param>
-    /// <param name="right">The second half when the node had to be split, or null.</param>
+    /// <param name="previous">The replaced record, or null.</param>
+    /// <param name="right">The right half if the node was split, or null.</param>
     public abstract TreeNode Put(Record record, out Record? previous, out TreeNode? right);
 
-    /// <returns>This node when the key is absent; null when its last record went.</returns>
-    /// <param name="removed">The record removed, or null.</param>
+    /// <param name="removed">The removed record, or null.</param>
+    /// <returns>This node if the key is absent, or null if its last record was removed.</returns>
     public abstract TreeNode? Remove(ReadOnlySpan<byte> key, out Record? removed);
 
-    /// <summary>One node of both, or two even ones when one would be too wide. The neighbour is of the same kind: all
-    /// leaves lie at one depth.</summary>
+    /// <summary>
+    /// Merges this node with its right sibling, or rebalances both evenly if one node would overflow. The sibling has
+    /// the same type, because all leaves have equal depth.
+    /// </summary>
     public abstract (TreeNode Left, TreeNode? Right) JoinedWith(TreeNode neighbour);
 }
