@@ -3,16 +3,19 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Logs;
 
-/// <summary>Remembers, outside the log, how far the log has been synced: without it a damaged last record could not be
-/// told from a torn write, and an acknowledged entry would be cut as if it had never been.</summary>
+/// <summary>
+/// Records, outside the WAL, the position up to which the WAL is synced. Without it, a corrupt last record would look
+/// like a torn write, and recovery would truncate an acknowledged entry.
+/// </summary>
 /// <remarks>
-/// Written after each sync and itself synced only at close: a kill keeps it, a power cut may take it a few writes back,
-/// never forward. Two slots of 512 bytes (one sector each) written in turn, so that a torn write leaves the other.
+/// Written after each fsync, but synced itself only on close. It survives a process kill. After a power loss it may be
+/// a few writes behind, but never ahead. Two slots of 512 bytes (one sector each) are written alternately, so that a
+/// torn write leaves one intact.
 /// <code>
-///  0  u32  checksum   CRC-32C of bytes 4 to 23
-///  4  u32  chain      checksum of the last record before the position
-///  8  u64  number of this write; the higher valid slot counts
-/// 16  u64  position   up to which the log is on disk
+/// 0  u32  checksum   CRC-32C of bytes 4 to 23
+/// 4  u32  chain      checksum of the last record before the position
+/// 8  u64  sequence   write number; the valid slot with the higher one wins
+/// 16 u64  position   the WAL is durable up to here
 /// </code>
 /// </remarks>
 internal sealed class DurableMark : IDisposable
@@ -27,7 +30,7 @@ internal sealed class DurableMark : IDisposable
 
     private DurableMark(IStorageFile file) => _file = file;
 
-    /// <summary>Up to where the log was on disk; 0 when nothing is known.</summary>
+    /// <summary>The position up to which the WAL is durable, or 0 if unknown.</summary>
     public long Position { get; private set; }
 
     /// <summary>The checksum of the last record before <see cref="Position"/>.</summary>
@@ -61,7 +64,9 @@ internal sealed class DurableMark : IDisposable
         return mark;
     }
 
-    /// <summary>Call only once everything before <paramref name="position"/> is on disk.</summary>
+    /// <summary>
+    /// Records the position. Call only after everything before <paramref name="position"/> is synced.
+    /// </summary>
     public void Write(long position, uint chain)
     {
         _number++;

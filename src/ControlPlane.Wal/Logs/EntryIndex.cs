@@ -1,6 +1,6 @@
 namespace ControlPlane.Wal.Logs;
 
-/// <summary>The place of each entry on disk, in memory: 24 bytes an entry.</summary>
+/// <summary>An in-memory index of each entry's position on disk. Uses 24 bytes per entry.</summary>
 internal sealed class EntryIndex
 {
     private Slot[] _slots = new Slot[256];
@@ -18,7 +18,7 @@ internal sealed class EntryIndex
 
     public bool Contains(ulong index) => index >= First && index < End;
 
-    /// <summary>Adds the slot of the entry after the last one.</summary>
+    /// <summary>Appends the slot of the next entry.</summary>
     public void Add(Slot slot)
     {
         if (_start + Count == _slots.Length)
@@ -31,15 +31,17 @@ internal sealed class EntryIndex
         _slots[_start + Count++] = slot;
     }
 
-    /// <summary>Forgets entries from <paramref name="index"/> on; when that is below the first one, the next entry is
-    /// <paramref name="index"/>.</summary>
+    /// <summary>
+    /// Removes the entries from <paramref name="index"/> on. If that is below the first entry, the next entry is
+    /// <paramref name="index"/>.
+    /// </summary>
     public void TruncateFrom(ulong index)
     {
         if (index >= First) Count = (int)Math.Min((ulong)Count, index - First);
         else Clear(index);
     }
 
-    /// <summary>Forgets entries up to and including <paramref name="index"/>.</summary>
+    /// <summary>Removes the entries up to and including <paramref name="index"/>.</summary>
     public void DropThrough(ulong index)
     {
         if (index < First) return;
@@ -55,7 +57,7 @@ internal sealed class EntryIndex
         Count -= dropped;
     }
 
-    /// <summary>Forgets everything; the next entry is <paramref name="first"/>.</summary>
+    /// <summary>Removes all entries. The next entry is <paramref name="first"/>.</summary>
     public void Clear(ulong first)
     {
         First = first;
@@ -63,6 +65,6 @@ internal sealed class EntryIndex
         _start = 0;
     }
 
-    /// <param name="Position">Position of the record in the whole log.</param>
+    /// <param name="Position">The record's position in the whole log.</param>
     internal readonly record struct Slot(ulong Term, long Position, int PayloadLength);
 }

@@ -2,11 +2,12 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Logs;
 
-/// <summary>Reads entries back, neighbours in one read, and checks each against its checksum.</summary>
+/// <summary>Reads entries from disk, coalescing adjacent ones into one read, and verifies their checksums.</summary>
 internal static class EntryReader
 {
-    /// <summary>Records of other kinds between two entries are read over up to this many bytes; a second read costs
-    /// more.</summary>
+    /// <summary>
+    /// The largest gap of non-entry records that one read spans. Reading over it is cheaper than a second read.
+    /// </summary>
     private const int GapBytesMax = 4096;
 
     public static List<LogEntry> Read(
@@ -52,7 +53,7 @@ internal static class EntryReader
         var offset = segment.OffsetOf(start);
         if (segment.File.Read(offset, bytes) < bytes.Length)
             throw new DamagedException(
-                segment.Path, offset, $"entries {from} to {end - 1} are cut off", LogAdvice.Repair);
+                segment.Path, offset, $"entries {from} to {end - 1} are truncated", LogAdvice.Repair);
         for (var next = from; next < end; next++)
         {
             var slot = index[next];
@@ -62,7 +63,7 @@ internal static class EntryReader
                 || header.PayloadLength != slot.PayloadLength || header.Index != next || header.Term != slot.Term
                 || !RecordHeader.IsIntact(bytes.AsSpan(at, size), out _))
                 throw new DamagedException(
-                    segment.Path, segment.OffsetOf(slot.Position), $"entry {next} is not as it was written",
+                    segment.Path, segment.OffsetOf(slot.Position), $"entry {next} is corrupt",
                     LogAdvice.Repair);
             entries.Add(
                 new LogEntry(

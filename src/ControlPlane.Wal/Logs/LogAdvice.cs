@@ -1,10 +1,10 @@
 namespace ControlPlane.Wal.Logs;
 
-/// <summary>Advice for an operator with a damaged log.</summary>
+/// <summary>The recovery instructions shown to an operator when the WAL is corrupt.</summary>
 internal static class LogAdvice
 {
     public const string Repair =
-        "Entries that were acknowledged may be lost here. Restore the file from a backup, or, when a majority of " +
-        "the other members is well, " +
-        "remove this member, empty its data directory and add it anew; it will be filled from its peers";
+        "Acknowledged entries may be lost. Restore the file from a backup, or, if a majority of " +
+        "the other members is healthy, " +
+        "remove this member, empty its data directory and add it again; it will catch up from its peers";
 }

@@ -1,6 +1,6 @@
 namespace ControlPlane.Wal.Logs;
 
-/// <summary>The sum of the records so far; the same rules while writing and while recovering.</summary>
+/// <summary>The state that results from the WAL records so far. Writing and recovery apply the same rules.</summary>
 internal sealed class LogContent
 {
     public LogContent(LogPoint @base, LogPoint last, HardState hardState)
@@ -9,27 +9,28 @@ internal sealed class LogContent
         Index.Clear(last.Index + 1);
     }
 
-    /// <summary>Entries up to here are in a snapshot.</summary>
+    /// <summary>The last entry covered by a snapshot.</summary>
     public LogPoint Base { get; private set; }
 
-    /// <summary>The newest entry, or <see cref="Base"/> when there is none after it.</summary>
+    /// <summary>The last entry, or <see cref="Base"/> if no entry follows it.</summary>
     public LogPoint Last { get; private set; }
 
     public HardState HardState { get; private set; }
 
     public EntryIndex Index { get; } = new();
 
-    /// <summary>The term of the entry at <paramref name="index"/>; null when it is compacted away or not there
-    /// yet.</summary>
+    /// <summary>
+    /// Returns the term of the entry at <paramref name="index"/>, or null if it is compacted or does not exist yet.
+    /// </summary>
     public ulong? TermAt(ulong index)
     {
         if (index == Base.Index) return Base.Term;
         return index > Base.Index && Index.Contains(index) ? Index[index].Term : null;
     }
 
-    /// <summary>Takes in one record.</summary>
-    /// <param name="payload">At least the eight bytes of a vote for <see cref="RecordKind.HardState"/>.</param>
-    /// <returns>Null, or why the record cannot follow the ones before it.</returns>
+    /// <summary>Applies one record.</summary>
+    /// <param name="payload">The payload. For <see cref="RecordKind.HardState"/>, the eight bytes of the vote.</param>
+    /// <returns>Null on success, or the reason why the record is inconsistent with earlier ones.</returns>
     public string? Apply(in RecordHeader record, ReadOnlySpan<byte> payload)
     {
         switch (record.Kind)
@@ -37,7 +38,7 @@ internal sealed class LogContent
             case RecordKind.Entry:
                 if (record.Index <= Base.Index)
                 {
-                    return $"entry {record.Index} lies at or below the snapshot's index {Base.Index}";
+                    return $"entry {record.Index} is at or below the snapshot's index {Base.Index}";
                 }
 
                 if (record.Index > Last.Index + 1) return $"entry {record.Index} follows entry {Last.Index}";
@@ -51,7 +52,7 @@ internal sealed class LogContent
                     record.Term, System.Buffers.Binary.BinaryPrimitives.ReadUInt64LittleEndian(payload), record.Index);
                 return null;
             case RecordKind.Base:
-                if (record.Index > Last.Index) return $"the base {record.Index} lies above the last entry {Last.Index}";
+                if (record.Index > Last.Index) return $"the base {record.Index} is above the last entry {Last.Index}";
                 if (record.Index < Base.Index) return $"the base goes back from {Base.Index} to {record.Index}";
                 Base = new LogPoint(record.Index, record.Term);
                 Index.DropThrough(record.Index);
@@ -61,7 +62,7 @@ internal sealed class LogContent
                 Index.Clear(record.Index + 1);
                 return null;
             default:
-                return $"record kind {(byte)record.Kind} is unknown; a newer program may have written it";
+                return $"record kind {(byte)record.Kind} is unknown; a newer version may have written it";
         }
     }
 }

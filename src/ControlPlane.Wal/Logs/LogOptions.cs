@@ -1,13 +1,17 @@
 namespace ControlPlane.Wal.Logs;
 
-/// <summary>The layout of the log's files.</summary>
+/// <summary>Settings for the WAL's segment files.</summary>
 public sealed record LogOptions
 {
-    /// <summary>Size of a new segment. 16 MiB: half a second of writes at 30 MB/s. Too small: syncs often wait for a
-    /// new file. Too large: a first start takes the room at once, and compaction frees it late.</summary>
+    /// <summary>
+    /// The size of a new segment. 16 MiB is half a second of writes at 30 MB/s. If too low, syncs often wait for a new
+    /// file. If too high, the first start allocates more disk space, and compaction frees it later.
+    /// </summary>
     public long SegmentBytes { get; init; } = 16L << 20;
 
-    /// <summary>Emptied segments kept for later rolls, so that a sync writes into blocks the file already owns. 0: each
-    /// roll allocates a file. The log keeps at most one more than its last compaction freed (ADR 61).</summary>
+    /// <summary>
+    /// The maximum number of freed segments kept for reuse, so that writes go to already allocated blocks. With 0,
+    /// every rollover allocates a file. The WAL keeps at most one more than its last compaction freed (ADR 61).
+    /// </summary>
     public int SpareSegmentsMax { get; init; } = 64;
 }

@@ -1,9 +1,9 @@
 namespace ControlPlane.Wal.Logs;
 
-/// <summary>An entry's place: index and term, which together name its content.</summary>
+/// <summary>The index and term of an entry, which together identify its content.</summary>
 public readonly record struct LogPoint(ulong Index, ulong Term)
 {
-    /// <summary>Before the first entry.</summary>
+    /// <summary>The position before the first entry.</summary>
     public static readonly LogPoint Zero = new(0, 0);
 
     public override string ToString() => $"{Index} (term {Term})";

@@ -2,13 +2,14 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Logs;
 
-/// <summary>Reads the segments back, tells a torn tail from damage, and leaves the last segment ready to be written
-/// to.</summary>
+/// <summary>
+/// Replays the segments, distinguishes a torn tail from corruption, and prepares the last segment for appending.
+/// </summary>
 /// <remarks>
-/// A record that does not fit at the end of the last segment is either a write that a crash tore (cut it: its caller
-/// was not told that it is durable) or damage to something acknowledged (refuse). It was acknowledged if a synced
-/// position beyond it is known: from the mark beside the log, from a later segment (a roll syncs first), or from an
-/// intact record further on that remembers such a position.
+/// An invalid record at the end of the last segment is either a torn write or corruption. A torn write was never
+/// reported as durable, so it is truncated. Corruption of acknowledged data fails recovery. A record counts as
+/// acknowledged if a later synced position is known: from the durable mark, from a later segment (a rollover syncs
+/// first), or from the header of a later intact record.
 /// </remarks>
 internal sealed class LogRecovery
 {
@@ -32,11 +33,11 @@ internal sealed class LogRecovery
     /// <summary>The checksum of the last record.</summary>
     public uint Chain { get; private set; }
 
-    /// <summary>Bytes of a torn tail that were cut; 0 after a clean stop.</summary>
+    /// <summary>The size of the torn tail that was truncated. 0 after a clean shutdown.</summary>
     public long TornBytes { get; private set; }
 
-    /// <param name="sequences">Numbers of the segments that exist, ascending, at least one.</param>
-    /// <exception cref="DamagedException">Something acknowledged is not there or not as it was written.</exception>
+    /// <param name="sequences">The existing segment numbers in ascending order. Not empty.</param>
+    /// <exception cref="DamagedException">Acknowledged data is missing or corrupt.</exception>
     public static LogRecovery Run(IStorageDirectory directory, IReadOnlyList<ulong> sequences, DurableMark mark)
     {
         var recovery = new LogRecovery(directory, mark);
@@ -54,8 +55,8 @@ internal sealed class LogRecovery
 
     private void Run(IReadOnlyList<ulong> sequences)
     {
-        // Deletions of old segments are not synced one by one, so a crash may leave some before a gap; the run that
-        // reaches the end counts.
+        // Segment deletions are not synced individually, so a crash may leave old segments before a gap. Use only the
+        // last contiguous run.
         var first = sequences.Count - 1;
         while (first > 0 && sequences[first - 1] + 1 == sequences[first]) first--;
 
@@ -111,7 +112,7 @@ internal sealed class LogRecovery
         if (header.Previous != Chain) problem = "the segment does not continue the one before it";
         else if (header.Base != Content.Base || header.Last != Content.Last || header.HardState != Content.HardState)
             problem =
-                $"the segment was begun after entry {header.Last} and {header.HardState}, but the one before it " +
+                $"the segment starts after entry {header.Last} and {header.HardState}, but the one before it " +
                 $"ends at {Content.Last} and {Content.HardState}";
         if (problem is not null) throw new DamagedException(segment.Path, 0, problem, LogAdvice.Repair);
     }
@@ -124,9 +125,10 @@ internal sealed class LogRecovery
         string? problem = null;
         while (End < end)
         {
-            // At a segment's start the chain is the header's; there the joint with the segment before is the check.
+            // At the start of a segment the chain is the header's checksum, and the link to the previous segment is
+            // checked instead.
             if (End == _mark.Position && End > segment.Start && Chain != _mark.Chain)
-                throw Damaged(segment, offset, "the log was another one when it was last synced to this position");
+                throw Damaged(segment, offset, "the checksum chain differs from the one last synced at this position");
             problem = Invalid(bytes, offset, out var header, out var checksum);
             if (problem is not null) break;
             var contradiction = Content.Apply(header, bytes.AsSpan(offset + RecordHeader.Size, header.PayloadLength));
@@ -152,18 +154,20 @@ internal sealed class LogRecovery
         return _buffer;
     }
 
-    /// <summary>Why there is no record at <paramref name="offset"/>, or null.</summary>
+    /// <summary>
+    /// Returns the reason why there is no valid record at <paramref name="offset"/>, or null if there is one.
+    /// </summary>
     private string? Invalid(byte[] bytes, int offset, out RecordHeader header, out uint checksum)
     {
         checksum = 0;
         var rest = bytes.AsSpan(offset);
         if (!RecordHeader.TryRead(rest, End, out header))
             return rest.Length >= RecordHeader.Size && rest[..RecordHeader.Size].ContainsAnyExcept((byte)0)
-                ? "the bytes are no record of this place"
+                ? "the record header is invalid for this position"
                 : "there is no record";
         var size = RecordHeader.SizeOf(header.PayloadLength);
         if (size > rest.Length) return "the record is longer than the segment";
-        if (!RecordHeader.IsIntact(rest[..size], out checksum)) return "the record does not fit its checksum";
+        if (!RecordHeader.IsIntact(rest[..size], out checksum)) return "the record does not match its checksum";
         return header.Previous == Chain ? null : "the record does not continue the one before it";
     }
 
@@ -171,47 +175,50 @@ internal sealed class LogRecovery
     {
         if (_mark.Position > End)
             throw Damaged(
-                segment, offset, $"{problem}, but the log was on disk up to {_mark.Position - End} bytes further");
+                segment, offset, $"{problem}, but the log was synced up to {_mark.Position - End} bytes further");
         if (WitnessAfter(segment, bytes, offset) is { } witness)
             throw Damaged(
                 segment, offset,
-                $"{problem}, but the record at offset {witness} was written when this one had been synced");
+                $"{problem}, but the record at offset {witness} was written after this one was synced");
 
         try
         {
             var rest = bytes.AsSpan(offset).TrimEnd((byte)0);
             if (!rest.IsEmpty)
             {
-                // Remains of a torn write could continue what will be written here if left standing.
+                // Erase the remains of a torn write, which could otherwise look like the continuation of later records.
                 segment.File.Truncate(offset);
                 segment.File.Allocate(segment.Capacity);
                 if (RecordHeader.TryRead(bytes.AsSpan(offset), End, out _)) TornBytes = rest.Length;
             }
 
-            // Bytes beyond the mark may be in the cache only, and clean there after a failed sync: write them again, so
-            // that the sync counts.
+            // After a failed fsync, bytes past the mark may exist only as clean pages in the page cache. Rewrite them,
+            // so that the next fsync flushes them.
             var known = (int)Math.Clamp(segment.OffsetOf(_mark.Position), SegmentHeader.Size, offset);
             if (known < offset) segment.File.Write(known, bytes.AsSpan(known, offset - known));
             segment.File.Sync();
-            // The same for its name: a directory sync may have failed between the rename and now.
+            // Sync the file name too: the directory fsync after the rename may have failed.
             _directory.Sync();
             _mark.Write(End, Chain);
         }
         catch (IOException exception)
         {
-            throw new StorageFailedException($"cut and sync {segment.Path} at offset {offset}", exception);
+            throw new StorageFailedException($"truncate and sync {segment.Path} at offset {offset}", exception);
         }
     }
 
-    /// <summary>The offset of an intact record after <paramref name="offset"/> that was written when a position beyond
-    /// it was already durable.</summary>
+    /// <summary>
+    /// Returns the offset of an intact record after <paramref name="offset"/> which proves that the log was already
+    /// synced past that offset.
+    /// </summary>
     private long? WitnessAfter(Segment segment, byte[] bytes, int offset)
     {
         for (var at = offset; at + RecordHeader.Size <= bytes.Length; at += 8)
         {
             var zeros = bytes.AsSpan(at).IndexOfAnyExcept((byte)0);
             if (zeros < 0) return null;
-            // A header may begin with zeros, but its position at byte 16 may not be further away than that.
+            // A header may start with zeros, but its position field at byte 16 is nonzero, which bounds how far back it
+            // can start.
             at += Math.Max(0, zeros - 24) & ~7;
             if (!RecordHeader.TryRead(bytes.AsSpan(at), segment.PositionOf(at), out var header)
                 || header.Durable <= End)

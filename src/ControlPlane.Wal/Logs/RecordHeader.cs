@@ -3,23 +3,23 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Logs;
 
-/// <summary>The fixed part of a record; docs/formats/wal.md has the layout and a worked example.</summary>
+/// <summary>The fixed-size header of a WAL record. See docs/formats/wal.md for a worked example.</summary>
 /// <remarks>
 /// <code>
-///  0  u32  checksum   CRC-32C of everything after it, padding included
-///  4  u32  previous   checksum of the record (or segment header) before it
-///  8  u32  payload length in bytes
-/// 12  u8   record kind
-/// 13  u8   entry kind, the owner's
-/// 14  u16  0
-/// 16  u64  position   of this record in the whole log, in bytes since the log was made
-/// 24  u64  durable    position up to which the log was known to be on disk when this was written
-/// 32  u64  term
-/// 40  u64  index
-/// 48  ...  payload, padded with zeros to a multiple of 8
+/// 0  u32  checksum   CRC-32C of everything after it, including padding
+/// 4  u32  previous   checksum of the previous record (or segment header)
+/// 8  u32  payload length in bytes
+/// 12 u8   record kind
+/// 13 u8   entry kind, defined by the caller
+/// 14 u16  0
+/// 16 u64  position   of this record, in bytes since the log was created
+/// 24 u64  durable    position up to which the log was synced when this was written
+/// 32 u64  term
+/// 40 u64  index
+/// 48 ...  payload, padded with zeros to a multiple of 8
 /// </code>
-/// All numbers little-endian. The position makes a misdirected or stale block invalid; <c>durable</c> lets a later
-/// record testify that an earlier one had been synced.
+/// All numbers are little-endian. The position invalidates a misdirected or stale block. <c>durable</c> lets a later
+/// record prove that an earlier one was synced.
 /// </remarks>
 internal readonly record struct RecordHeader(
     uint Previous, int PayloadLength, RecordKind Kind, byte EntryKind, long Position, long Durable, ulong Term,
@@ -27,15 +27,18 @@ internal readonly record struct RecordHeader(
 {
     public const int Size = 48;
 
-    /// <summary>64 MiB, far above the largest command (a batch is a few MB); a length above it is damage, not a record
-    /// to allocate for.</summary>
+    /// <summary>
+    /// 64 MiB, far above the largest command (a batch is a few MB). A greater length is treated as corruption, and
+    /// nothing is allocated for it.
+    /// </summary>
     public const int PayloadLengthMax = 64 << 20;
 
     public static int SizeOf(int payloadLength) => Size + ((payloadLength + 7) & ~7);
 
-    /// <summary>Writes the whole record into <paramref name="target"/>, which is exactly <see cref="SizeOf"/>
-    /// long.</summary>
-    /// <returns>Its checksum.</returns>
+    /// <summary>
+    /// Writes the whole record to <paramref name="target"/>, whose length must equal <see cref="SizeOf"/>.
+    /// </summary>
+    /// <returns>The record's checksum.</returns>
     public uint Write(Span<byte> target, ReadOnlySpan<byte> payload)
     {
         BinaryPrimitives.WriteUInt32LittleEndian(target[4..], Previous);
@@ -54,8 +57,8 @@ internal readonly record struct RecordHeader(
         return checksum;
     }
 
-    /// <summary>Reads a header without looking at the checksum.</summary>
-    /// <returns>False when it cannot be one: another position, a length out of range.</returns>
+    /// <summary>Reads a header without verifying the checksum.</summary>
+    /// <returns>False if the position does not match or the length is out of range.</returns>
     public static bool TryRead(ReadOnlySpan<byte> source, long position, out RecordHeader header)
     {
         header = default;
@@ -74,7 +77,7 @@ internal readonly record struct RecordHeader(
         return true;
     }
 
-    /// <summary>Whether the record's stored checksum fits its bytes.</summary>
+    /// <summary>Returns true if the record matches its stored checksum.</summary>
     public static bool IsIntact(ReadOnlySpan<byte> record, out uint checksum)
     {
         checksum = BinaryPrimitives.ReadUInt32LittleEndian(record);

@@ -1,18 +1,21 @@
 namespace ControlPlane.Wal.Logs;
 
-/// <summary>The kind of a record of the log. The numbers are on disk.</summary>
+/// <summary>The type of a WAL record. The values are stored on disk.</summary>
 internal enum RecordKind : byte
 {
-    /// <summary>An entry; one at or below the last index replaces that entry and removes all after it.</summary>
+    /// <summary>
+    /// A log entry. If its index already exists, it replaces that entry and truncates all later ones.
+    /// </summary>
     Entry = 1,
 
-    /// <summary>Term, vote (the payload, 8 bytes) and commit (in the index's place).</summary>
+    /// <summary>The term, the vote (an 8-byte payload) and the commit index (in the index field).</summary>
     HardState = 2,
 
-    /// <summary>Entries up to this index and term are in a snapshot and may be gone.</summary>
+    /// <summary>Entries up to this index and term are covered by a snapshot and may be deleted.</summary>
     Base = 3,
 
-    /// <summary>As <see cref="Base"/>, and every entry is dropped: a snapshot from the leader took the log's
-    /// place.</summary>
+    /// <summary>
+    /// Like <see cref="Base"/>, but also discards all entries, because a snapshot from the leader replaced the log.
+    /// </summary>
     Reset = 4,
 }

@@ -2,13 +2,13 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Logs;
 
-/// <summary>One file of the log.</summary>
-/// <param name="capacity">Bytes the file has room for, header included.</param>
+/// <summary>One file of the WAL.</summary>
+/// <param name="capacity">The allocated file size in bytes, including the header.</param>
 internal sealed class Segment(IStorageFile file, string path, SegmentHeader header, long capacity) : IDisposable
 {
     public IStorageFile File { get; } = file;
 
-    /// <summary>For messages.</summary>
+    /// <summary>The file path, for error messages.</summary>
     public string Path { get; } = path;
 
     public SegmentHeader Header { get; } = header;

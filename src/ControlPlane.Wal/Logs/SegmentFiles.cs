@@ -2,12 +2,14 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Logs;
 
-/// <summary>Makes, finds and frees the files that segments live in.</summary>
+/// <summary>Creates, lists and recycles segment files.</summary>
 internal sealed class SegmentFiles(IStorageDirectory directory, LogOptions options)
 {
     private readonly List<string> _spares = [];
 
-    /// <summary>Numbers of the segments that exist, ascending. Half-made ones are removed, spares remembered.</summary>
+    /// <summary>
+    /// Returns the existing segment numbers in ascending order. Deletes incomplete segments and collects the spares.
+    /// </summary>
     public IReadOnlyList<ulong> Find()
     {
         var sequences = new List<ulong>();
@@ -23,10 +25,10 @@ internal sealed class SegmentFiles(IStorageDirectory directory, LogOptions optio
         return sequences;
     }
 
-    /// <summary>Makes a segment that exists under its name only once it is complete and durable.</summary>
-    /// <param name="sizeMin">Bytes it must have room for.</param>
-    /// <param name="failure">Turns a failure after which the directory's state is unknown into what is thrown.</param>
-    /// <exception cref="StorageFullException">It could not be made; nothing has changed.</exception>
+    /// <summary>Creates a segment, which gets its final name only once it is complete and durable.</summary>
+    /// <param name="sizeMin">The minimum file size in bytes.</param>
+    /// <param name="failure">Creates the exception for a failure that leaves the directory in an unknown state.</param>
+    /// <exception cref="StorageFullException">The segment could not be created. Nothing has changed.</exception>
     public Segment Make(SegmentHeader header, long sizeMin, Func<IOException, Exception>? failure = null)
     {
         var path = Path.Combine(directory.Path, SegmentNames.Of(header.Sequence));
@@ -36,7 +38,7 @@ internal sealed class SegmentFiles(IStorageDirectory directory, LogOptions optio
         {
             if (_spares.Count > 0)
             {
-                // Its old records are no danger: they carry positions of another place.
+                // The spare's old records are harmless, because their positions do not match.
                 name = _spares[^1];
                 _spares.RemoveAt(_spares.Count - 1);
                 file = directory.Open(name);
@@ -56,7 +58,7 @@ internal sealed class SegmentFiles(IStorageDirectory directory, LogOptions optio
         {
             file?.Dispose();
             Discard(name);
-            throw new StorageFullException($"make segment {path}", exception);
+            throw new StorageFullException($"create segment {path}", exception);
         }
 
         try
@@ -68,12 +70,14 @@ internal sealed class SegmentFiles(IStorageDirectory directory, LogOptions optio
         catch (IOException exception)
         {
             file.Dispose();
-            throw failure?.Invoke(exception) ?? new StorageFailedException($"make segment {path}", exception);
+            throw failure?.Invoke(exception) ?? new StorageFailedException($"create segment {path}", exception);
         }
     }
 
-    /// <summary>Gives up segments, oldest first. They become the spares, because the log will need about as many until
-    /// its next compaction; spares that it did not need since the last one go.</summary>
+    /// <summary>
+    /// Releases segments, oldest first. They become spares, because the WAL will need about as many before its next
+    /// compaction. Spares that were unused since the last compaction are deleted.
+    /// </summary>
     public void Free(IReadOnlyList<Segment> segments)
     {
         var sparesMax = Math.Min(options.SpareSegmentsMax, segments.Count + 1);
@@ -109,7 +113,7 @@ internal sealed class SegmentFiles(IStorageDirectory directory, LogOptions optio
         }
         catch (IOException)
         {
-            // The next open removes it; what is reported is the failure that led here.
+            // The next open deletes the file. Report the original failure instead of this one.
             return;
         }
     }

@@ -3,20 +3,22 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Logs;
 
-/// <summary>The first bytes of a segment: which one it is, how it joins the one before, and the state at that point, so
-/// that older segments can go.</summary>
+/// <summary>
+/// The header of a segment: its number, its link to the previous segment, and the log state at that point, so that
+/// older segments can be deleted.
+/// </summary>
 /// <remarks>
 /// <code>
-///  0  u64  magic "CPWALSEG"
-///  8  u32  format version, 1
-/// 12  u32  previous   checksum of the last record of the segment before, 0 in the first
-/// 16  u64  sequence number, 1 for the first segment; also in the file's name
-/// 24  u64  position   of the first record in the whole log
-/// 32  u64  base index, 40 u64 base term
-/// 48  u64  last index, 56 u64 last term
-/// 64  u64  term, 72 u64 vote, 80 u64 commit
-/// 88  u32  0
-/// 92  u32  checksum   CRC-32C of everything before it; the first record's `previous`
+/// 0  u64  magic "CPWALSEG"
+/// 8  u32  format version, 1
+/// 12 u32  previous   checksum of the previous segment's last record, 0 in the first
+/// 16 u64  sequence number, starting at 1; also in the file name
+/// 24 u64  position   of the first record in the whole log
+/// 32 u64  base index, 40 u64 base term
+/// 48 u64  last index, 56 u64 last term
+/// 64 u64  term, 72 u64 vote, 80 u64 commit
+/// 88 u32  0
+/// 92 u32  checksum   CRC-32C of the preceding bytes; the first record's "previous"
 /// </code>
 /// </remarks>
 internal readonly record struct SegmentHeader(
@@ -48,7 +50,7 @@ internal readonly record struct SegmentHeader(
         return checksum;
     }
 
-    /// <exception cref="DamagedException">The bytes are not a header of this segment.</exception>
+    /// <exception cref="DamagedException">The header is invalid or belongs to another segment.</exception>
     public static SegmentHeader Read(IStorageFile file, string path, ulong sequence, out uint checksum)
     {
         Span<byte> source = stackalloc byte[Size];
@@ -59,12 +61,12 @@ internal readonly record struct SegmentHeader(
 
         checksum = BinaryPrimitives.ReadUInt32LittleEndian(source[92..]);
         if (!source[..8].SequenceEqual(Magic)) throw Damaged("this is not a segment of the log");
-        if (Checksum.Of(source[..92]) != checksum) throw Damaged("the segment's header does not fit its checksum");
+        if (Checksum.Of(source[..92]) != checksum) throw Damaged("the segment's header does not match its checksum");
         var version = BinaryPrimitives.ReadUInt32LittleEndian(source[8..]);
         if (version != Version)
             throw new DamagedException(
-                path, 8, $"the segment has format version {version}, this program reads {Version}",
-                "Start the version of the program that wrote it");
+                path, 8, $"the segment has format version {version}, this binary reads {Version}",
+                "Run the version of controlplane that wrote it");
         var header = new SegmentHeader(
             BinaryPrimitives.ReadUInt32LittleEndian(source[12..]),
             BinaryPrimitives.ReadUInt64LittleEndian(source[16..]),

@@ -2,8 +2,10 @@ using System.Globalization;
 
 namespace ControlPlane.Wal.Logs;
 
-/// <summary>Names of the log's files: <c>wal-0000000000000007.log</c>, spares <c>spare-0000000000000003.log</c>,
-/// half-made ones <c>*.new</c>.</summary>
+/// <summary>
+/// The WAL's file names: <c>wal-0000000000000007.log</c> for segments, <c>spare-0000000000000003.log</c> for spares and
+/// <c>*.new</c> for incomplete files.
+/// </summary>
 internal static class SegmentNames
 {
     public const string Temporary = "segment.new";

@@ -2,8 +2,10 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Logs;
 
-/// <summary>Lets one sync run at a time and none after one has failed: Linux reports a failed write-back once for each
-/// open file, so of two callers the second would be told that all is well.</summary>
+/// <summary>
+/// Serializes fsync calls and fails all of them after the first failure. Linux reports a writeback error only once per
+/// open file, so a second caller would otherwise see success.
+/// </summary>
 internal sealed class SyncOnce
 {
     private readonly Lock _gate = new();

@@ -3,21 +3,23 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Logs;
 
-/// <summary>The log of one member on disk: entries, term, vote and commit, in checksummed and chained records over
-/// preallocated segments.</summary>
+/// <summary>
+/// A member's write-ahead log. Stores entries, term, vote and commit index as checksummed, chained records in
+/// preallocated segments.
+/// </summary>
 /// <remarks>
-/// Nothing is durable until <see cref="Sync"/> returns. One thread writes; <see cref="Sync"/> may run on another at the
-/// same time, and covers what was appended before it was called. A failed write or sync is final: see
+/// Nothing is durable until <see cref="Sync"/> returns. One thread writes. <see cref="Sync"/> may run concurrently on
+/// another, and covers everything appended before the call. A failed write or fsync is fatal: see
 /// <see cref="StorageFailedException"/>.
 /// </remarks>
 public sealed class WriteAheadLog : IDisposable
 {
     private const int BufferSizeMin = 4 << 10;
 
-    /// <summary>1 MiB: a larger batch is written in several calls, whose cost no longer counts then.</summary>
+    /// <summary>1 MiB. A larger batch is written in several calls, whose overhead is negligible at that size.</summary>
     private const int BufferSizeMax = 1 << 20;
 
-    // Held for memory work and file reads, never while syncing the tail; _syncGate is taken first where both are.
+    // Held for in-memory work and file reads, never while syncing the tail. Lock order: _syncGate, then _gate.
     private readonly Lock _gate = new();
     private readonly Lock _syncGate = new();
     private readonly SyncOnce _fileSync = new();
@@ -42,11 +44,10 @@ public sealed class WriteAheadLog : IDisposable
         TornBytes = recovery.TornBytes;
     }
 
-    /// <summary>Opens the log of a directory, or makes an empty one where there is none.</summary>
-    /// <exception cref="DamagedException">Something acknowledged is not there or not as it was written; nothing was
-    /// changed.</exception>
-    /// <exception cref="StorageFailedException">Reading, cutting or syncing the tail failed.</exception>
-    /// <exception cref="StorageFullException">There is no room for the first segment.</exception>
+    /// <summary>Opens the WAL in a directory, or creates an empty one.</summary>
+    /// <exception cref="DamagedException">Acknowledged data is missing or corrupt. Nothing was changed.</exception>
+    /// <exception cref="StorageFailedException">Reading, truncating or syncing the tail failed.</exception>
+    /// <exception cref="StorageFullException">There is no space for the first segment.</exception>
     public static WriteAheadLog Open(IStorageDirectory directory, LogOptions? options = null)
     {
         var files = new SegmentFiles(directory, options ?? new LogOptions());
@@ -76,44 +77,49 @@ public sealed class WriteAheadLog : IDisposable
         }
     }
 
-    /// <summary>The newest term, vote and commit appended.</summary>
+    /// <summary>The last appended term, vote and commit index.</summary>
     public HardState HardState
     {
         get { lock (_gate) return _content.HardState; }
     }
 
-    /// <summary>Entries up to and including this one are in a snapshot; <see cref="LogPoint.Zero"/> when nothing was
-    /// compacted.</summary>
+    /// <summary>
+    /// The last entry covered by a snapshot, or <see cref="LogPoint.Zero"/> if nothing was compacted.
+    /// </summary>
     public LogPoint Base
     {
         get { lock (_gate) return _content.Base; }
     }
 
-    /// <summary>The newest entry appended; <see cref="Base"/> when there is none after it.</summary>
+    /// <summary>The last appended entry, or <see cref="Base"/> if no entry follows it.</summary>
     public LogPoint Last
     {
         get { lock (_gate) return _content.Last; }
     }
 
-    /// <summary>Bytes of a torn tail that opening has cut; 0 after a clean stop.</summary>
+    /// <summary>The size of the torn tail that was truncated on open. 0 after a clean shutdown.</summary>
     public long TornBytes { get; }
 
-    /// <summary>The size of the segments on disk, spares not counted.</summary>
+    /// <summary>The size of the segments on disk, excluding spares.</summary>
     public long SizeBytes
     {
         get { lock (_gate) return _segments.Sum(segment => segment.Capacity); }
     }
 
-    /// <summary>The term of the entry at <paramref name="index"/> or of the base; null when it is compacted away or not
-    /// there yet.</summary>
+    /// <summary>
+    /// Returns the term of the entry or base at <paramref name="index"/>, or null if it is compacted or does not exist
+    /// yet.
+    /// </summary>
     public ulong? TermAt(ulong index)
     {
         lock (_gate) return _content.TermAt(index);
     }
 
-    /// <summary>The point from which on the entries up to <paramref name="through"/> are no more than
-    /// <paramref name="countMax"/>, with payloads of no more than
-    /// <paramref name="payloadBytesMax"/> together; the base when the log begins later.</summary>
+    /// <summary>
+    /// Returns the earliest point after which the entries up to <paramref name="through"/> stay within
+    /// <paramref name="countMax"/> entries and <paramref name="payloadBytesMax"/> payload bytes. Never earlier than the
+    /// base.
+    /// </summary>
     public LogPoint PointBefore(ulong through, long countMax, long payloadBytesMax)
     {
         lock (_gate)
@@ -131,20 +137,25 @@ public sealed class WriteAheadLog : IDisposable
         }
     }
 
-    /// <summary>Appends term, vote and commit.</summary>
+    /// <summary>Appends the term, vote and commit index.</summary>
     public void Append(HardState hardState) => Append(hardState, []);
 
     /// <summary>Appends entries.</summary>
     public void Append(ReadOnlySpan<LogEntry> entries) => Append(null, entries);
 
-    /// <summary>Appends term, vote and commit (when given) and then entries, in one write. The first entry may lie at
-    /// or below <see cref="Last"/>: it and everything after it is replaced.</summary>
-    /// <param name="entries">Indexes ascend by one; the first is above <see cref="Base"/> and the commit, and at most
-    /// one above <see cref="Last"/>. The payloads are copied before the call returns.</param>
-    /// <exception cref="ArgumentException">The entries do not fit the log; nothing was written.</exception>
-    /// <exception cref="StorageFullException">No room for another segment; entries before that point are appended, and
-    /// the call may be repeated.</exception>
-    /// <exception cref="StorageFailedException">A write failed; final.</exception>
+    /// <summary>
+    /// Appends the hard state, if given, and then the entries, in one write. If the first entry is at or below
+    /// <see cref="Last"/>, the log is truncated there first.
+    /// </summary>
+    /// <param name="entries">
+    /// Consecutive entries. The first must be above <see cref="Base"/> and the commit index, and at most one above
+    /// <see cref="Last"/>. The payloads are copied before the call returns.
+    /// </param>
+    /// <exception cref="ArgumentException">The entries do not continue the log. Nothing was written.</exception>
+    /// <exception cref="StorageFullException">
+    /// There is no space for another segment. Earlier entries were appended, and the call can be retried.
+    /// </exception>
+    /// <exception cref="StorageFailedException">A write failed. This is fatal.</exception>
     public void Append(HardState? hardState, ReadOnlySpan<LogEntry> entries)
     {
         lock (_gate)
@@ -158,18 +169,23 @@ public sealed class WriteAheadLog : IDisposable
         }
     }
 
-    /// <summary>Returns when everything appended before the call is on disk.</summary>
-    /// <exception cref="StorageFailedException">Final; what is on disk is unknown until the next start.</exception>
+    /// <summary>Blocks until everything appended before the call is durable.</summary>
+    /// <exception cref="StorageFailedException">
+    /// The fsync failed. This is fatal: the disk contents are unknown until the next start.
+    /// </exception>
     public void Sync()
     {
         lock (_syncGate) SyncAppended();
     }
 
-    /// <summary>Entries from <paramref name="from"/> on, below <paramref name="end"/>, at least one and then as many as
-    /// fit <paramref name="payloadBytesMax"/>.</summary>
-    /// <exception cref="ArgumentOutOfRangeException"><paramref name="from"/> is compacted away or not there
-    /// yet.</exception>
-    /// <exception cref="DamagedException">An entry is not as it was written.</exception>
+    /// <summary>
+    /// Reads entries in [<paramref name="from"/>, <paramref name="end"/>) up to <paramref name="payloadBytesMax"/>, but
+    /// at least one.
+    /// </summary>
+    /// <exception cref="ArgumentOutOfRangeException">
+    /// <paramref name="from"/> is compacted or does not exist yet.
+    /// </exception>
+    /// <exception cref="DamagedException">An entry is corrupt.</exception>
     public IReadOnlyList<LogEntry> Read(ulong from, ulong end, long payloadBytesMax)
     {
         lock (_gate)
@@ -183,10 +199,13 @@ public sealed class WriteAheadLog : IDisposable
         }
     }
 
-    /// <summary>Forgets entries up to <paramref name="index"/>, which a durable snapshot holds, and frees segments that
-    /// have none left. Does nothing when that has happened already. Durable when it returns.</summary>
-    /// <exception cref="ArgumentOutOfRangeException">The entry at <paramref name="index"/> does not exist
-    /// yet.</exception>
+    /// <summary>
+    /// Discards the entries up to <paramref name="index"/>, which a durable snapshot must cover, and frees unused
+    /// segments. Idempotent, and durable on return.
+    /// </summary>
+    /// <exception cref="ArgumentOutOfRangeException">
+    /// The entry at <paramref name="index"/> does not exist yet.
+    /// </exception>
     public void Compact(ulong index)
     {
         lock (_syncGate)
@@ -206,9 +225,13 @@ public sealed class WriteAheadLog : IDisposable
         }
     }
 
-    /// <summary>Drops every entry: a durable snapshot that ends at <paramref name="point"/> takes the log's place. The
-    /// next entry is the one after it. Durable when it returns.</summary>
-    /// <param name="hardState">The state to write with it; its commit is at least the point's index.</param>
+    /// <summary>
+    /// Discards all entries and continues the log after a durable snapshot that ends at <paramref name="point"/>.
+    /// Durable on return.
+    /// </summary>
+    /// <param name="hardState">
+    /// The hard state to write with it. Its commit index must be at least the point's index.
+    /// </param>
     public void Reset(LogPoint point, HardState hardState)
     {
         lock (_syncGate)
@@ -228,7 +251,7 @@ public sealed class WriteAheadLog : IDisposable
         }
     }
 
-    /// <summary>Closes the files. What was not synced is not synced now either.</summary>
+    /// <summary>Closes the files without syncing pending appends.</summary>
     public void Dispose()
     {
         lock (_syncGate)
@@ -241,7 +264,7 @@ public sealed class WriteAheadLog : IDisposable
                 }
                 catch (IOException exception)
                 {
-                    // The mark only helps to tell damage from a torn write; an older one is true as well.
+                    // The mark only helps to distinguish corruption from a torn write. An older mark is still valid.
                     _failure = new StorageFailedException($"sync {DurableMark.FileName}", exception);
                 }
 
@@ -263,7 +286,7 @@ public sealed class WriteAheadLog : IDisposable
         if (first <= _content.Base.Index || first > _content.Last.Index + 1)
             throw new ArgumentException(
                 $"entry {first} does not follow base {_content.Base} and last {_content.Last}", nameof(entries));
-        // To replace a committed entry is to lose an acknowledged write (Raft §5.4).
+        // Replacing a committed entry would lose an acknowledged write (Raft §5.4).
         if (first <= _content.HardState.Commit && first <= _content.Last.Index)
             throw new ArgumentException(
                 $"entry {first} would replace a committed one; the commit is {_content.HardState.Commit}",
@@ -278,7 +301,7 @@ public sealed class WriteAheadLog : IDisposable
 
             if (entries[index].Payload.Length > RecordHeader.PayloadLengthMax)
                 throw new ArgumentException(
-                    $"entry {entries[index].Index} has {entries[index].Payload.Length} bytes, the most is " +
+                    $"entry {entries[index].Index} has {entries[index].Payload.Length} bytes, the limit is " +
                     $"{RecordHeader.PayloadLengthMax}",
                     nameof(entries));
         }
@@ -291,7 +314,7 @@ public sealed class WriteAheadLog : IDisposable
         Add(RecordKind.HardState, 0, state.Term, state.Commit, vote);
     }
 
-    /// <summary>Puts one record into the buffer, after a roll where the segment is full.</summary>
+    /// <summary>Buffers one record, rolling over first if the segment is full.</summary>
     private void Add(RecordKind kind, byte entryKind, ulong term, ulong index, ReadOnlySpan<byte> payload)
     {
         var size = RecordHeader.SizeOf(payload.Length);
@@ -325,7 +348,7 @@ public sealed class WriteAheadLog : IDisposable
         }
 
         _buffered = 0;
-        // A rare large entry should not keep its buffer for ever.
+        // Do not retain the buffer of an occasional large entry.
         if (_buffer.Length > BufferSizeMax) _buffer = new byte[BufferSizeMin];
     }
 
@@ -336,8 +359,10 @@ public sealed class WriteAheadLog : IDisposable
         Array.Resize(ref _buffer, Math.Max(_buffered + size, Math.Min(2 * _buffer.Length, BufferSizeMax)));
     }
 
-    /// <summary>Begins the next segment. The one before is synced first, so that only the last segment can ever hold a
-    /// torn write.</summary>
+    /// <summary>
+    /// Rolls over to the next segment. Syncs the current one first, so that only the last segment can contain a torn
+    /// write.
+    /// </summary>
     private void Roll(int recordSize)
     {
         var full = _segments[^1];
@@ -354,7 +379,7 @@ public sealed class WriteAheadLog : IDisposable
         var header = new SegmentHeader(
             _chain, full.Sequence + 1, _end, _content.Base, _content.Last, _content.HardState);
         var next = _files.Make(
-            header, SegmentHeader.Size + recordSize, exception => Fail($"begin segment {header.Sequence}", exception));
+            header, SegmentHeader.Size + recordSize, exception => Fail($"create segment {header.Sequence}", exception));
         _segments.Add(next);
         _chain = header.Write(stackalloc byte[SegmentHeader.Size]);
     }
@@ -376,7 +401,7 @@ public sealed class WriteAheadLog : IDisposable
             _fileSync.Sync(tail.File);
             lock (_gate)
             {
-                // A roll in the meantime has synced more.
+                // A concurrent rollover may already have synced further.
                 if (end > _mark.Position) _mark.Write(end, chain);
             }
         }
@@ -388,7 +413,7 @@ public sealed class WriteAheadLog : IDisposable
 
     private void FreeSegments()
     {
-        // The base must be durable before what lies below it goes.
+        // The base must be durable before the segments below it are freed.
         SyncAppended();
         lock (_gate)
         {

@@ -2,27 +2,28 @@ using System.Globalization;
 
 namespace ControlPlane.Wal.Members;
 
-/// <summary>Keeps two processes from writing to one data directory. Held until disposed or until the process ends,
-/// however it ends.</summary>
+/// <summary>
+/// An exclusive lock on a data directory. Held until it is disposed or the process exits for any reason.
+/// </summary>
 public sealed class DirectoryLock : IDisposable
 {
     private const string FileName = "lock";
 
-    // Beside the lock, since the lock's own file cannot be opened by others for reading.
+    // A separate file, because other processes cannot open the lock file for reading.
     private const string HolderFileName = "lock.pid";
     private readonly FileStream _file;
 
     private DirectoryLock(FileStream file) => _file = file;
 
-    /// <summary>Takes the lock of a directory that exists.</summary>
-    /// <exception cref="DirectoryInUseException">Another process holds it.</exception>
+    /// <summary>Locks an existing directory.</summary>
+    /// <exception cref="DirectoryInUseException">Another process holds the lock.</exception>
     public static DirectoryLock Take(string directory)
     {
         var path = Path.Combine(directory, FileName);
         FileStream file;
         try
         {
-            // FileShare.None is flock(LOCK_EX | LOCK_NB); the kernel lets go of it with the process.
+            // FileShare.None is flock(LOCK_EX | LOCK_NB). The kernel releases it when the process exits.
             file = new FileStream(path, FileMode.OpenOrCreate, FileAccess.ReadWrite, FileShare.None);
         }
         catch (IOException exception) when (File.Exists(path))
@@ -47,7 +48,7 @@ public sealed class DirectoryLock : IDisposable
         }
         catch (IOException)
         {
-            // The holder's number only makes the message better.
+            // The PID only improves the error message.
             return null;
         }
     }

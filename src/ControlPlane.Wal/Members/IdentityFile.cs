@@ -4,11 +4,13 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Members;
 
-/// <summary>Keeps a <see cref="MemberIdentity"/> in one small file that is replaced as a whole.</summary>
+/// <summary>Stores a <see cref="MemberIdentity"/> in a small file that is replaced atomically.</summary>
 /// <remarks>
-/// <code>u64 magic "CPMEMBER" | u32 version 2 | u32 name length | 16 bytes cluster id, as its text reads | u64 member
-/// id | u64 disk id | name in UTF-8 | u32 checksum of it all</code> Little-endian but for the cluster id. Version 1 has
-/// no disk id, and is still what an identity without one becomes.
+/// <code>
+/// u64 magic "CPMEMBER" | u32 version 2 | u32 name length | 16 bytes cluster ID, big-endian |
+/// u64 member ID | u64 disk ID | name in UTF-8 | u32 checksum of the preceding bytes
+/// </code>
+/// Little-endian except for the cluster ID. Version 1 has no disk ID, and is written for an identity without one.
 /// </remarks>
 internal static class IdentityFile
 {
@@ -27,7 +29,7 @@ internal static class IdentityFile
         if (name.Length > NameLengthMax)
         {
             throw new ArgumentException(
-                $"a member's name has {name.Length} bytes, the most is {NameLengthMax}", nameof(identity));
+                $"a member's name has {name.Length} bytes, the limit is {NameLengthMax}", nameof(identity));
         }
 
         var fixedSize = identity.DiskId == 0 ? FixedSize : FixedSizeWithDisk;
@@ -44,8 +46,8 @@ internal static class IdentityFile
         return bytes;
     }
 
-    /// <returns>Null when there is no such file.</returns>
-    /// <exception cref="DamagedException">The file is not what was written.</exception>
+    /// <returns>Null if the file does not exist.</returns>
+    /// <exception cref="DamagedException">The file is corrupt.</exception>
     public static MemberIdentity? Read(IStorageDirectory directory)
     {
         if (!directory.Exists(FileName)) return null;
@@ -54,25 +56,25 @@ internal static class IdentityFile
         var read = file.Read(0, bytes);
         if (read < FixedSize + 4 || !bytes.AsSpan(0, 8).SequenceEqual(Magic))
         {
-            throw Damaged(0, "this is not an identity");
+            throw Damaged(0, "this is not an identity file");
         }
 
         if (Checksum.Of(bytes.AsSpan(0, read - 4)) != BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(read - 4)))
         {
-            throw Damaged(0, "the identity does not fit its checksum");
+            throw Damaged(0, "the identity does not match its checksum");
         }
 
         var version = BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(8));
         if (version is not (Version or VersionWithDisk))
         {
             throw Damaged(
-                8, $"the identity has format version {version}, this program reads {Version} and {VersionWithDisk}");
+                8, $"the identity has format version {version}, this binary reads {Version} and {VersionWithDisk}");
         }
 
         var fixedSize = version == Version ? FixedSize : FixedSizeWithDisk;
         if (BinaryPrimitives.ReadInt32LittleEndian(bytes.AsSpan(12)) != read - fixedSize - 4)
         {
-            throw Damaged(12, "the name's length does not fit the file");
+            throw Damaged(12, "the name's length does not match the file size");
         }
 
         return new MemberIdentity(
@@ -85,7 +87,7 @@ internal static class IdentityFile
 
         DamagedException Damaged(long offset, string problem) => new(
             Path.Combine(directory.Path, FileName), offset, problem,
-            "Restore the file from a backup, or remove this member, empty its data directory and add it anew");
+            "Restore the file from a backup, or remove this member, empty its data directory and add it again");
     }
 
     public static void Write(IStorageDirectory directory, MemberIdentity identity)

@@ -4,8 +4,9 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Members;
 
-/// <summary>Everything one member keeps on disk, opened together and checked against each other: identity, log,
-/// snapshots.</summary>
+/// <summary>
+/// A member's on-disk state: identity, WAL and snapshots. They are opened together and checked for consistency.
+/// </summary>
 public sealed class MemberStorage : IDisposable
 {
     private readonly IStorageDirectory _directory;
@@ -19,28 +20,30 @@ public sealed class MemberStorage : IDisposable
         Snapshots = snapshots;
     }
 
-    /// <summary>Null until <see cref="SetIdentity"/> was called on a new directory.</summary>
+    /// <summary>The member's identity. Null in a new directory until <see cref="SetIdentity"/> is called.</summary>
     public MemberIdentity? Identity { get; private set; }
 
     public WriteAheadLog Log { get; }
 
     public SnapshotShelf Snapshots { get; }
 
-    /// <summary>The newest whole snapshot when the storage was opened; null when there was none.</summary>
+    /// <summary>The latest intact snapshot at the time of opening, or null if there was none.</summary>
     public SnapshotInfo? Snapshot { get; private set; }
 
-    /// <summary>Newer snapshots that are not whole; the member goes on from an older one and the log, an operator
-    /// should know.</summary>
+    /// <summary>
+    /// Errors for newer snapshots that are corrupt. The member recovers from an older snapshot and the WAL, but should
+    /// report them.
+    /// </summary>
     public IReadOnlyList<DamagedException> SnapshotDamage { get; private set; } = [];
 
-    /// <summary>Opens what is there, or makes an empty member.</summary>
-    /// <exception cref="DamagedException">Something acknowledged is missing or not as it was written.</exception>
-    /// <exception cref="StorageFailedException">Reading or mending failed.</exception>
+    /// <summary>Opens the existing state, or creates an empty one.</summary>
+    /// <exception cref="DamagedException">Acknowledged data is missing or corrupt.</exception>
+    /// <exception cref="StorageFailedException">Reading or repairing failed.</exception>
     public static MemberStorage Open(IStorageDirectory directory, LogOptions? options = null)
     {
         var identity = IdentityFile.Read(directory);
-        // The identity is written after the log was made: without a log, a member's votes and entries are gone, and it
-        // must not vote again (Raft §5.2).
+        // The identity is written after the WAL is created. A member with an identity but no WAL has lost its votes and
+        // entries, and must not vote again (Raft §5.2).
         if (identity is not null && !directory.List().Any(name => SegmentNames.TryParse(name, out _)))
         {
             throw new DamagedException(
@@ -62,12 +65,12 @@ public sealed class MemberStorage : IDisposable
         }
     }
 
-    /// <summary>Writes down which member owns this data; durable when it returns.</summary>
-    /// <exception cref="InvalidOperationException">It belongs to another member.</exception>
+    /// <summary>Persists the identity of the member that owns this directory. Durable on return.</summary>
+    /// <exception cref="InvalidOperationException">The directory belongs to another member.</exception>
     public void SetIdentity(MemberIdentity identity)
     {
         if (Identity == identity) return;
-        // A directory from before disks had ids gets one; everything else stays as it was written.
+        // The only allowed change is adding a disk ID to an identity that has none.
         if (Identity is not null && Identity != identity with { DiskId = 0 })
         {
             throw new InvalidOperationException($"{_directory.Path} belongs to {Identity}, not to {identity}");
@@ -79,7 +82,9 @@ public sealed class MemberStorage : IDisposable
 
     public void Dispose() => Log.Dispose();
 
-    /// <summary>Makes the log continue the newest snapshot: a crash may have come between the two.</summary>
+    /// <summary>
+    /// Makes the WAL continue from the latest snapshot, in case a crash happened between writing the two.
+    /// </summary>
     private void JoinSnapshot()
     {
         using var newest = Snapshots.OpenNewest(out var damage);
@@ -93,7 +98,8 @@ public sealed class MemberStorage : IDisposable
                 LogAdvice.Repair);
         }
 
-        // A snapshot received from the leader was completed, and then the process died before the log was reset to it.
+        // If the terms differ, the process crashed after saving a snapshot from the leader but before resetting the WAL
+        // to it.
         if (Log.TermAt(point.Index) == point.Term) return;
         var state = Log.HardState;
         Log.Reset(

@@ -2,10 +2,10 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Snapshots;
 
-/// <summary>A file that grows under a temporary name and takes its own at the end, or goes.</summary>
+/// <summary>A file that is written under a temporary name, and then either renamed or deleted.</summary>
 internal sealed class PendingFile : IDisposable
 {
-    // The log shares the disk: its syncs would wait for seconds behind one sync of gigabytes.
+    // Sync incrementally. The WAL shares the disk, and its fsyncs would stall for seconds behind one of gigabytes.
     private const long UnsyncedBytesMax = 8 << 20;
 
     private readonly IStorageDirectory _directory;
@@ -14,10 +14,10 @@ internal sealed class PendingFile : IDisposable
     private bool _isSettled;
     private long _syncedLength;
 
-    // Linux reports a failed write-back once; a later sync would say that all is well.
+    // Linux reports a writeback error only once, so a later fsync would succeed.
     private IOException? _syncFailure;
 
-    /// <exception cref="StorageFullException">It could not be made.</exception>
+    /// <exception cref="StorageFullException">The file could not be created.</exception>
     public PendingFile(IStorageDirectory directory, string name)
     {
         _directory = directory;
@@ -28,7 +28,7 @@ internal sealed class PendingFile : IDisposable
         }
         catch (IOException exception)
         {
-            throw new StorageFullException($"make {FullPath}", exception);
+            throw new StorageFullException($"create {FullPath}", exception);
         }
     }
 
@@ -54,12 +54,14 @@ internal sealed class PendingFile : IDisposable
         if (Length - _syncedLength >= UnsyncedBytesMax) Sync();
     }
 
-    /// <summary>Syncs, takes the name, syncs the directory: after a crash there is the whole file or none.</summary>
+    /// <summary>
+    /// Syncs the file, renames it and syncs the directory. After a crash the file is either complete or absent.
+    /// </summary>
     public void Settle(string name)
     {
         Sync();
 
-        // No promise depends on this file yet, so unlike a failed sync of the log this one costs only the snapshot.
+        // No acknowledged data depends on this file yet. Unlike a failed WAL fsync, this loses only the snapshot.
         if (_syncFailure is not null) throw new StorageFullException($"sync {FullPath}", _syncFailure);
         try
         {
@@ -84,7 +86,7 @@ internal sealed class PendingFile : IDisposable
         }
         catch (IOException)
         {
-            // Left-overs are removed when the shelf is opened next; what is reported is the failure that led here.
+            // Leftover files are deleted when the snapshot store is next opened. Report the original failure instead.
             return;
         }
     }

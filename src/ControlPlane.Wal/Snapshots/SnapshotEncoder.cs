@@ -2,11 +2,11 @@ using System.Buffers.Binary;
 
 namespace ControlPlane.Wal.Snapshots;
 
-/// <summary>Turns content into the bytes of a snapshot file, wherever they go.</summary>
-/// <param name="sink">Receives the bytes in order; they are the encoder's again when it returns.</param>
+/// <summary>Encodes content in the snapshot file format.</summary>
+/// <param name="sink">Receives the bytes in order. It must not retain the span.</param>
 public sealed class SnapshotEncoder(Action<ReadOnlySpan<byte>> sink)
 {
-    // Grows to a chunk's size with what is written: most snapshots of a young or small group are a few kilobytes.
+    // The buffer grows on demand up to the chunk size, because snapshots of a new or small cluster are a few kilobytes.
     private const int BufferSizeMin = 4 << 10;
 
     private byte[] _chunk = new byte[BufferSizeMin];
@@ -14,10 +14,10 @@ public sealed class SnapshotEncoder(Action<ReadOnlySpan<byte>> sink)
     private long _total;
     private uint _checksum;
 
-    /// <summary>Writes the header; once, first.</summary>
+    /// <summary>Writes the header. Call once, first.</summary>
     public void Begin(SnapshotInfo info) => sink(SnapshotFormat.Header(info, out _checksum));
 
-    /// <summary>Adds content.</summary>
+    /// <summary>Appends content.</summary>
     public void Write(ReadOnlySpan<byte> content)
     {
         while (!content.IsEmpty)
@@ -31,7 +31,7 @@ public sealed class SnapshotEncoder(Action<ReadOnlySpan<byte>> sink)
         }
     }
 
-    /// <summary>Writes what is left and the trailer; once, last.</summary>
+    /// <summary>Writes the remaining content and the trailer. Call once, last.</summary>
     public void End()
     {
         if (_filled > 0) WriteChunk();

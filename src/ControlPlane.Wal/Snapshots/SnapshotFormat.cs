@@ -4,15 +4,15 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Snapshots;
 
-/// <summary>The bytes of a snapshot file; docs/formats/snapshot.md has a worked example.</summary>
+/// <summary>The snapshot file format. See docs/formats/snapshot.md for a worked example.</summary>
 /// <remarks>
 /// <code>
-/// header   u64 magic "CPSNAPSH" | u32 version 1 | u32 configuration length | u64 index | u64 term | configuration
-///          | u32 checksum of it all
-/// chunk    u32 length, 1 to 262144 | u32 checksum of (checksum before, length, content) | content
-/// trailer  u32 0 | u32 checksum of (checksum before, 0, content bytes) | u64 content bytes in all
+/// header   u64 magic "CPSNAPSH" | u32 version 1 | u32 configuration length | u64 index | u64 term |
+/// configuration | u32 checksum of the preceding bytes
+/// chunk    u32 length, 1 to 262144 | u32 checksum of (previous checksum, length, content) | content
+/// trailer  u32 0 | u32 checksum of (previous checksum, 0, content size) | u64 total content size
 /// </code>
-/// Little-endian. Each checksum takes in the one before it, so that a chunk lost, doubled or moved is found.
+/// Little-endian. The checksums are chained, which detects a lost, duplicated or reordered chunk.
 /// </remarks>
 internal static class SnapshotFormat
 {
@@ -20,10 +20,10 @@ internal static class SnapshotFormat
     public const int FrameSize = 8;
     public const int TrailerSize = FrameSize + 8;
 
-    /// <summary>256 KiB: large against its 8 bytes of frame, small against any machine's memory.</summary>
+    /// <summary>256 KiB: large compared to the 8-byte frame header, and small compared to any host's memory.</summary>
     public const int ChunkSizeMax = 256 << 10;
 
-    /// <summary>1 MiB: thousands of members; a length above it is damage.</summary>
+    /// <summary>1 MiB, enough for thousands of members. A greater length is treated as corruption.</summary>
     public const int ConfigurationLengthMax = 1 << 20;
 
     private const uint Version = 1;
@@ -35,7 +35,7 @@ internal static class SnapshotFormat
         var configuration = info.Configuration.Span;
         if (configuration.Length > ConfigurationLengthMax)
             throw new ArgumentException(
-                $"the configuration has {configuration.Length} bytes, the most is {ConfigurationLengthMax}",
+                $"the configuration has {configuration.Length} bytes, the limit is {ConfigurationLengthMax}",
                 nameof(info));
         var bytes = new byte[HeaderFixedSize + configuration.Length + 4];
         Magic.CopyTo(bytes);
@@ -49,7 +49,7 @@ internal static class SnapshotFormat
         return bytes;
     }
 
-    /// <exception cref="DamagedException">The bytes are not a header.</exception>
+    /// <exception cref="DamagedException">The header is invalid.</exception>
     public static SnapshotInfo ReadHeader(IStorageFile file, string path, out int size, out uint checksum)
     {
         var fixedPart = new byte[HeaderFixedSize];
@@ -62,21 +62,21 @@ internal static class SnapshotFormat
         var length = BinaryPrimitives.ReadInt32LittleEndian(fixedPart.AsSpan(12));
         if (length is < 0 or > ConfigurationLengthMax)
         {
-            throw Damaged(path, 12, $"the configuration is said to have {length} bytes");
+            throw Damaged(path, 12, $"invalid configuration length {length}");
         }
 
         var bytes = new byte[HeaderFixedSize + length + 4];
-        if (file.Read(0, bytes) < bytes.Length) throw Damaged(path, 0, "the header is cut off");
+        if (file.Read(0, bytes) < bytes.Length) throw Damaged(path, 0, "the header is truncated");
         checksum = BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(bytes.Length - 4));
         if (Checksum.Of(bytes.AsSpan(0, bytes.Length - 4)) != checksum)
         {
-            throw Damaged(path, 0, "the header does not fit its checksum");
+            throw Damaged(path, 0, "the header does not match its checksum");
         }
 
         if (version != Version)
             throw new DamagedException(
-                path, 8, $"the snapshot has format version {version}, this program reads {Version}",
-                "Start the version of the program that wrote it");
+                path, 8, $"the snapshot has format version {version}, this binary reads {Version}",
+                "Run the version of controlplane that wrote it");
         size = bytes.Length;
         return new SnapshotInfo(
             new LogPoint(
@@ -85,7 +85,9 @@ internal static class SnapshotFormat
             bytes.AsMemory(HeaderFixedSize, length));
     }
 
-    /// <summary>The checksum of a chunk, or with no content and the total's eight bytes, of the trailer.</summary>
+    /// <summary>
+    /// Returns the chained checksum of a chunk. For the trailer, pass length 0 and the eight bytes of the total size.
+    /// </summary>
     public static uint Chain(uint previous, int length, ReadOnlySpan<byte> content)
     {
         Span<byte> frame = stackalloc byte[8];
@@ -97,6 +99,6 @@ internal static class SnapshotFormat
     public static DamagedException Damaged(string path, long offset, string problem) =>
         new(
             path, offset, problem,
-            "Remove the file if an older snapshot and the log after it are still there; else add this member anew, " +
-            "so that its peers fill it");
+            "Remove the file if an older snapshot and the log after it still exist; otherwise add this member again, " +
+            "so that it catches up from its peers");
 }

@@ -2,8 +2,9 @@ using ControlPlane.Wal.Logs;
 
 namespace ControlPlane.Wal.Snapshots;
 
-/// <summary>The state that a snapshot holds.</summary>
-/// <param name="Point">The last entry it contains.</param>
-/// <param name="Configuration">The members of the group at that entry, in the owner's encoding; readable without
-/// reading the content.</param>
+/// <summary>The metadata in a snapshot file's header.</summary>
+/// <param name="Point">The last included entry.</param>
+/// <param name="Configuration">
+/// The cluster membership at that entry, in the caller's encoding. Available without reading the content.
+/// </param>
 public sealed record SnapshotInfo(LogPoint Point, ReadOnlyMemory<byte> Configuration);

@@ -3,8 +3,10 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Snapshots;
 
-/// <summary>Reads one snapshot: its content in order, each chunk checked before it is given out, or the file's bytes
-/// for a peer. Stays readable when a newer snapshot removes the file.</summary>
+/// <summary>
+/// Reads a snapshot, either as content that is verified chunk by chunk or as raw bytes for a peer. Remains usable after
+/// a newer snapshot deletes the file.
+/// </summary>
 public sealed class SnapshotReader : IDisposable
 {
     private readonly IStorageFile _file;
@@ -27,10 +29,12 @@ public sealed class SnapshotReader : IDisposable
         _offset = size;
     }
 
-    /// <summary>Opens a snapshot that lies anywhere; its chunks are checked as they are read. It may have been saved by
-    /// etcdctl, which wants zeros up to a multiple of 512 bytes and a SHA-256 of 32 at the end.</summary>
-    /// <exception cref="IOException">It cannot be read.</exception>
-    /// <exception cref="DamagedException">Its header is not what was written.</exception>
+    /// <summary>
+    /// Opens a snapshot file at any path. Chunks are verified as they are read. Accepts the suffix that etcdctl
+    /// requires: zero padding to a multiple of 512 bytes, and a 32-byte SHA-256.
+    /// </summary>
+    /// <exception cref="IOException">The file cannot be read.</exception>
+    /// <exception cref="DamagedException">The header is corrupt.</exception>
     public static SnapshotReader OpenFile(string path)
     {
         var file = new DiskFile(path, FileMode.Open, FileAccess.Read);
@@ -47,17 +51,16 @@ public sealed class SnapshotReader : IDisposable
 
     public SnapshotInfo Info { get; }
 
-    /// <summary>The file's length in bytes, frames included: what a peer must receive.</summary>
+    /// <summary>The file size in bytes, including framing. A peer must receive this many bytes.</summary>
     public long FileLength => _file.Length;
 
-    /// <summary>Reads the file's bytes as they are, for sending to a peer; any order, any offset, so that a transfer
-    /// can resume.</summary>
-    /// <returns>How many bytes were read; 0 at the end.</returns>
+    /// <summary>Reads raw file bytes for a peer. Allows any offset, so that a transfer can resume.</summary>
+    /// <returns>The number of bytes read, or 0 at the end.</returns>
     public int ReadFile(long offset, Span<byte> buffer) => _file.Read(offset, buffer);
 
     /// <summary>Reads the next part of the content.</summary>
-    /// <returns>How many bytes were read, at least 1; 0 once all content was read and the trailer fits.</returns>
-    /// <exception cref="DamagedException">The bytes are not what was written.</exception>
+    /// <returns>The number of bytes read, or 0 once all content is read and the trailer is verified.</returns>
+    /// <exception cref="DamagedException">The file is corrupt.</exception>
     public int Read(Span<byte> buffer)
     {
         if (_chunkRead == _chunkLength && !NextChunk()) return 0;
@@ -69,8 +72,8 @@ public sealed class SnapshotReader : IDisposable
 
     public void Dispose() => _file.Dispose();
 
-    /// <summary>Reads everything and throws it away.</summary>
-    /// <exception cref="DamagedException">The bytes are not what was written.</exception>
+    /// <summary>Reads and discards the remaining content to verify it.</summary>
+    /// <exception cref="DamagedException">The file is corrupt.</exception>
     internal void Verify()
     {
         while (NextChunk()) continue;
@@ -82,14 +85,14 @@ public sealed class SnapshotReader : IDisposable
         Span<byte> frame = stackalloc byte[SnapshotFormat.FrameSize];
         if (_file.Read(_offset, frame) < frame.Length)
         {
-            throw SnapshotFormat.Damaged(_path, _offset, "the snapshot is cut off");
+            throw SnapshotFormat.Damaged(_path, _offset, "the snapshot is truncated");
         }
 
         var length = BinaryPrimitives.ReadInt32LittleEndian(frame);
         var checksum = BinaryPrimitives.ReadUInt32LittleEndian(frame[4..]);
         if (length is < 0 or > SnapshotFormat.ChunkSizeMax)
         {
-            throw SnapshotFormat.Damaged(_path, _offset, $"a chunk is said to have {length} bytes");
+            throw SnapshotFormat.Damaged(_path, _offset, $"invalid chunk length {length}");
         }
 
         var contentLength = length == 0 ? 8 : length;
@@ -97,12 +100,12 @@ public sealed class SnapshotReader : IDisposable
         var content = _chunk.AsSpan(0, contentLength);
         if (_file.Read(_offset + frame.Length, content) < contentLength)
         {
-            throw SnapshotFormat.Damaged(_path, _offset, "the snapshot is cut off");
+            throw SnapshotFormat.Damaged(_path, _offset, "the snapshot is truncated");
         }
 
         if (SnapshotFormat.Chain(_checksum, length, content) != checksum)
         {
-            throw SnapshotFormat.Damaged(_path, _offset, "a chunk does not fit its checksum");
+            throw SnapshotFormat.Damaged(_path, _offset, "a chunk does not match its checksum");
         }
 
         _checksum = checksum;
@@ -118,12 +121,14 @@ public sealed class SnapshotReader : IDisposable
         (_chunkLength, _chunkRead) = (0, 0);
         if (BinaryPrimitives.ReadInt64LittleEndian(content) != _total
             || !(_offset == _file.Length || (_takesTail && IsTail())))
-            throw SnapshotFormat.Damaged(_path, _offset, "the snapshot does not end where its trailer says");
+            throw SnapshotFormat.Damaged(_path, _offset, "the snapshot's length does not match its trailer");
         return false;
     }
 
-    /// <summary>True at the tail that etcdctl wants. Its hash says nothing that the chunks' checksums have not
-    /// said.</summary>
+    /// <summary>
+    /// Returns true if the rest of the file is the etcdctl suffix. Its hash is not verified, because the chunk
+    /// checksums cover the same bytes.
+    /// </summary>
     private bool IsTail()
     {
         const int block = 512, hash = 32;

@@ -2,8 +2,9 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Snapshots;
 
-/// <summary>Takes a snapshot file from a peer, piece by piece in order. It exists once <see cref="Complete"/> has
-/// returned.</summary>
+/// <summary>
+/// Receives a snapshot file from a peer, in sequential chunks. The snapshot exists once <see cref="Complete"/> returns.
+/// </summary>
 public sealed class SnapshotReceiver : IDisposable
 {
     private readonly SnapshotShelf _shelf;
@@ -15,13 +16,14 @@ public sealed class SnapshotReceiver : IDisposable
         _file = file;
     }
 
-    /// <summary>Bytes received so far: the offset of the next piece, and where a cut transfer resumes.</summary>
+    /// <summary>
+    /// The number of bytes received. This is the offset of the next chunk, at which an interrupted transfer resumes.
+    /// </summary>
     public long Received => _file.Length;
 
-    /// <summary>Adds the piece at <paramref name="offset"/>. A piece that was received already, whole or in part, is
-    /// not written twice.</summary>
-    /// <returns>False when the piece lies beyond <see cref="Received"/>; send from there.</returns>
-    /// <exception cref="StorageFullException">It could not be written; dispose the receiver.</exception>
+    /// <summary>Writes the chunk at <paramref name="offset"/>, skipping bytes that were already received.</summary>
+    /// <returns>False if the offset is past <see cref="Received"/>. Resend from there.</returns>
+    /// <exception cref="StorageFullException">The write failed. Dispose the receiver.</exception>
     public bool TryWrite(long offset, ReadOnlySpan<byte> bytes)
     {
         if (offset > Received) return false;
@@ -30,15 +32,18 @@ public sealed class SnapshotReceiver : IDisposable
         return true;
     }
 
-    /// <summary>Lets the caller read what was received, checks all of it, and makes it a snapshot as
-    /// <see cref="SnapshotWriter.Complete"/> does.</summary>
-    /// <param name="read">Throws when the content is of no use; then nothing has changed.</param>
-    /// <returns>What <paramref name="read"/> returned.</returns>
-    /// <exception cref="DamagedException">The received bytes are not a whole snapshot; nothing has changed, dispose and
-    /// receive again.</exception>
+    /// <summary>
+    /// Lets the caller read the received file, verifies all of it, and commits it like
+    /// <see cref="SnapshotWriter.Complete"/>.
+    /// </summary>
+    /// <param name="read">Reads the content. If it throws, nothing changes.</param>
+    /// <returns>The result of <paramref name="read"/>.</returns>
+    /// <exception cref="DamagedException">
+    /// The file is incomplete or corrupt. Nothing has changed: dispose the receiver and start again.
+    /// </exception>
     public T Complete<T>(Func<SnapshotReader, T> read)
     {
-        // The file is this object's, which its owner disposes.
+        // Do not dispose the reader: this object owns the file.
         var reader = new SnapshotReader(_file.File, _file.FullPath);
         var content = read(reader);
         reader.Verify();
@@ -46,6 +51,6 @@ public sealed class SnapshotReceiver : IDisposable
         return content;
     }
 
-    /// <summary>Removes what was received, unless it was completed.</summary>
+    /// <summary>Deletes the received data, unless it was completed.</summary>
     public void Dispose() => _file.Dispose();
 }

@@ -4,21 +4,23 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Snapshots;
 
-/// <summary>The snapshots of one member: the newest and one before it, in case the newest turns out damaged; the log
-/// reaches back to the older one. Any thread may call.</summary>
+/// <summary>
+/// A member's snapshot files. Keeps the latest two, in case the latest is corrupt. The WAL reaches back to the older
+/// one. Thread-safe.
+/// </summary>
 public sealed class SnapshotShelf
 {
-    /// <summary>The newest and its predecessor.</summary>
+    /// <summary>The latest snapshot and its predecessor.</summary>
     private const int KeptCount = 2;
 
     private readonly IStorageDirectory _directory;
     private readonly Lock _gate = new();
 
-    // Found damaged by OpenNewest; they are not counted among those kept, and go when there is a new one.
+    // Snapshots that OpenNewest found corrupt. They do not count as retained, and are deleted with the next snapshot.
     private readonly HashSet<LogPoint> _damaged = [];
     private int _pendingNumber;
 
-    /// <summary>Opens the shelf and removes what an interrupted writer left.</summary>
+    /// <summary>Opens the store and deletes files left by an interrupted writer.</summary>
     public SnapshotShelf(IStorageDirectory directory)
     {
         _directory = directory;
@@ -32,7 +34,7 @@ public sealed class SnapshotShelf
         }
     }
 
-    /// <summary>The snapshots by name, newest first; their content is not looked at.</summary>
+    /// <summary>The snapshots according to their file names, newest first. The contents are not verified.</summary>
     public IReadOnlyList<LogPoint> Points
     {
         get
@@ -47,9 +49,9 @@ public sealed class SnapshotShelf
         }
     }
 
-    /// <summary>Opens the newest snapshot that is whole; reads all of it once to know.</summary>
-    /// <param name="damage">The damage of newer snapshots, for the operator.</param>
-    /// <returns>Null when there is none.</returns>
+    /// <summary>Opens the latest intact snapshot, after reading all of it once to verify it.</summary>
+    /// <param name="damage">The errors of newer, corrupt snapshots, to report to the operator.</param>
+    /// <returns>Null if there is none.</returns>
     public SnapshotReader? OpenNewest(out IReadOnlyList<DamagedException> damage)
     {
         var damaged = new List<DamagedException>();
@@ -71,9 +73,9 @@ public sealed class SnapshotShelf
         return null;
     }
 
-    /// <summary>Opens one snapshot; its chunks are checked as they are read.</summary>
-    /// <exception cref="DamagedException">Its header is not what was written, or names another point.</exception>
-    /// <exception cref="IOException">There is none of this point (any more).</exception>
+    /// <summary>Opens a snapshot. Chunks are verified as they are read.</summary>
+    /// <exception cref="DamagedException">The header is corrupt or has another index or term.</exception>
+    /// <exception cref="IOException">The snapshot does not exist, or was deleted.</exception>
     public SnapshotReader Open(LogPoint point)
     {
         var name = NameOf(point);
@@ -93,15 +95,15 @@ public sealed class SnapshotShelf
         }
     }
 
-    /// <summary>Begins a snapshot of this member's own state.</summary>
-    /// <exception cref="StorageFullException">There is no room.</exception>
+    /// <summary>Starts writing a snapshot of this member's state.</summary>
+    /// <exception cref="StorageFullException">The disk is full.</exception>
     public SnapshotWriter Create(SnapshotInfo info) => new(this, Pending(), info);
 
-    /// <summary>Begins a snapshot that a peer sends.</summary>
-    /// <exception cref="StorageFullException">There is no room.</exception>
+    /// <summary>Starts receiving a snapshot from a peer.</summary>
+    /// <exception cref="StorageFullException">The disk is full.</exception>
     public SnapshotReceiver Receive() => new(this, Pending());
 
-    /// <summary>Gives a finished file its name and removes what it makes superfluous.</summary>
+    /// <summary>Renames a finished file to its final name and deletes obsolete snapshots.</summary>
     internal void Admit(PendingFile file, SnapshotInfo info)
     {
         lock (_gate)
@@ -110,8 +112,8 @@ public sealed class SnapshotShelf
             _damaged.Remove(info.Point);
             try
             {
-                // Older than the newest two. A snapshot that arrives late, older than what is here, counts as what it
-                // is.
+                // Keep the latest two by index, not by arrival: a snapshot that arrives late may be older than existing
+                // ones.
                 var kept = Points.Where(point => !_damaged.Contains(point)).Take(KeptCount).ToList();
                 foreach (var point in Points.Except(kept)) _directory.Delete(NameOf(point));
                 _damaged.Clear();

@@ -2,8 +2,10 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Snapshots;
 
-/// <summary>Writes one snapshot beside the others; it exists once <see cref="Complete"/> has returned, and never if the
-/// writer is disposed before.</summary>
+/// <summary>
+/// Writes a new snapshot. It exists once <see cref="Complete"/> returns, and is discarded if the writer is disposed
+/// first.
+/// </summary>
 public sealed class SnapshotWriter : IDisposable
 {
     private readonly SnapshotShelf _shelf;
@@ -19,12 +21,12 @@ public sealed class SnapshotWriter : IDisposable
         _encoder.Begin(info);
     }
 
-    /// <summary>Adds content.</summary>
-    /// <exception cref="StorageFullException">It could not be written; dispose the writer.</exception>
+    /// <summary>Appends content.</summary>
+    /// <exception cref="StorageFullException">The write failed. Dispose the writer.</exception>
     public void Write(ReadOnlySpan<byte> content) => _encoder.Write(content);
 
-    /// <summary>Makes the snapshot durable and the newest, and removes all but one older one.</summary>
-    /// <exception cref="StorageFullException">It could not be written; the older snapshots stand.</exception>
+    /// <summary>Makes the snapshot durable, and deletes all older ones but one.</summary>
+    /// <exception cref="StorageFullException">The write failed. The older snapshots are kept.</exception>
     public void Complete()
     {
         _encoder.End();
@@ -32,6 +34,6 @@ public sealed class SnapshotWriter : IDisposable
         _shelf.Admit(_file, _info);
     }
 
-    /// <summary>Removes what was written, unless it was completed.</summary>
+    /// <summary>Deletes the written data, unless it was completed.</summary>
     public void Dispose() => _file.Dispose();
 }

@@ -2,10 +2,12 @@ using System.Runtime.InteropServices;
 
 namespace ControlPlane.Wal.Snapshots;
 
-/// <summary>Appends to a large file in whole blocks that go past the system's cache (ADR 61).</summary>
+/// <summary>Appends to a large file in whole blocks with direct I/O, bypassing the page cache (ADR 61).</summary>
 internal sealed class UncachedAppender(PendingFile file)
 {
-    /// <summary>The first block goes through the cache as it comes, so a small file needs no buffer.</summary>
+    /// <summary>
+    /// The block size. The first block is written through the page cache, so a small file needs no buffer.
+    /// </summary>
     public const int BlockSize = 1 << 20;
 
     private Memory<byte> _block;
@@ -33,13 +35,13 @@ internal sealed class UncachedAppender(PendingFile file)
         }
     }
 
-    /// <summary>Writes what is less than a block; once, last.</summary>
+    /// <summary>Writes the final partial block. Call once, last.</summary>
     public void End()
     {
         if (_filled > 0) file.Append(_block.Span[.._filled]);
     }
 
-    // The disk takes the bytes straight from this memory, which must begin with a page.
+    // O_DIRECT requires a page-aligned buffer.
     private static Memory<byte> NewBlock()
     {
         var pageSize = Environment.SystemPageSize;

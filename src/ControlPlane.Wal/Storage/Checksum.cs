@@ -3,14 +3,16 @@ using System.Numerics;
 
 namespace ControlPlane.Wal.Storage;
 
-/// <summary>CRC-32C (Castagnoli), by the processor's instruction where it has one: 1 KB in about 130 ns.</summary>
+/// <summary>CRC-32C (Castagnoli), hardware-accelerated where available: about 130 ns per KB.</summary>
 public static class Checksum
 {
-    /// <summary>The checksum of <paramref name="bytes"/>.</summary>
+    /// <summary>Returns the checksum of <paramref name="bytes"/>.</summary>
     public static uint Of(ReadOnlySpan<byte> bytes) => ~Continue(uint.MaxValue, bytes);
 
-    /// <summary>Goes on from <paramref name="state"/>; start with <see cref="uint.MaxValue"/> and invert at the
-    /// end.</summary>
+    /// <summary>
+    /// Continues a checksum from <paramref name="state"/>. Start with <see cref="uint.MaxValue"/> and invert the final
+    /// result.
+    /// </summary>
     public static uint Continue(uint state, ReadOnlySpan<byte> bytes)
     {
         while (bytes.Length >= 8)

@@ -1,7 +1,9 @@
 namespace ControlPlane.Wal.Storage;
 
-/// <summary>Acknowledged data on the disk is damaged or missing. Nothing was changed; the member must not take part
-/// until an operator has read this.</summary>
+/// <summary>
+/// Thrown when acknowledged data on disk is corrupt or missing. Nothing was changed. The member must not rejoin the
+/// cluster until an operator intervenes.
+/// </summary>
 public sealed class DamagedException(string file, long offset, string problem, string advice)
     : Exception($"{file}, offset {offset}: {problem}. {advice}")
 {
@@ -11,7 +13,7 @@ public sealed class DamagedException(string file, long offset, string problem, s
     /// <summary>The position in the file, in bytes.</summary>
     public long Offset { get; } = offset;
 
-    /// <summary>The damage, in a sentence.</summary>
+    /// <summary>A description of the corruption.</summary>
     public string Problem { get; } = problem;
 
     /// <summary>The next step for an operator.</summary>

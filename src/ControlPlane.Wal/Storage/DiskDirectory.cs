@@ -1,9 +1,9 @@
 namespace ControlPlane.Wal.Storage;
 
-/// <summary>A directory of the real disk; made when it does not exist.</summary>
+/// <summary>A directory in the real file system. Created if it does not exist.</summary>
 public sealed class DiskDirectory : IStorageDirectory
 {
-    /// <exception cref="IOException">The directory cannot be made.</exception>
+    /// <exception cref="IOException">The directory cannot be created.</exception>
     public DiskDirectory(string path)
     {
         Path = System.IO.Path.GetFullPath(path);

@@ -2,7 +2,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Wal.Storage;
 
-/// <summary>A file of the real disk. Reads may run beside writes; the handle keeps no position.</summary>
+/// <summary>A file in the real file system. Uses positional I/O, so reads can run concurrently with writes.</summary>
 internal sealed class DiskFile : IStorageFile
 {
     private readonly SafeFileHandle _handle;
@@ -11,8 +11,7 @@ internal sealed class DiskFile : IStorageFile
     public DiskFile(string path, FileMode mode, FileAccess access = FileAccess.ReadWrite)
     {
         _path = path;
-        // Readers of other processes may look (backup, inspection); exclusiveness is the data directory's lock, not
-        // each file's.
+        // Other processes may read the file (backup, inspection). The data directory's lock provides exclusivity.
         _handle = File.OpenHandle(path, mode, access, FileShare.ReadWrite | FileShare.Delete);
     }
 
@@ -35,7 +34,7 @@ internal sealed class DiskFile : IStorageFile
 
     public void WriteUncached(long offset, ReadOnlySpan<byte> bytes)
     {
-        // Whatever stood in the way, the ordinary write gets past it or reports it.
+        // If the direct write fails or is short, the buffered write completes it or reports the error.
         var written = LinuxCalls.WriteDirect(_handle, _path, offset, bytes);
         Write(offset + written, bytes[written..]);
     }

@@ -1,33 +1,38 @@
 namespace ControlPlane.Wal.Storage;
 
-/// <summary>An open file. Written bytes survive the process at once, and the machine only after
-/// <see cref="Sync"/>.</summary>
-/// <remarks>Members throw <see cref="IOException"/>; the caller wraps it and adds what was being tried.</remarks>
+/// <summary>
+/// An open file. Written bytes survive a process crash immediately, but a host crash only after <see cref="Sync"/>.
+/// </summary>
+/// <remarks>Members throw <see cref="IOException"/>. The caller wraps it with the failed operation.</remarks>
 public interface IStorageFile : IDisposable
 {
-    /// <summary>In bytes.</summary>
+    /// <summary>The file size in bytes.</summary>
     long Length { get; }
 
     /// <summary>Reads until <paramref name="buffer"/> is full or the file ends.</summary>
-    /// <returns>How many bytes were read.</returns>
+    /// <returns>The number of bytes read.</returns>
     int Read(long offset, Span<byte> buffer);
 
-    /// <summary>Writes all of <paramref name="bytes"/>, extending the file where it must.</summary>
+    /// <summary>Writes all of <paramref name="bytes"/>, extending the file if necessary.</summary>
     void Write(long offset, ReadOnlySpan<byte> bytes);
 
-    /// <summary>As <see cref="Write"/>, for bytes that are not read again soon. They go past the system's cache where
-    /// offset, length and memory are whole pages and the file system can. No other call runs beside it.</summary>
+    /// <summary>
+    /// Like <see cref="Write"/>, for bytes that will not be read soon. Bypasses the page cache if the offset, length
+    /// and buffer are page-aligned and the file system supports it. Must not run concurrently with other calls.
+    /// </summary>
     void WriteUncached(long offset, ReadOnlySpan<byte> bytes) => Write(offset, bytes);
 
-    /// <summary>Reserves space up to <paramref name="length"/> and makes the file at least that long; new bytes read as
-    /// zero.</summary>
+    /// <summary>
+    /// Preallocates space and extends the file to at least <paramref name="length"/>. New bytes read as zero.
+    /// </summary>
     void Allocate(long length);
 
-    /// <summary>Makes the file exactly <paramref name="length"/> long.</summary>
+    /// <summary>Sets the file size to <paramref name="length"/>.</summary>
     void Truncate(long length);
 
-    /// <summary>Completes when everything written so far is on the disk. A failure is final: what of the data is on the
-    /// disk is unknown, and a second call that succeeds proves nothing, since the system may have dropped the dirty
-    /// pages.</summary>
+    /// <summary>
+    /// Blocks until all earlier writes are durable. A failure is fatal: the disk contents are unknown, and a successful
+    /// retry proves nothing, because the kernel may have dropped the dirty pages.
+    /// </summary>
     void Sync();
 }

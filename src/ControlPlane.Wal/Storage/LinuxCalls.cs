@@ -3,8 +3,9 @@ using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Wal.Storage;
 
-/// <summary>The calls that .NET does not offer: syncing data without metadata, syncing a directory, reserving
-/// space, writing past the cache.</summary>
+/// <summary>
+/// System calls that .NET does not expose: fdatasync, directory fsync, posix_fallocate and O_DIRECT writes.
+/// </summary>
 internal static partial class LinuxCalls
 {
     private const int OpenReadOnlyCloseOnExec = 0x80000;
@@ -14,7 +15,7 @@ internal static partial class LinuxCalls
     private const int GetFlags = 3;
     private const int SetFlags = 4;
 
-    // O_DIRECT has another number on each kind of processor. Zero: not known, and writes go through the cache.
+    // The value of O_DIRECT depends on the CPU architecture. Zero if unknown, so that writes use the page cache.
     private static readonly int Direct = RuntimeInformation.ProcessArchitecture switch
     {
         Architecture.X64 => 0x4000,
@@ -22,15 +23,19 @@ internal static partial class LinuxCalls
         _ => 0,
     };
 
-    /// <summary>fdatasync: the data and the metadata needed to read it back, but not the time stamps, which would cost
-    /// a second write.</summary>
+    /// <summary>
+    /// Calls fdatasync, which flushes the data and the metadata needed to read it, but avoids a second write for
+    /// timestamps.
+    /// </summary>
     public static void SyncData(SafeFileHandle handle, string path)
     {
         while (FdataSync(handle) != 0) ThrowUnlessInterrupted("sync", path);
     }
 
-    /// <summary>fsync of a directory: without it a new or renamed file can be gone after a power cut, however well its
-    /// bytes were synced.</summary>
+    /// <summary>
+    /// Calls fsync on a directory. Without it, a new or renamed file can disappear after a power loss even if its
+    /// contents were synced.
+    /// </summary>
     public static void SyncDirectory(string path)
     {
         var descriptor = Open(path, OpenReadOnlyCloseOnExec);
@@ -39,8 +44,10 @@ internal static partial class LinuxCalls
         while (Fsync(handle) != 0) ThrowUnlessInterrupted("sync directory", path);
     }
 
-    /// <summary>Reserves space.</summary>
-    /// <returns>False when the file system cannot (the file is then extended without a reservation).</returns>
+    /// <summary>Preallocates space with posix_fallocate.</summary>
+    /// <returns>
+    /// False if the file system does not support it. The caller then extends the file without preallocation.
+    /// </returns>
     public static bool TryAllocate(SafeFileHandle handle, string path, long length)
     {
         int error;
@@ -51,8 +58,8 @@ internal static partial class LinuxCalls
         throw Failure($"reserve {length} bytes for", path, error);
     }
 
-    /// <summary>One write with O_DIRECT.</summary>
-    /// <returns>The number of bytes written; 0 when the write failed or the file system cannot.</returns>
+    /// <summary>Performs one write with O_DIRECT.</summary>
+    /// <returns>The number of bytes written, or 0 if the write failed or the file system does not support it.</returns>
     public static int WriteDirect(SafeFileHandle handle, string path, long offset, ReadOnlySpan<byte> bytes)
     {
         var flags = Fcntl(handle, GetFlags, 0);

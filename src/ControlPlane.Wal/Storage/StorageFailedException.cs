@@ -1,10 +1,12 @@
 namespace ControlPlane.Wal.Storage;
 
-/// <summary>A write, read or sync failed and what is on the disk is unknown. Final: everything after it fails too. The
-/// owner stops the process; the next start finds out what is there.</summary>
+/// <summary>
+/// Thrown when a write, read or fsync failed and the disk contents are unknown. All later operations fail too. The
+/// owner must stop the process, and the next start recovers from the disk.
+/// </summary>
 public sealed class StorageFailedException(string attempted, Exception inner)
     : Exception($"{attempted} failed, the process must stop: {inner.Message}", inner)
 {
-    /// <summary>The operation that failed: <c>sync /data/wal/wal-0000000000000007.log</c>.</summary>
+    /// <summary>The operation that failed, such as <c>sync /data/wal/wal-0000000000000007.log</c>.</summary>
     public string Attempted { get; } = attempted;
 }

@@ -1,6 +1,8 @@
 namespace ControlPlane.Wal.Storage;
 
-/// <summary>Another segment or snapshot could not be made, most often because the disk is full. Nothing was lost and
-/// nothing half-made counts: the call may be repeated when there is room again.</summary>
+/// <summary>
+/// Thrown when a segment or snapshot cannot be created, usually because the disk is full. No data is lost and partial
+/// files are ignored, so the call can be retried once space is available.
+/// </summary>
 public sealed class StorageFullException(string attempted, Exception inner)
-    : Exception($"{attempted} failed; nothing was lost, make room and try again: {inner.Message}", inner);
+    : Exception($"{attempted} failed; nothing was lost, free up disk space and try again: {inner.Message}", inner);

@@ -77,7 +77,7 @@ public sealed class LogDamageTests
         bytes.AsSpan(152, 56).CopyTo(swapped.AsSpan(96));
         disk.Replace(Tail(disk), swapped);
 
-        Assert.Contains("no record of this place", Assert.Throws<DamagedException>(() => LineOf(disk)).Message);
+        Assert.Contains("invalid for this position", Assert.Throws<DamagedException>(() => LineOf(disk)).Message);
     }
 
     [Fact]
@@ -93,7 +93,7 @@ public sealed class LogDamageTests
             damaged.Replace(Tail(disk), bytes);
 
             var exception = Assert.Throws<DamagedException>(() => LineOf(damaged));
-            Assert.Contains("had been synced", exception.Message);
+            Assert.Contains("after this one was synced", exception.Message);
             Assert.Equal(at < 152 ? 96 : 152, exception.Offset);
         }
     }
@@ -144,7 +144,7 @@ public sealed class LogDamageTests
 
         Assert.Single(log.Read(1, 2, 100));
         Assert.Contains(
-            "entry 2 is not as it was written", Assert.Throws<DamagedException>(() => log.Read(1, 3, 100)).Message);
+            "entry 2 is corrupt", Assert.Throws<DamagedException>(() => log.Read(1, 3, 100)).Message);
     }
 
     [Fact]
