@@ -7,20 +7,22 @@ using ControlPlane.Wal.Members;
 
 namespace ControlPlane.Replica;
 
-/// <summary>A member's id in its cluster, and the first configuration. In a new cluster both follow from the members'
-/// names alone, so that members that start separately agree without talking.</summary>
+/// <summary>
+/// A member's identity and the initial configuration. In a new cluster both are derived from the member names alone, so
+/// members that start independently agree without communicating.
+/// </summary>
 internal sealed record ClusterIdentity(MemberIdentity Self, Configuration Initial)
 {
-    /// <summary>This is the first start on this disk.</summary>
+    /// <summary>True on the first start with this data directory.</summary>
     public bool IsNew { get; init; }
 
-    /// <exception cref="ArgumentException">The member is not in the list.</exception>
+    /// <exception cref="ArgumentException">The member is not in the initial cluster.</exception>
     public static ClusterIdentity Of(string name, IReadOnlyList<PeerAddress> initialCluster)
     {
         if (initialCluster.All(member => member.Name != name))
         {
             throw new ArgumentException(
-                $"the member '{name}' is not among the initial cluster: " +
+                $"the member '{name}' is not in the initial cluster: " +
                 $"{string.Join(", ", initialCluster.Select(member => member.Name))}");
         }
 
@@ -42,13 +44,13 @@ internal sealed record ClusterIdentity(MemberIdentity Self, Configuration Initia
             throw new UnusableDataDirectoryException(
                 $"the data directory {directory} belongs to {what}, not to member '{Self.Name}' of cluster " +
                 $"{Self.ClusterId}; " +
-                "start with the name and the initial cluster it was made with, or give another directory");
+                "start with the name and the initial cluster it was created with, or use another directory");
         }
 
         if (storage.Identity is null) storage.SetIdentity(Self);
     }
 
-    /// <summary>The id of the cluster that members of these names form.</summary>
+    /// <summary>Returns the ID of the cluster formed by members with these names.</summary>
     public static Guid IdOf(IEnumerable<string> names) =>
         HashOf($"controlplane cluster\n{string.Join('\n', names.Order(StringComparer.Ordinal))}");
 
@@ -58,7 +60,7 @@ internal sealed record ClusterIdentity(MemberIdentity Self, Configuration Initia
     public static ReplicaId IdOf(Guid clusterId, string name)
     {
         var hash = SHA256.HashData(Encoding.UTF8.GetBytes($"{clusterId:N}\n{name}"));
-        // 63 bits, so that the id also fits the signed numbers of other programs; 0 means "no member".
+        // 63 bits, so that the ID also fits a signed integer in other software. 0 means "no member".
         return new ReplicaId(Math.Max(1, BinaryPrimitives.ReadUInt64BigEndian(hash) >> 1));
     }
 }

@@ -2,54 +2,65 @@ using ControlPlane.Store;
 
 namespace ControlPlane.Replica;
 
-/// <summary>An operator's calls to a member of the group, beside reading and writing. Any member takes any call; what
-/// only the leader can do is passed on to it.</summary>
+/// <summary>
+/// Administrative operations on a cluster member. Any member accepts any call, and forwards leader-only operations to
+/// the leader.
+/// </summary>
 public interface IMemberOperations
 {
-    /// <summary>This member's state. One volatile read.</summary>
+    /// <summary>This member's state. Costs one volatile read.</summary>
     MemberState State { get; }
 
-    /// <summary>Adds a member that only follows, under an id that was never used before. Completes when the change is
-    /// committed.</summary>
-    /// <param name="name">The operator's name for it; unique in the group. Null while it is not known (etcd's clients
-    /// learn it when the member starts).</param>
-    /// <param name="peerAddress"><c>host:port</c> for the other members; unique in the group.</param>
-    /// <exception cref="FormatException">The name or the address is not one; says what would be.</exception>
+    /// <summary>Adds a learner with a new, unique ID. Completes when the change is committed.</summary>
+    /// <param name="name">
+    /// The member name, unique in the cluster. Null if not yet known (with etcd clients, the name is set when the
+    /// member starts).
+    /// </param>
+    /// <param name="peerAddress">The <c>host:port</c> for peer traffic, unique in the cluster.</param>
+    /// <exception cref="FormatException">
+    /// The name or address is invalid. The message describes the valid form.
+    /// </exception>
     Task<MembershipOutcome> AddLearnerAsync(string? name, string peerAddress, CancellationToken cancellationToken);
 
-    /// <summary>Makes a learner a voter, once its log has caught up with the leader's.</summary>
+    /// <summary>Promotes a learner to a voter, provided that its log has caught up with the leader's.</summary>
     Task<MembershipOutcome> PromoteAsync(MemberId member, CancellationToken cancellationToken);
 
-    /// <summary>Removes a member for ever; its id is never used again.</summary>
+    /// <summary>Removes a member permanently. Its ID is never reused.</summary>
     Task<MembershipOutcome> RemoveAsync(MemberId member, CancellationToken cancellationToken);
 
-    /// <summary>Tells the group where a member listens now.</summary>
-    /// <exception cref="FormatException">The address is not one; says what would be.</exception>
+    /// <summary>Updates a member's peer address.</summary>
+    /// <exception cref="FormatException">The address is invalid. The message describes the valid form.</exception>
     Task<MembershipOutcome> UpdateAddressAsync(
         MemberId member, string peerAddress, CancellationToken cancellationToken);
 
-    /// <summary>Hands leadership to <paramref name="target"/>, or to the most advanced voter when null. Completes when
-    /// another member leads.</summary>
+    /// <summary>
+    /// Transfers leadership to <paramref name="target"/>, or to the most up-to-date voter if it is null. Completes when
+    /// another member is the leader.
+    /// </summary>
     Task<MembershipOutcome> MoveLeaderAsync(MemberId? target, CancellationToken cancellationToken);
 
-    /// <summary>Writes a snapshot of a state at least as new as every write acknowledged before the call, in the form
-    /// that <c>snapshot restore</c> takes.</summary>
-    /// <exception cref="StoreUnavailableException">No majority confirmed in time who leads; nothing was
-    /// written.</exception>
+    /// <summary>
+    /// Writes a snapshot for <c>snapshot restore</c>. It includes every write acknowledged before the call.
+    /// </summary>
+    /// <exception cref="StoreUnavailableException">
+    /// No quorum confirmed the leader in time. Nothing was written.
+    /// </exception>
     Task WriteSnapshotAsync(Stream destination, CancellationToken cancellationToken);
 }
 
-/// <summary>The outcome of a change of the group.</summary>
+/// <summary>The outcome of a membership change.</summary>
 public abstract record MembershipOutcome
 {
-    /// <param name="Member">The member that was changed, as it is now (as it was, when removed).</param>
+    /// <param name="Member">The member after the change, or before it if it was removed.</param>
     public sealed record Done(MemberStatus Member) : MembershipOutcome;
 
-    /// <summary>Nothing changed. <paramref name="Problem"/> is for programs, <paramref name="Reason"/> for people: what
-    /// was wrong and what would be right.</summary>
+    /// <summary>
+    /// The change was rejected. <paramref name="Problem"/> is machine-readable, and <paramref name="Reason"/> states
+    /// the cause and the remedy for the user.
+    /// </summary>
     public sealed record Refused(MembershipProblem Problem, string Reason) : MembershipOutcome;
 
-    /// <summary>It may or may not come to pass; list the members before trying again.</summary>
+    /// <summary>The change may or may not take effect. List the members before retrying.</summary>
     public sealed record Unknown(string Reason) : MembershipOutcome;
 }
 
@@ -60,7 +71,7 @@ public enum MembershipProblem
     AddressInUse,
     NameInUse,
 
-    /// <summary>Another change is under way, or the leader has not committed an entry of its term yet.</summary>
+    /// <summary>Another change is in progress, or the leader has not yet committed an entry of its term.</summary>
     ChangeUnderWay,
 
     /// <summary>The learner has not caught up.</summary>
@@ -69,30 +80,30 @@ public enum MembershipProblem
     /// <summary>Only a learner can be promoted.</summary>
     NotALearner,
 
-    /// <summary>One learner more than the group takes.</summary>
+    /// <summary>The maximum number of learners is reached.</summary>
     TooManyLearners,
 
-    /// <summary>Without that member the voters that are left could not form a majority, or none would be
-    /// left.</summary>
+    /// <summary>The remaining voters could not form a quorum, or no voter would remain.</summary>
     WouldLoseQuorum,
 
-    /// <summary>The target of a transfer does not vote, cannot be reached, or did not take over in time.</summary>
+    /// <summary>The transferee is not a voter, is unreachable, or did not take over in time.</summary>
     BadTransferee,
 }
 
-/// <summary>One member's own state, for its operator.</summary>
+/// <summary>The local state of one member, for operators.</summary>
 /// <param name="ClusterId">Equal on all members.</param>
 /// <param name="Self">This member.</param>
-/// <param name="Leadership">As <see cref="IReplicatedStore.Leadership"/>.</param>
-/// <param name="LastIndex">End of this member's log.</param>
-/// <param name="CommitIndex">Known to be committed.</param>
-/// <param name="AppliedIndex">Applied to the store.</param>
-/// <param name="IsLearner">True when this member does not vote.</param>
-/// <param name="DiskSizeBytes">Log and snapshots together.</param>
-/// <param name="LiveDataBytes">Keys and values of the newest revision.</param>
-/// <param name="QuotaBytes">Live data beyond this is refused.</param>
-/// <param name="Alarms">The alarms of the group, each with the member that raised it: <c>no space</c>, <c>corrupt</c>.
-/// Empty when all is well.</param>
+/// <param name="Leadership">See <see cref="IReplicatedStore.Leadership"/>.</param>
+/// <param name="LastIndex">The last index in this member's log.</param>
+/// <param name="CommitIndex">The last index known to be committed.</param>
+/// <param name="AppliedIndex">The last index applied to the store.</param>
+/// <param name="IsLearner">True if this member does not vote.</param>
+/// <param name="DiskSizeBytes">The combined size of the WAL and snapshots.</param>
+/// <param name="LiveDataBytes">The size of the keys and values at the latest revision.</param>
+/// <param name="QuotaBytes">The limit on live data.</param>
+/// <param name="Alarms">
+/// The cluster's active alarms (<c>no space</c>, <c>corrupt</c>), each with the member that raised it.
+/// </param>
 public sealed record MemberState(
     ulong ClusterId,
     MemberId Self,
@@ -106,14 +117,15 @@ public sealed record MemberState(
     long QuotaBytes,
     IReadOnlyList<MemberAlarm> Alarms)
 {
-    /// <summary>The lowest version level that a member's program may have; raised when all members understand more,
-    /// never lowered.</summary>
+    /// <summary>
+    /// The minimum version level that a member's binary must support. Raised once all members support a higher one, and
+    /// never lowered.
+    /// </summary>
     public int VersionFloor { get; init; }
 
-    /// <summary>All of the cluster's id, of which <see cref="ClusterId"/> is what fits other programs'
-    /// numbers.</summary>
+    /// <summary>The full cluster ID. <see cref="ClusterId"/> is its 63-bit form.</summary>
     public Guid Cluster { get; init; }
 }
 
-/// <param name="Member">The member that raised it.</param>
+/// <param name="Member">The member that raised the alarm.</param>
 public sealed record MemberAlarm(MemberId Member, AlarmKind Kind);

@@ -4,8 +4,10 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.Replica;
 
-/// <summary>A replicated store of one member that keeps nothing on disk: every proposal is applied at once, and
-/// everything is forgotten at exit. For tests and tools that need no durable store.</summary>
+/// <summary>
+/// An in-memory, single-member store that applies each proposal immediately. For tests and tools that need no
+/// durability.
+/// </summary>
 public sealed class LocalStore : IReplicatedStore
 {
     private static readonly MemberId Self = new(1);
@@ -15,13 +17,13 @@ public sealed class LocalStore : IReplicatedStore
     private readonly Published<StoreView> _view;
     private readonly Published<Leadership> _leadership = new(new Leadership(Self, Self, Term: 1, IsReady: true));
 
-    /// <summary>An empty store.</summary>
+    /// <summary>Creates an empty store.</summary>
     public LocalStore()
         : this(new StoreState())
     {
     }
 
-    /// <param name="state">The state it begins with; owned by the store from now on.</param>
+    /// <param name="state">The initial state. The store takes ownership of it.</param>
     public LocalStore(StoreState state)
     {
         _state = state;
@@ -52,7 +54,7 @@ public sealed class LocalStore : IReplicatedStore
         }
     }
 
-    /// <summary>Always the whole time: leases do not end by themselves here.</summary>
+    /// <summary>Returns the stored TTL without counting down, because leases do not expire in this store.</summary>
     public TimeSpan? LeaseRemaining(LeaseId lease) =>
         Latest.GetLease(lease) is { } found ? TimeSpan.FromSeconds(found.RemainingSeconds) : null;
 

@@ -1,7 +1,9 @@
 namespace ControlPlane.Replica;
 
-/// <summary>A member of the group as its users name it; the same number as the Raft core's <c>ReplicaId</c>, so that
-/// users of the store need not know the Raft core. Never 0, never used twice in the life of a cluster.</summary>
+/// <summary>
+/// The public ID of a cluster member. Has the same value as the Raft core's <c>ReplicaId</c>, so that users of the
+/// store need no reference to the core. Never 0, and never reused within a cluster.
+/// </summary>
 public readonly record struct MemberId(ulong Value)
 {
     public override string ToString() => Value.ToString("x");

@@ -5,18 +5,23 @@ namespace ControlPlane.Replica;
 /// <summary>The outcome of a proposal.</summary>
 public abstract record ProposalOutcome
 {
-    /// <summary>Durable on a majority and applied; <paramref name="Result"/> is the store's answer.</summary>
+    /// <summary>The proposal is committed and applied, and produced <paramref name="Result"/>.</summary>
     public sealed record Committed(Result Result) : ProposalOutcome;
 
-    /// <summary>Never entered the log: there is no leader, or it changed while the proposal was on its way. Safe to
-    /// retry.</summary>
+    /// <summary>
+    /// The proposal was not appended, because there is no leader or the leader changed. Safe to retry.
+    /// </summary>
     public sealed record NotLeader(MemberId? Leader) : ProposalOutcome;
 
-    /// <summary>Refused before it entered the log (too large, too much in flight). <paramref name="Reason"/> says what
-    /// to do.</summary>
+    /// <summary>
+    /// The proposal was rejected before it was appended (too large, or too much in flight). <paramref name="Reason"/>
+    /// states the remedy.
+    /// </summary>
     public sealed record Rejected(string Reason) : ProposalOutcome;
 
-    /// <summary>It may or may not be committed: leadership was lost, or time ran out, after it entered the log. Read
-    /// before retrying.</summary>
+    /// <summary>
+    /// The proposal may or may not be committed, because leadership was lost or it timed out after being appended. Read
+    /// before retrying.
+    /// </summary>
     public sealed record Unknown(string Reason) : ProposalOutcome;
 }

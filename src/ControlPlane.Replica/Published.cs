@@ -1,8 +1,9 @@
 namespace ControlPlane.Replica;
 
-/// <summary>A value that one writer publishes and any number of threads read or wait for.</summary>
-/// <remarks>Readers do one volatile read. A waiter that comes late sees the newest value only: values are states, not
-/// events.</remarks>
+/// <summary>A value that one writer publishes and any number of threads can read or await.</summary>
+/// <remarks>
+/// A read is one volatile read. A slow waiter sees only the latest value, so use it for state, not for events.
+/// </remarks>
 public sealed class Published<T>(T initial)
     where T : class
 {
@@ -10,7 +11,7 @@ public sealed class Published<T>(T initial)
 
     public T Value => _edition.Value;
 
-    /// <summary>Called by the one writer.</summary>
+    /// <summary>Publishes a new value. Only the single writer may call this.</summary>
     public void Publish(T value)
     {
         var replaced = _edition;
@@ -18,8 +19,10 @@ public sealed class Published<T>(T initial)
         replaced.Replaced.TrySetResult();
     }
 
-    /// <summary>Completes with the first value seen that <paramref name="isWanted"/>; at once when the present one
-    /// is.</summary>
+    /// <summary>
+    /// Completes with the first observed value that satisfies <paramref name="isWanted"/>, immediately if the current
+    /// one does.
+    /// </summary>
     public async ValueTask<T> WaitAsync(Func<T, bool> isWanted, CancellationToken cancellationToken)
     {
         while (true)

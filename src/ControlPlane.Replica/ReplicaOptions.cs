@@ -7,118 +7,153 @@ namespace ControlPlane.Replica;
 /// <summary>The settings of one member.</summary>
 public sealed record ReplicaOptions
 {
-    /// <summary>This member's name; one of <see cref="InitialCluster"/>.</summary>
+    /// <summary>This member's name. Must be listed in <see cref="InitialCluster"/>.</summary>
     public required string Name { get; init; }
 
-    /// <summary>The folder of its log and snapshots; made when it does not exist, refused when it belongs to another
-    /// member or cluster.</summary>
+    /// <summary>
+    /// The directory for the WAL and snapshots. Created if missing, and rejected if it belongs to another member or
+    /// cluster.
+    /// </summary>
     public required string DataDirectory { get; init; }
 
-    /// <summary>The first voters of the cluster, this member included; the same list, in any order, at every member.
-    /// Needed at the first start only; empty for a member that joins.</summary>
+    /// <summary>
+    /// The initial voters, including this member. All members need the same list, in any order. Required only on the
+    /// first start, and empty for a joining member.
+    /// </summary>
     public IReadOnlyList<PeerAddress> InitialCluster { get; init; } = [];
 
-    /// <summary>Whether this start makes the cluster of <see cref="InitialCluster"/> at once when the data directory is
-    /// empty. One of its members is enough: the others ask it who they are. False: a member without data waits until
-    /// another one identifies it, or until all others are reachable and empty too. So members that lost their disks do
-    /// not start an empty cluster while the one with the data is down. A cluster of one is always made.</summary>
+    /// <summary>
+    /// True to bootstrap the cluster of <see cref="InitialCluster"/> immediately if the data directory is empty.
+    /// Setting it on one member suffices, because the others get their identity from that one. If false, a member
+    /// without data waits until a peer identifies it, or until all peers are reachable and empty too. This keeps
+    /// members that lost their disks from starting an empty cluster while the one with the data is down. A
+    /// single-member cluster is always bootstrapped.
+    /// </summary>
     public bool IsNewCluster { get; init; }
 
-    /// <summary>Whether a member without data keeps waiting even when all others are empty too.</summary>
+    /// <summary>True if a member without data keeps waiting even when all peers are empty too.</summary>
     public bool RequiresExistingCluster { get; init; }
 
-    /// <summary>Members of the cluster that this one was added to. It asks them for its identity at its first start.
-    /// Not used when there is data.</summary>
+    /// <summary>
+    /// Members of the cluster to which this one was added. It gets its identity from them on the first start. Ignored
+    /// if there is data.
+    /// </summary>
     public IReadOnlyList<PeerAddress> Join { get; init; } = [];
 
-    /// <summary>Time after which a member that joins gives up, when no member answers or knows that it was
-    /// added.</summary>
+    /// <summary>
+    /// The time after which a joining member gives up, if no peer responds or knows that it was added.
+    /// </summary>
     public TimeSpan JoinTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary><c>host:port</c> to listen on for the other members. Null: the address of this member in
-    /// <see cref="InitialCluster"/>. A cluster of one without it does not listen, and so cannot grow.</summary>
+    /// <summary>
+    /// The <c>host:port</c> to listen on for peers. Defaults to this member's address in <see cref="InitialCluster"/>.
+    /// Without it, a single-member cluster does not listen and cannot grow.
+    /// </summary>
     public string? PeerListen { get; init; }
 
-    /// <summary><c>host:port</c> that the other members dial, where that is not <see cref="PeerListen"/>: behind an
-    /// address translation, or when it listens on every address of the machine. A member that joins is known by
-    /// it.</summary>
+    /// <summary>
+    /// The <c>host:port</c> that peers dial, if it differs from <see cref="PeerListen"/> because of NAT or a wildcard
+    /// address. It also identifies a joining member.
+    /// </summary>
     public string? PeerAdvertise { get; init; }
 
-    /// <summary>Mutual TLS between members; null is plain TCP, for tests and loopback.</summary>
+    /// <summary>Mutual TLS between members. Null for plain TCP, in tests and on loopback.</summary>
     public PeerTls? Tls { get; init; }
 
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
-    /// <summary>The unit of all other times. 50 ms: a heartbeat a tick costs each follower twenty small messages a
-    /// second. Too small: messages and wake-ups for nothing. Too large: every timeout grows with it.</summary>
+    /// <summary>
+    /// The Raft tick, which is the unit of all other timeouts. At 50 ms, each follower gets 20 small heartbeats per
+    /// second. Lower values cause needless messages and wakeups. Higher values lengthen every timeout.
+    /// </summary>
     public TimeSpan Tick { get; init; } = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>A follower that hears no leader campaigns after this many ticks to twice as many: 0.5 to 1 s with ticks
-    /// of 50 ms. Too small: pauses of the process or the network end a healthy leadership. Too large: writes wait that
-    /// long after a leader died.</summary>
+    /// <summary>
+    /// The election timeout is between this many ticks and twice as many: 0.5 to 1 s with 50 ms ticks. If too low,
+    /// process or network pauses depose a healthy leader. If too high, writes stall that long after a leader fails.
+    /// </summary>
     public int ElectionTicks { get; init; } = 10;
 
-    /// <summary>Time that a proposal or a read may wait for a majority before it is answered "unknown" or
-    /// "unavailable". Longer than an election, or each change of leader fails requests.</summary>
+    /// <summary>
+    /// The time that a proposal or read may wait for a quorum before it fails as unknown or unavailable. Must exceed an
+    /// election, or every leader change fails requests.
+    /// </summary>
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>A snapshot is taken after this many applied entries, or when <see cref="SnapshotBytes"/> is reached.
-    /// Too small: the disk writes snapshots all the time. Too large: a start repeats a long log.</summary>
+    /// <summary>
+    /// The number of applied entries that triggers a snapshot, unless <see cref="SnapshotBytes"/> is reached first. If
+    /// too low, snapshots are written constantly. If too high, startup replays a long log.
+    /// </summary>
     public long SnapshotEntries { get; init; } = 100_000;
 
-    /// <summary>A snapshot is taken after this many applied bytes, or half as many as the last snapshot had, when that
-    /// is more. Entries since the last snapshot lie in memory and are repeated at a start.</summary>
+    /// <summary>
+    /// The applied bytes that trigger a snapshot, or half the size of the last snapshot if that is more. Entries since
+    /// the last snapshot stay in memory and are replayed at startup.
+    /// </summary>
     public long SnapshotBytes { get; init; } = 16 << 20;
 
-    /// <summary>Entries kept before a snapshot, so that a follower that was away for a moment needs no snapshot. More
-    /// than <see cref="SnapshotEntries"/> are of no use.</summary>
+    /// <summary>
+    /// The number of entries retained before a snapshot, so that a briefly disconnected follower needs no snapshot.
+    /// Values above <see cref="SnapshotEntries"/> have no benefit.
+    /// </summary>
     public int KeptEntries { get; init; } = 5_000;
 
-    /// <summary>Size of the entries kept before a snapshot, which lie in memory. Too small: followers need a snapshot
-    /// after each short pause.</summary>
+    /// <summary>
+    /// The size limit for the entries retained in memory before a snapshot. If too low, followers need a snapshot after
+    /// every short pause.
+    /// </summary>
     public long KeptBytes { get; init; } = 8 << 20;
 
-    /// <summary>Size that keys and values of the newest revision may have together, in bytes. Part of the state: set
-    /// when this member leads, the same for all, so that members with different settings change it with the leader.
-    /// Null leaves what is in force, at first 2 GiB. All of it lies in memory and in each snapshot.</summary>
+    /// <summary>
+    /// The maximum size of the keys and values at the latest revision, in bytes. The quota is replicated state that
+    /// this member sets when it becomes leader, so differing settings change it with the leader. Null keeps the current
+    /// quota, initially 2 GiB. All of this data is held in memory and in every snapshot.
+    /// </summary>
     public long? QuotaBytes { get; init; }
 
-    /// <summary>Time that old revisions stay readable (and up to a tenth longer). Too short: clients whose watch was
-    /// cut must list again. Null: until history outgrows <see cref="HistoryBytes"/> or a client asks to
-    /// compact.</summary>
+    /// <summary>
+    /// The time for which old revisions stay readable, plus up to 10%. If too short, clients must relist after a watch
+    /// is interrupted. If null, history is kept until it exceeds <see cref="HistoryBytes"/> or a client compacts it.
+    /// </summary>
     public TimeSpan? HistoryDuration { get; init; } = TimeSpan.FromMinutes(10);
 
-    /// <summary>Size of the old revisions in this member's memory, by estimate. Beyond it the oldest go before their
-    /// time.</summary>
+    /// <summary>
+    /// The limit on the estimated memory for old revisions on this member. Above it, the oldest are discarded early.
+    /// </summary>
     public long HistoryBytes { get; init; } = StoreState.HistoryBytesMaxUsual;
 
-    /// <summary>Time between two comparisons of the members' states. Each costs three small messages a member; a
-    /// diverged member answers for as long.</summary>
+    /// <summary>
+    /// The interval between state hash checks. Each costs three small messages per member. A diverged member can serve
+    /// requests for this long.
+    /// </summary>
     public TimeSpan CompareInterval { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Time after which the leader writes down what long leases have left. A restart or another leader can
-    /// give a lease that much again; each note is an entry of the log.</summary>
+    /// <summary>
+    /// The interval at which the leader checkpoints the remaining TTL of long leases. A restart or leader change can
+    /// extend a lease by this much. Each checkpoint is a log entry.
+    /// </summary>
     public TimeSpan LeaseCheckpointInterval { get; init; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>The <see cref="VersionLevel"/> that this member says it understands; for tests.</summary>
+    /// <summary>The <see cref="VersionLevel"/> that this member reports. For tests.</summary>
     internal int Level { get; init; } = VersionLevel.Current;
 
-    /// <summary>Gets a line for the operator now and then: a peer that cannot be reached, a disk that is
-    /// full.</summary>
+    /// <summary>Receives occasional messages for the operator, such as an unreachable peer or a full disk.</summary>
     public ILogger Logger { get; init; } = NullLogger.Instance;
 
-    /// <summary>Called when the member can not go on: a sync failed, or a bug was found. The default ends the process
-    /// at once, because its answers from then on might not be true after a restart.</summary>
+    /// <summary>
+    /// Called on an unrecoverable error: a failed fsync or a bug. The default terminates the process immediately,
+    /// because later acknowledgments might not survive a restart.
+    /// </summary>
     public Action<Exception> Fatal { get; init; } = static exception =>
         Environment.FailFast(exception.Message, exception);
 }
 
-/// <param name="Name">The member's name.</param>
-/// <param name="Address"><c>host:port</c> for the other members.</param>
+/// <param name="Name">The member name.</param>
+/// <param name="Address">The <c>host:port</c> for peer traffic.</param>
 public sealed record PeerAddress(string Name, string Address)
 {
-    /// <summary>Reads <c>s1=10.0.0.1:2380,s2=10.0.0.2:2380</c>.</summary>
-    /// <exception cref="FormatException">Says which part is wrong.</exception>
+    /// <summary>Parses a list such as <c>s1=10.0.0.1:2380,s2=10.0.0.2:2380</c>.</summary>
+    /// <exception cref="FormatException">The list is invalid. The message identifies the element.</exception>
     public static IReadOnlyList<PeerAddress> ParseList(string text)
     {
         var members = new List<PeerAddress>();
@@ -130,7 +165,7 @@ public sealed record PeerAddress(string Name, string Address)
             SplitAddress(member.Address);
             if (members.Any(other => other.Name == member.Name))
             {
-                throw new FormatException($"the name '{member.Name}' comes twice");
+                throw new FormatException($"the name '{member.Name}' is listed twice");
             }
 
             members.Add(member);
@@ -138,26 +173,27 @@ public sealed record PeerAddress(string Name, string Address)
 
         return members.Count > 0
             ? members
-            : throw new FormatException("no member is named; give name=host:port, separated by commas");
+            : throw new FormatException("the member list is empty; specify name=host:port, separated by commas");
     }
 
-    /// <exception cref="FormatException">Says what is wrong.</exception>
+    /// <exception cref="FormatException">The name is invalid.</exception>
     internal static void CheckName(string name)
     {
         if (name.Length is 0 or > 253
             || name.Any(letter => !char.IsAsciiLetterOrDigit(letter) && letter is not ('-' or '.' or '_')))
         {
-            throw new FormatException($"'{name}' is not a member's name: up to 253 letters, digits, '-', '.' and '_'");
+            throw new FormatException(
+                $"'{name}' is not a valid member name: use up to 253 letters, digits, '-', '.' and '_'");
         }
     }
 
-    /// <exception cref="FormatException">Others cannot reach this.</exception>
+    /// <exception cref="FormatException">The address is invalid, is a wildcard, or has port 0.</exception>
     internal static void CheckReachable(string address)
     {
         SplitAddress(address);
         if (!IsReachable(address))
         {
-            throw new FormatException($"'{address}' is not where others can reach a member; give its host and port");
+            throw new FormatException($"'{address}' is not an address that peers can dial; specify a host and port");
         }
     }
 

@@ -2,16 +2,18 @@ using System.Threading.Tasks.Sources;
 
 namespace ControlPlane.Replica;
 
-/// <summary>Wakes one waiter, without allocation: many sets before a wait count as one. Any thread sets; one task
-/// waits.</summary>
+/// <summary>
+/// An allocation-free, asynchronous auto-reset event. Several sets before a wait count as one. Any thread may set it,
+/// but only one task may wait.
+/// </summary>
 public sealed class Signal : IValueTaskSource
 {
     private const int Idle = 0;
     private const int IsSet = 1;
     private const int Waiting = 2;
 
-    // A struct with state: must not be readonly. Continuations run on the pool, so that the setter (the one reader of
-    // the store) never runs a watcher's code.
+    // A mutable struct, so it must not be readonly. Continuations run on the thread pool, so that the setter (the
+    // store's single reader) never runs a watcher's code.
     private ManualResetValueTaskSourceCore<bool> _core = new() { RunContinuationsAsynchronously = true };
     private int _state;
 
@@ -28,7 +30,7 @@ public sealed class Signal : IValueTaskSource
         }
     }
 
-    /// <summary>Completes when set; at once if it was set since the last wait.</summary>
+    /// <summary>Completes when the signal is set, immediately if it was set since the last wait.</summary>
     public ValueTask WaitAsync()
     {
         _core.Reset();
@@ -37,7 +39,7 @@ public sealed class Signal : IValueTaskSource
         return ValueTask.CompletedTask;
     }
 
-    /// <summary>The same, until cancelled.</summary>
+    /// <summary>Completes when the signal is set, or throws when canceled.</summary>
     public async ValueTask WaitAsync(CancellationToken cancellationToken)
     {
         using var waking = cancellationToken.UnsafeRegister(static signal => ((Signal)signal!).Set(), this);

@@ -1,5 +1,7 @@
 namespace ControlPlane.Replica;
 
-/// <summary>This member's state is not the majority's: its memory or disk is damaged, or its program applies entries
-/// differently. It must not answer any more.</summary>
+/// <summary>
+/// Thrown when this member's state differs from the majority's, because its memory or disk is corrupt or its binary
+/// applies entries differently. The member must stop serving.
+/// </summary>
 public sealed class StateDivergedException(string message) : Exception(message);

@@ -1,5 +1,7 @@
 namespace ControlPlane.Replica;
 
-/// <summary>The group can not answer now: no leader, no quorum, or the member is stopping. Retrying later is
-/// right.</summary>
+/// <summary>
+/// Thrown when the store is temporarily unavailable: there is no leader or quorum, or the member is stopping. Retry
+/// later.
+/// </summary>
 public sealed class StoreUnavailableException(string message, Exception? inner = null) : Exception(message, inner);

@@ -2,13 +2,14 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace ControlPlane.Replica;
 
-/// <summary>Makes the policy by which a handshake checks the certificate of the other side.</summary>
-/// <remarks>A handshake without a policy trusts the machine's roots. It also downloads a missing issuer from the
-/// address that the certificate names, and blocks a thread meanwhile: any stranger could stop a server that way.
+/// <summary>Creates the chain policies with which TLS handshakes validate the remote certificate.</summary>
+/// <remarks>
+/// Without a policy, a handshake trusts the system roots. It also blocks a thread to download a missing issuer from the
+/// certificate's AIA URL, which lets any client stall a server.
 /// </remarks>
 public static class Trust
 {
-    /// <summary>Trusts these authorities and no others, and asks no network.</summary>
+    /// <summary>Trusts only these CAs, and makes no network requests.</summary>
     public static X509ChainPolicy Only(X509Certificate2Collection authorities)
     {
         var policy = MachineRoots();
@@ -17,7 +18,7 @@ public static class Trust
         return policy;
     }
 
-    /// <summary>Trusts the authorities that this machine trusts, and asks no network.</summary>
+    /// <summary>Trusts the system's root CAs, and makes no network requests.</summary>
     public static X509ChainPolicy MachineRoots() =>
         new() { RevocationMode = X509RevocationMode.NoCheck, DisableCertificateDownloads = true };
 }

@@ -1,5 +1,7 @@
 namespace ControlPlane.Replica;
 
-/// <summary>A member cannot start on the data directory: it is another member's, another process works in it, it is
-/// full or damaged. Nothing in it was changed; the message says which it is and what an operator can do.</summary>
+/// <summary>
+/// Thrown when a member cannot start on its data directory, because it belongs to another member, is locked by another
+/// process, or is full or corrupt. Nothing was changed. The message states the cause and the remedy.
+/// </summary>
 public sealed class UnusableDataDirectoryException(string message, Exception? inner = null) : Exception(message, inner);

@@ -5,12 +5,12 @@ using MessagePack;
 
 namespace ControlPlane.Replica.Codecs;
 
-/// <summary>Store commands as MessagePack; layout in docs/formats/commands.md.</summary>
+/// <summary>Encodes store commands as MessagePack. See docs/formats/commands.md.</summary>
 internal static class CommandCodec
 {
     public static byte[] Encode(Command command) => Pack.Write(command, Write);
 
-    /// <exception cref="InvalidDataException">Not a command.</exception>
+    /// <exception cref="InvalidDataException">The data is not a valid command.</exception>
     public static Command Decode(ReadOnlyMemory<byte> data) => Pack.Read(data, Read);
 
     public static void Write(ref MessagePackWriter writer, Command command)
@@ -271,7 +271,7 @@ internal static class CommandCodec
                 else writer.WriteNil();
                 break;
             case Operation.Nested nested:
-                // Refused here rather than by every member that reads the entry back.
+                // Reject it here. Otherwise every member would fail to decode the entry.
                 if (nested.Transaction.Depth >= Transaction.DepthMax)
                 {
                     throw new ArgumentException(
@@ -317,7 +317,7 @@ internal static class CommandCodec
                 };
             case 5:
                 Pack.ExpectFields(tag, count, 3);
-                // Bounded, because damage must not become a stack overflow, which nothing catches.
+                // Limit the depth, so that corrupt input cannot cause a stack overflow, which cannot be caught.
                 if (++reader.Depth >= Transaction.DepthMax)
                 {
                     throw new InvalidDataException($"transactions are nested more than {Transaction.DepthMax} deep");
@@ -331,8 +331,10 @@ internal static class CommandCodec
         }
     }
 
-    /// <summary>A record outlives its entry: in a large entry its key and value would keep all of it in memory, so that
-    /// they get an array of their own there.</summary>
+    /// <summary>
+    /// Copies a key and value out of a large entry. A record outlives its entry and would otherwise keep all of it in
+    /// memory.
+    /// </summary>
     private static (ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) Own(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, long inputSizeBytes)
     {

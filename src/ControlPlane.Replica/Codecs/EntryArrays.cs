@@ -1,17 +1,19 @@
 namespace ControlPlane.Replica.Codecs;
 
-/// <summary>Makes the arrays that hold entries of the log, apart from the records of the store (ADR 58).</summary>
-/// <remarks>Entries stay in memory until the next snapshot and then die together. Among the records, the garbage
-/// collector would copy each twice, and they would leave holes there that it cannot fill.</remarks>
+/// <summary>Allocates the arrays for log entries in a different GC heap than the store's records (ADR 58).</summary>
+/// <remarks>
+/// Entries live until the next snapshot and are then released together. In the regular heap the GC would copy each
+/// twice, and they would leave gaps among the records that it cannot fill.
+/// </remarks>
 internal static class EntryArrays
 {
-    // The heap of pinned objects takes a lock for each array. A single small write does not pay for that.
+    // The pinned object heap takes a lock per allocation, which is not worthwhile for one small write.
     private const int PinnedSizeMin = 4 << 10;
 
-    // The runtime has a heap of its own for these, and can compact it.
+    // Arrays of this size go to the large object heap, which can be compacted.
     private const int LargeObjectSize = 85_000;
 
-    /// <summary>An array with any content, for the caller to fill.</summary>
+    /// <summary>Allocates an uninitialized array.</summary>
     public static byte[] New(int sizeBytes) =>
         GC.AllocateUninitializedArray<byte>(sizeBytes, pinned: sizeBytes is >= PinnedSizeMin and < LargeObjectSize);
 }

@@ -5,16 +5,17 @@ using MessagePack;
 
 namespace ControlPlane.Replica.Codecs;
 
-/// <summary>Log entries, configurations and snapshot marks, as they travel between members and lie in the
-/// log.</summary>
+/// <summary>Encodes log entries, configurations and snapshot metadata for the peer protocol and the WAL.</summary>
 internal static class EntryCodec
 {
-    /// <summary>The bytes that the log on disk keeps beside term, index and kind: the command's as they are, or the
-    /// configuration's.</summary>
+    /// <summary>
+    /// Returns the payload that the WAL stores with the term, index and kind: the command bytes, or the encoded
+    /// configuration.
+    /// </summary>
     public static ReadOnlyMemory<byte> EncodePayload(Entry entry) =>
         entry.Kind == EntryKind.Configuration ? Pack.Write(entry.Configuration!, Write) : entry.Data;
 
-    /// <exception cref="InvalidDataException">Not a payload.</exception>
+    /// <exception cref="InvalidDataException">The payload is invalid.</exception>
     public static Entry DecodePayload(
         Term term, LogIndex index, byte kind, ReadOnlyMemory<byte> payload) => (EntryKind)kind switch
         {
@@ -27,7 +28,7 @@ internal static class EntryCodec
 
     public static byte[] Encode(Configuration configuration) => Pack.Write(configuration, Write);
 
-    /// <exception cref="InvalidDataException">Not a configuration.</exception>
+    /// <exception cref="InvalidDataException">The data is not a valid configuration.</exception>
     public static Configuration DecodeConfiguration(ReadOnlyMemory<byte> data) => Pack.Read(data, ReadConfiguration);
 
     public static void Write(ref MessagePackWriter writer, Entry entry)
@@ -59,7 +60,7 @@ internal static class EntryCodec
         switch (kind)
         {
             case EntryKind.NoOp:
-                if (!reader.TryReadNil()) throw new InvalidDataException("a no-op carries nothing");
+                if (!reader.TryReadNil()) throw new InvalidDataException("a no-op entry must have no payload");
                 return new Entry(term, index, kind, default);
             case EntryKind.Command:
                 return new Entry(term, index, kind, Pack.ReadBytes(ref reader));
@@ -87,7 +88,7 @@ internal static class EntryCodec
 
     public static void Write(ref MessagePackWriter writer, Configuration configuration)
     {
-        // The short form is what groups without a floor, a removal or a known disk have always written.
+        // Use the original three-field form if there is no version floor and no removed member.
         var isShort = configuration.Removed.IsEmpty && configuration.VersionFloor == 0;
         writer.WriteArrayHeader(isShort ? 3 : 5);
         Pack.WriteList(ref writer, configuration.Voters, WriteMember);

@@ -3,15 +3,19 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Replica.Codecs;
 
-/// <summary>Length (4 bytes, little-endian), CRC-32C of the payload (4 bytes, little-endian), payload.</summary>
-/// <remarks>Around every message between members and every part of a snapshot. Example, payload <c>61 62 63</c>: <c>03
-/// 00 00 00 B7 3F 4B 36 61 62 63</c>.</remarks>
+/// <summary>
+/// A frame: the length (4 bytes, little-endian), the CRC-32C of the payload (4 bytes, little-endian) and the payload.
+/// </summary>
+/// <remarks>
+/// Wraps every peer message and every snapshot chunk. For example, the payload <c>61 62 63</c> is framed as <c>03 00 00
+/// 00 B7 3F 4B 36 61 62 63</c>.
+/// </remarks>
 internal static class Frame
 {
     public const int HeaderSizeBytes = 8;
 
-    // 64 MiB: far above the largest append (1 MiB of entries, or one entry of some MiB), and low enough that a damaged
-    // length asks for nothing absurd.
+    // 64 MiB: far above the largest append (1 MiB of entries, or one entry of a few MiB), but low enough to bound the
+    // allocation for a corrupt length.
     public const int PayloadSizeBytesMax = 64 << 20;
 
     public static void WriteHeader(Span<byte> header, ReadOnlySpan<byte> payload)
@@ -21,20 +25,23 @@ internal static class Frame
         BinaryPrimitives.WriteUInt32LittleEndian(header[4..], Checksum.Of(payload));
     }
 
-    /// <exception cref="InvalidDataException">The length is absurd.</exception>
+    /// <exception cref="InvalidDataException">The length is out of range.</exception>
     public static int PayloadSizeOf(ReadOnlySpan<byte> header)
     {
         var sizeBytes = BinaryPrimitives.ReadInt32LittleEndian(header);
-        if (sizeBytes is < 0 or > PayloadSizeBytesMax) throw new InvalidDataException($"a frame of {sizeBytes} bytes");
+        if (sizeBytes is < 0 or > PayloadSizeBytesMax)
+        {
+            throw new InvalidDataException($"invalid frame length {sizeBytes}");
+        }
         return sizeBytes;
     }
 
-    /// <exception cref="InvalidDataException">The payload is damaged.</exception>
+    /// <exception cref="InvalidDataException">The payload is corrupt.</exception>
     public static void Check(ReadOnlySpan<byte> header, ReadOnlySpan<byte> payload)
     {
         if (BinaryPrimitives.ReadUInt32LittleEndian(header[4..]) != Checksum.Of(payload))
         {
-            throw new InvalidDataException("a frame's checksum does not fit its bytes");
+            throw new InvalidDataException("a frame does not match its checksum");
         }
     }
 
@@ -47,8 +54,10 @@ internal static class Frame
         await stream.WriteAsync(payload, cancellationToken);
     }
 
-    /// <summary>The next payload, or null when the stream ends between frames. The caller owns the array.</summary>
-    /// <exception cref="InvalidDataException">Cut or damaged.</exception>
+    /// <summary>
+    /// Reads the next payload, or returns null if the stream ends at a frame boundary. The caller owns the array.
+    /// </summary>
+    /// <exception cref="InvalidDataException">The frame is truncated or corrupt.</exception>
     public static async ValueTask<byte[]?> ReadAsync(Stream stream, CancellationToken cancellationToken)
     {
         var header = new byte[HeaderSizeBytes];

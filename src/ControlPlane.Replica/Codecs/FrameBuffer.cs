@@ -2,11 +2,10 @@ using System.Buffers;
 
 namespace ControlPlane.Replica.Codecs;
 
-/// <summary>Bytes that grow while they are written and stay to be used again: frames on their way to a peer, a value
-/// being encoded. One writer.</summary>
+/// <summary>A growable, reusable buffer for outgoing frames or a value being encoded. Not thread-safe.</summary>
 internal sealed class FrameBuffer(int capacity) : IBufferWriter<byte>
 {
-    // The largest buffer that is kept for the next use; a rare large frame should not keep its buffer for ever.
+    // The largest buffer that is retained for reuse, so that an occasional large frame does not hold its memory.
     private const int KeptSizeBytesMax = 4 << 20;
 
     private byte[] _bytes = new byte[capacity];
@@ -21,8 +20,8 @@ internal sealed class FrameBuffer(int capacity) : IBufferWriter<byte>
         if (_bytes.Length > KeptSizeBytesMax) _bytes = new byte[capacity];
     }
 
-    /// <summary>Room for a frame's header; <see cref="EndFrame"/> fills it in.</summary>
-    /// <returns>Where the frame begins.</returns>
+    /// <summary>Reserves space for a frame header, which <see cref="EndFrame"/> fills in.</summary>
+    /// <returns>The offset of the frame.</returns>
     public int BeginFrame()
     {
         var start = Count;

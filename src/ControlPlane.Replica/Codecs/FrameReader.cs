@@ -1,14 +1,16 @@
 namespace ControlPlane.Replica.Codecs;
 
-/// <summary>Takes frames off a stream, many with one read. One reader.</summary>
+/// <summary>A buffered reader of frames. Not thread-safe.</summary>
 internal sealed class FrameReader(Stream stream)
 {
     private readonly byte[] _buffer = new byte[64 << 10];
     private int _start;
     private int _end;
 
-    /// <summary>The next payload, or null when the stream ends between frames. The caller owns the array.</summary>
-    /// <exception cref="InvalidDataException">Cut or damaged.</exception>
+    /// <summary>
+    /// Reads the next payload, or returns null if the stream ends at a frame boundary. The caller owns the array.
+    /// </summary>
+    /// <exception cref="InvalidDataException">The frame is truncated or corrupt.</exception>
     public async ValueTask<byte[]?> ReadAsync(CancellationToken cancellationToken)
     {
         while (_end - _start < Frame.HeaderSizeBytes)
@@ -20,13 +22,13 @@ internal sealed class FrameReader(Stream stream)
             _end += read;
         }
 
-        // Entries point into the frame that brought them.
+        // Decoded entries are slices of this array.
         var payload = EntryArrays.New(Frame.PayloadSizeOf(_buffer.AsSpan(_start)));
         var header = _buffer.AsMemory(_start, Frame.HeaderSizeBytes);
         var here = Math.Min(payload.Length, _end - _start - Frame.HeaderSizeBytes);
         _buffer.AsSpan(_start + Frame.HeaderSizeBytes, here).CopyTo(payload);
         _start += Frame.HeaderSizeBytes + here;
-        // The rest of a large frame goes where it belongs, not through the buffer.
+        // Read the rest of a large frame directly into the payload, bypassing the buffer.
         if (here < payload.Length
             && await stream.ReadAtLeastAsync(
                 payload.AsMemory(here), payload.Length - here, throwOnEndOfStream: false,

@@ -4,8 +4,7 @@ using MessagePack;
 
 namespace ControlPlane.Replica.Codecs;
 
-/// <summary>Changes of the group and their outcomes, within messages between members; layout in
-/// docs/formats/peers.md.</summary>
+/// <summary>Encodes membership requests and their outcomes within peer messages. See docs/formats/peers.md.</summary>
 internal static class MembershipCodec
 {
     public static void Write(ref MessagePackWriter writer, MembershipRequest request)
@@ -51,7 +50,7 @@ internal static class MembershipCodec
             3 => new MembershipRequest.Remove(new ReplicaId(reader.ReadUInt64())),
             4 => new MembershipRequest.UpdateAddress(new ReplicaId(reader.ReadUInt64()), Pack.ReadString(ref reader)),
             5 => new MembershipRequest.MoveLeader(reader.TryReadNil() ? null : new ReplicaId(reader.ReadUInt64())),
-            _ => throw Pack.Unknown("change of the group", tag),
+            _ => throw Pack.Unknown("membership request", tag),
         };
     }
 
@@ -103,7 +102,7 @@ internal static class MembershipCodec
                 Pack.ExpectFields(tag, count, 1);
                 return new MembershipOutcome.Unknown(Pack.ReadString(ref reader));
             default:
-                throw Pack.Unknown("outcome of a change", tag);
+                throw Pack.Unknown("membership outcome", tag);
         }
     }
 

@@ -5,9 +5,13 @@ using MessagePack;
 
 namespace ControlPlane.Replica.Codecs;
 
-/// <summary>Shared by the codecs: strict arrays, bytes that are not copied, and one kind of error.</summary>
-/// <remarks>MessagePack with arrays and integer tags. Strict on purpose: between members of one version an unknown tag,
-/// a missing field or a trailing byte is damage, and silence about damage would become a wrong state.</remarks>
+/// <summary>
+/// MessagePack helpers for the codecs: strict array checks, zero-copy byte reads and a single exception type.
+/// </summary>
+/// <remarks>
+/// Values are arrays with integer tags. Decoding is deliberately strict: between members of the same version, an
+/// unknown tag, a missing field or a trailing byte is corruption, and ignoring it would produce a wrong state.
+/// </remarks>
 internal static class Pack
 {
     private const int ScratchSizeBytes = 4 << 10;
@@ -19,8 +23,8 @@ internal static class Pack
 
     public delegate void Writing<in T>(ref MessagePackWriter writer, T value);
 
-    /// <summary>Reads one value that must fill <paramref name="data"/>.</summary>
-    /// <exception cref="InvalidDataException">Cut, damaged, or followed by more.</exception>
+    /// <summary>Reads one value that spans all of <paramref name="data"/>.</summary>
+    /// <exception cref="InvalidDataException">The data is truncated, corrupt or has trailing bytes.</exception>
     public static T Read<T>(ReadOnlyMemory<byte> data, Reading<T> reading)
     {
         try
@@ -33,13 +37,13 @@ internal static class Pack
         catch (Exception damage) when (damage is MessagePackSerializationException or EndOfStreamException
             or OverflowException or InvalidOperationException or ArgumentException)
         {
-            throw new InvalidDataException($"no such value: {damage.Message}", damage);
+            throw new InvalidDataException($"invalid MessagePack value: {damage.Message}", damage);
         }
     }
 
     public static byte[] Write<T>(T value, Writing<T> writing) => WriteToScratch(value, writing).ToArray();
 
-    /// <summary>The same for the payload of an entry.</summary>
+    /// <summary>Encodes a value into an array allocated for a log entry.</summary>
     public static byte[] WriteForEntry<T>(T value, Writing<T> writing)
     {
         var written = WriteToScratch(value, writing);
@@ -48,7 +52,7 @@ internal static class Pack
         return payload;
     }
 
-    // Each thread's own: a proposal of a megabyte would else leave a dozen grown and dropped arrays behind.
+    // Use a thread-local buffer. Encoding a 1 MB proposal would otherwise discard a dozen intermediate arrays.
     private static ReadOnlySpan<byte> WriteToScratch<T>(T value, Writing<T> writing)
     {
         var buffer = _scratch ??= new FrameBuffer(ScratchSizeBytes);
@@ -70,7 +74,9 @@ internal static class Pack
         if (found != count) throw new InvalidDataException($"{count} fields expected, {found} found");
     }
 
-    /// <summary>For values that grew: the older count or the newer one.</summary>
+    /// <summary>
+    /// Reads an array header for a value that has gained fields, and accepts the old or the new count.
+    /// </summary>
     public static int ExpectOneOf(ref MessagePackReader reader, int older, int newer)
     {
         var found = reader.ReadArrayHeader();
@@ -79,7 +85,7 @@ internal static class Pack
             : throw new InvalidDataException($"{older} or {newer} fields expected, {found} found");
     }
 
-    /// <summary>Reads the header of an array whose first element is its tag; the caller checks the count.</summary>
+    /// <summary>Reads an array header and the tag in its first element. The caller checks the field count.</summary>
     public static (int Tag, int FieldCount) ReadTag(ref MessagePackReader reader)
     {
         var count = reader.ReadArrayHeader();
@@ -94,7 +100,7 @@ internal static class Pack
 
     public static InvalidDataException Unknown(string what, int tag) => new($"unknown {what}: tag {tag}");
 
-    /// <summary>Bytes as a window on the input; they live as long as the input's array.</summary>
+    /// <summary>Reads bytes as a slice of the input, which keeps the input array alive.</summary>
     public static ReadOnlyMemory<byte> ReadBytes(ref MessagePackReader reader)
     {
         var bytes = reader.ReadBytes() ?? throw new InvalidDataException("bytes expected, nil found");
@@ -103,13 +109,13 @@ internal static class Pack
 
     public static ReadOnlyMemory<byte>? ReadBytesOrNil(ref MessagePackReader reader)
     {
-        // No conditional expression: in it, null would be taken for an empty memory, and "to the end" for "to nothing".
+        // Do not use a conditional expression: it would convert null to an empty memory, which has a different meaning.
         if (reader.TryReadNil()) return null;
         return ReadBytes(ref reader);
     }
 
     public static string ReadString(ref MessagePackReader reader) =>
-        reader.ReadString() ?? throw new InvalidDataException("text expected, nil found");
+        reader.ReadString() ?? throw new InvalidDataException("string expected, nil found");
 
     public static void WriteBytesOrNil(ref MessagePackWriter writer, ReadOnlyMemory<byte>? bytes)
     {
@@ -119,8 +125,7 @@ internal static class Pack
 
     public static ImmutableArray<T> ReadList<T>(ref MessagePackReader reader, Reading<T> reading)
     {
-        // The header is checked against the bytes that are there, so that a damaged count cannot ask for more memory
-        // than the input has bytes.
+        // The reader checks the count against the remaining input, so a corrupt count cannot cause a large allocation.
         var count = reader.ReadArrayHeader();
         if (count == 0) return [];
         var list = new T[count];

@@ -5,12 +5,12 @@ using MessagePack;
 
 namespace ControlPlane.Replica.Codecs;
 
-/// <summary>Messages between members: <c>[tag, from, to, …]</c>; layout in docs/formats/peers.md.</summary>
+/// <summary>Encodes peer messages as <c>[tag, from, to, …]</c>. See docs/formats/peers.md.</summary>
 internal static class PeerCodec
 {
     public static byte[] Encode(PeerMessage message) => Pack.Write(message, Write);
 
-    /// <summary>Adds the message as a frame.</summary>
+    /// <summary>Appends the message as a frame.</summary>
     public static void Encode(FrameBuffer target, PeerMessage message)
     {
         var start = target.BeginFrame();
@@ -18,7 +18,7 @@ internal static class PeerCodec
         target.EndFrame(start);
     }
 
-    /// <exception cref="InvalidDataException">Not a message.</exception>
+    /// <exception cref="InvalidDataException">The data is not a valid message.</exception>
     public static PeerMessage Decode(ReadOnlyMemory<byte> data) => Pack.Read(data, Read);
 
     private static void Write(ref MessagePackWriter writer, PeerMessage message)
@@ -158,7 +158,7 @@ internal static class PeerCodec
     private static PeerMessage Read(ref MessagePackReader reader)
     {
         var (tag, count) = Pack.ReadTag(ref reader);
-        if (count < 2) throw new InvalidDataException("a message has a sender and a receiver");
+        if (count < 2) throw new InvalidDataException("a message must have a sender and a receiver");
         var from = new ReplicaId(reader.ReadUInt64());
         var to = new ReplicaId(reader.ReadUInt64());
         if (tag <= 11) return new PeerMessage.Consensus(ReadConsensus(ref reader, tag, count, from, to));

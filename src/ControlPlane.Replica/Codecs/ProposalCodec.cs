@@ -4,23 +4,27 @@ using MessagePack;
 
 namespace ControlPlane.Replica.Codecs;
 
-/// <summary>The payload of a command entry: proposals of one member, each a command with the number of its request.
-/// <c>[origin, incarnation, oldest open, [sequence, command, sequence, command, …]]</c>; layout in
-/// docs/formats/commands.md.</summary>
-/// <remarks>Until ADR 0016 an entry carried one proposal, <c>[origin, incarnation, sequence, oldest open, command]</c>.
-/// Both are read; the counts tell them apart.</remarks>
+/// <summary>
+/// Encodes the payload of a command entry: a batch of one member's proposals, each with its sequence number. The layout
+/// is <c>[origin, incarnation, oldest open, [sequence, command, sequence, command, …]]</c>. See
+/// docs/formats/commands.md.
+/// </summary>
+/// <remarks>
+/// Also decodes the single-proposal form that predates ADR 0016, <c>[origin, incarnation, sequence, oldest open,
+/// command]</c>. The field count distinguishes the two.
+/// </remarks>
 internal static class ProposalCodec
 {
     private const int SingleFieldCount = 5;
     private const int BatchFieldCount = 4;
 
-    /// <param name="oldestOpen">At most the lowest sequence among <paramref name="proposals"/>.</param>
+    /// <param name="oldestOpen">Must not exceed the lowest sequence number in <paramref name="proposals"/>.</param>
     public static byte[] Encode(
         MemberId origin, ulong incarnation, ulong oldestOpen, IReadOnlyList<NumberedCommand> proposals) =>
         Pack.WriteForEntry((origin, incarnation, oldestOpen, proposals), Write);
 
-    /// <summary>The proposals in their order.</summary>
-    /// <exception cref="InvalidDataException">Not a payload.</exception>
+    /// <summary>Decodes the proposals, in order.</summary>
+    /// <exception cref="InvalidDataException">The payload is invalid.</exception>
     public static List<(RequestId Id, Command Command)> Decode(ReadOnlyMemory<byte> data) => Pack.Read(data, Read);
 
     private static void Write(
@@ -70,5 +74,5 @@ internal static class ProposalCodec
     }
 }
 
-/// <param name="Command">Encoded.</param>
+/// <param name="Command">The encoded command.</param>
 internal readonly record struct NumberedCommand(ulong Sequence, ReadOnlyMemory<byte> Command);

@@ -3,11 +3,13 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Replica.Disks;
 
-/// <summary>A small file that is replaced as a whole: u32 CRC-32C of the rest, little-endian, and the rest.</summary>
+/// <summary>
+/// A small checksummed file that is replaced atomically. The content follows its CRC-32C (u32, little-endian).
+/// </summary>
 internal static class CheckedFile
 {
-    /// <returns>Null when there is no such file.</returns>
-    /// <exception cref="DamagedException">The file is not what was written.</exception>
+    /// <returns>Null if the file does not exist.</returns>
+    /// <exception cref="DamagedException">The file is corrupt.</exception>
     public static byte[]? Read(IStorageDirectory directory, string name)
     {
         if (!directory.Exists(name)) return null;
@@ -16,14 +18,14 @@ internal static class CheckedFile
         if (file.Read(0, bytes) != bytes.Length || bytes.Length < sizeof(uint)
             || BinaryPrimitives.ReadUInt32LittleEndian(bytes) != Checksum.Of(bytes.AsSpan(sizeof(uint))))
         {
-            throw new DamagedException(Path.Combine(directory.Path, name), 0, "the file does not fit its checksum",
-                "Restore the file from a backup, or remove this member and add it anew, so that its peers fill it");
+            throw new DamagedException(Path.Combine(directory.Path, name), 0, "the file does not match its checksum",
+                "Restore the file from a backup, or remove this member and add it again to resync it from its peers");
         }
 
         return bytes[sizeof(uint)..];
     }
 
-    /// <summary>Durable when it returns.</summary>
+    /// <summary>Replaces the file. Durable on return.</summary>
     public static void Write(IStorageDirectory directory, string name, ReadOnlySpan<byte> content)
     {
         Span<byte> checksum = stackalloc byte[sizeof(uint)];

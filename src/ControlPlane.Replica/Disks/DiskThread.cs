@@ -4,13 +4,14 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Replica.Disks;
 
-/// <summary>The one thread that writes the log: takes everything that waits, writes it, and syncs once for all of
-/// it.</summary>
+/// <summary>
+/// The WAL writer thread. Drains its queue, writes everything and then calls fsync once (group commit).
+/// </summary>
 internal sealed class DiskThread : IDisposable
 {
     private static readonly TimeSpan FullDiskPause = TimeSpan.FromSeconds(1);
 
-    // Unbounded, because the core bounds what is not yet durable by bytes; the loop that fills it must never block.
+    // Unbounded, because the replica loop must never block. The Raft core limits the bytes that are not yet durable.
     private readonly Queue<Work> _work = [];
     private readonly CancellationTokenSource _stopping = new();
     private readonly MemberDisk _disk;
@@ -19,9 +20,11 @@ internal sealed class DiskThread : IDisposable
     private readonly Action<string?> _fullness;
     private readonly Thread _thread;
 
-    /// <param name="durable">Told the number of the newest durable write.</param>
-    /// <param name="fatal">Told once; the thread has ended.</param>
-    /// <param name="fullness">Told what is wrong when the disk is full, and null when there is room again.</param>
+    /// <param name="durable">Called with the number of the latest durable write.</param>
+    /// <param name="fatal">Called once if the thread fails and exits.</param>
+    /// <param name="fullness">
+    /// Called with the error when the disk is full, and with null when space is available again.
+    /// </param>
     public DiskThread(MemberDisk disk, Action<ulong> durable, Action<Exception> fatal, Action<string?> fullness)
     {
         (_disk, _durable, _fatal, _fullness) = (disk, durable, fatal, fullness);
@@ -33,7 +36,7 @@ internal sealed class DiskThread : IDisposable
 
     public void Compact(LogIndex newBase) => Add(new Work(null, newBase));
 
-    /// <summary>Ends the thread after what it is at; what waits is not written.</summary>
+    /// <summary>Stops the thread after its current write. Queued writes are discarded.</summary>
     public void Dispose()
     {
         _stopping.Cancel();
@@ -81,7 +84,7 @@ internal sealed class DiskThread : IDisposable
         lock (_work)
         {
             _work.Enqueue(work);
-            // One thread waits, and only for an empty queue.
+            // The single consumer waits only when the queue is empty.
             if (_work.Count == 1) Monitor.Pulse(_work);
         }
     }
@@ -115,8 +118,8 @@ internal sealed class DiskThread : IDisposable
             }
             catch (StorageFullException full)
             {
-                // Nothing is lost: what was written before counts, and this write is repeated when there is room.
-                // Callers are refused meanwhile.
+                // Nothing is lost: earlier writes are synced, and this one is retried until there is space. New
+                // proposals are rejected meanwhile.
                 if (isFirst) Sync(written);
                 _fullness(full.Message);
                 if (_stopping.Token.WaitHandle.WaitOne(FullDiskPause)) _stopping.Token.ThrowIfCancellationRequested();
@@ -132,7 +135,7 @@ internal sealed class DiskThread : IDisposable
         }
         catch (StorageFullException full)
         {
-            // The next snapshot tries again.
+            // Compaction is retried after the next snapshot.
             _fullness(full.Message);
             _fullness(null);
         }

@@ -3,16 +3,18 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Replica.Disks;
 
-/// <summary>Counts a member's starts. u64 count, u32 CRC-32C of it; little-endian.</summary>
+/// <summary>Counts a member's starts. The file holds a u64 count and its u32 CRC-32C, both little-endian.</summary>
 internal static class IncarnationFile
 {
     private const string FileName = "incarnation";
     private const string NewFileName = "incarnation.new";
 
-    /// <summary>Raises the count; durable when it returns.</summary>
-    /// <param name="ifMissing">The count to go on from when there is no file: 0 at a member's first start. Later, more
-    /// than it can ever have counted to: the group takes what a lower count asks for as repeated, and drops it.</param>
-    /// <exception cref="DamagedException">The file is not what was written.</exception>
+    /// <summary>Increments the count. Durable on return.</summary>
+    /// <param name="ifMissing">
+    /// The previous count if the file does not exist. Pass 0 on a member's first start. Otherwise pass more than any
+    /// earlier count, because the cluster drops requests from a lower incarnation as duplicates.
+    /// </param>
+    /// <exception cref="DamagedException">The file is corrupt.</exception>
     public static ulong Raise(IStorageDirectory directory, ulong ifMissing)
     {
         var next = (Read(directory) ?? ifMissing) + 1;
@@ -39,8 +41,8 @@ internal static class IncarnationFile
             || BinaryPrimitives.ReadUInt32LittleEndian(bytes[8..]) != Checksum.Of(bytes[..8]))
         {
             throw new DamagedException(
-                Path.Combine(directory.Path, FileName), 0, "the count of starts is not as it was written",
-                "Restore the file from a backup, or remove this member and add it anew, so that its peers fill it");
+                Path.Combine(directory.Path, FileName), 0, "the incarnation counter is corrupt",
+                "Restore the file from a backup, or remove this member and add it again to resync it from its peers");
         }
 
         return BinaryPrimitives.ReadUInt64LittleEndian(bytes);

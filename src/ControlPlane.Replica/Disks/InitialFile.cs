@@ -4,8 +4,9 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Replica.Disks;
 
-/// <summary>The configuration that a member began with, for starts before its log or a snapshot holds a newer
-/// one.</summary>
+/// <summary>
+/// Stores a member's initial configuration, which is used until its log or a snapshot contains a newer one.
+/// </summary>
 internal static class InitialFile
 {
     private const string FileName = "initial";

@@ -13,19 +13,23 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Replica.Disks;
 
-/// <summary>Translates between the core's words and the disk's: log writes, snapshots, and what a start finds.
-/// Synchronous; the host calls it from its disk thread, the simulator from its own.</summary>
-/// <param name="historyBytesMax">For the states it makes.</param>
+/// <summary>
+/// Adapts the Raft core's types to the WAL and snapshot store: writes, snapshots and recovery. Synchronous. The host
+/// calls it from the disk thread, and the simulator from its own.
+/// </summary>
+/// <param name="historyBytesMax">The history size limit of the states that it creates.</param>
 internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = StoreState.HistoryBytesMaxUsual)
 {
     private const long ReadSizeBytesMax = 4 << 20;
 
-    /// <summary>Reads back what a member remembers.</summary>
-    /// <param name="initial">The configuration that a new cluster starts from.</param>
-    /// <param name="keptEntries">Entries of the log before the snapshot, for followers that are a little behind. The
-    /// log on the disk may reach back further, to the older snapshot.</param>
-    /// <param name="keptBytes">But no more than this.</param>
-    /// <exception cref="InvalidDataException">Whole by its checksums, but not of this program's making.</exception>
+    /// <summary>Recovers a member's state from disk.</summary>
+    /// <param name="initial">The initial configuration of a new cluster.</param>
+    /// <param name="keptEntries">
+    /// The number of entries to load from before the snapshot, for followers that lag slightly. The WAL may reach back
+    /// further, to the older snapshot.
+    /// </param>
+    /// <param name="keptBytes">The size limit for those entries.</param>
+    /// <exception cref="InvalidDataException">The checksums match, but this binary cannot decode the data.</exception>
     public Remembered Recall(Configuration initial, long keptEntries = 0, long keptBytes = 0)
     {
         var (mark, state) = RecallSnapshot()
@@ -33,8 +37,7 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
                 new SnapshotMark(LogIndex.Zero, Term.Zero, initial),
                 new ReplicaState(new StoreState(historyBytesMax), new SessionTable()));
         var log = storage.Log;
-        // Only what is applied from now on looks up configurations, and that lies after the snapshot; the one at the
-        // log's base is never asked for.
+        // Configurations are looked up only for entries after the snapshot, so the one at the log's base is never used.
         var start = log.PointBefore(mark.Index.Value, keptEntries, keptBytes);
         var logBase = new SnapshotMark(new LogIndex(start.Index), new Term(start.Term), mark.Configuration);
         var entries = new List<Entry>();
@@ -54,7 +57,7 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
         return new Remembered(hardState, mark, logBase, entries, state);
     }
 
-    /// <summary>Writes without syncing.</summary>
+    /// <summary>Appends to the WAL without syncing.</summary>
     public void Write(LogWrite write)
     {
         Wal.Logs.HardState? hardState = write.HardState is { } changed
@@ -82,7 +85,7 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
 
     public void Sync() => storage.Log.Sync();
 
-    /// <summary>Writes a snapshot and makes it durable; returns its size in bytes. Any thread.</summary>
+    /// <summary>Writes a durable snapshot and returns its size in bytes. Thread-safe.</summary>
     public long Save(ReplicaImage image)
     {
         using var writer = storage.Snapshots.Create(
@@ -99,22 +102,26 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
 
     public void Compact(LogIndex newBase) => storage.Log.Compact(newBase.Value);
 
-    /// <summary>Opens a durable snapshot to be sent.</summary>
-    /// <exception cref="IOException">It was replaced by a newer one.</exception>
+    /// <summary>Opens a durable snapshot for sending.</summary>
+    /// <exception cref="IOException">A newer snapshot has replaced it.</exception>
     public SnapshotReader OpenSnapshot(SnapshotMark mark) => storage.Snapshots.Open(PointOf(mark));
 
     public SnapshotReceiver ReceiveSnapshot() => storage.Snapshots.Receive();
 
-    /// <summary>Decodes what a peer sent and makes it a snapshot of this member. Any thread.</summary>
-    /// <exception cref="InvalidDataException">It is not the snapshot of <paramref name="mark"/>, or this program cannot
-    /// read it; this member's own snapshots stay as they are.</exception>
-    /// <exception cref="DamagedException">It is not whole; likewise.</exception>
+    /// <summary>
+    /// Decodes a snapshot received from a peer and commits it to the snapshot store. Thread-safe. On failure, the
+    /// existing snapshots are unchanged.
+    /// </summary>
+    /// <exception cref="InvalidDataException">
+    /// The snapshot does not match <paramref name="mark"/>, or this binary cannot read it.
+    /// </exception>
+    /// <exception cref="DamagedException">The snapshot is incomplete or corrupt.</exception>
     public ReplicaState Take(SnapshotReceiver received, SnapshotMark mark) => received.Complete(reader =>
     {
         if (reader.Info.Point != PointOf(mark))
         {
             throw new InvalidDataException(
-                $"the snapshot at {reader.Info.Point} came under the name of {mark.Term}/{mark.Index}");
+                $"the snapshot at {reader.Info.Point} was announced as {mark.Term}/{mark.Index}");
         }
 
         return ReadState(reader);
@@ -133,14 +140,14 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
     private ReplicaState ReadState(SnapshotReader reader)
     {
         var state = SnapshotCodec.Read(reader.Read, historyBytesMax);
-        // The trailer follows the state; only reading on to it checks it.
+        // The trailer follows the state, and is verified only by reading past it.
         return reader.Read(stackalloc byte[1]) == 0 ? state : throw new InvalidDataException("bytes follow the state");
     }
 
     private static LogPoint PointOf(SnapshotMark mark) => new(mark.Index.Value, mark.Term.Value);
 }
 
-/// <summary>The state of a member, as it starts with it from the disk.</summary>
+/// <summary>The state that a member recovers from disk at startup.</summary>
 internal sealed record Remembered(
     Raft.HardState HardState, SnapshotMark Snapshot, SnapshotMark LogBase, IReadOnlyList<Entry> Entries,
     ReplicaState State)

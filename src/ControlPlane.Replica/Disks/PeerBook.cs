@@ -5,9 +5,10 @@ using MessagePack;
 
 namespace ControlPlane.Replica.Disks;
 
-/// <summary>The disks of the members that this one has met, kept on its own disk: between the first word of a member
-/// and the moment when its disk stands in the group's configuration, this is what a wiped member is recognised
-/// by.</summary>
+/// <summary>
+/// Persists the disk ID of each peer that has connected. It detects a wiped member between its first connection and the
+/// time its disk ID is added to the configuration.
+/// </summary>
 internal sealed class PeerBook
 {
     private const string FileName = "peers";
@@ -22,8 +23,8 @@ internal sealed class PeerBook
         _disks = CheckedFile.Read(directory, FileName) is { } bytes ? Pack.Read(bytes, Read) : [];
     }
 
-    /// <summary>Meets a member; the first disk it comes with is its disk, durably so when this returns.</summary>
-    /// <returns>False when it came with another one before.</returns>
+    /// <summary>Checks a peer's disk ID. On first contact, records the ID durably before returning.</summary>
+    /// <returns>False if the peer connected with another disk ID earlier.</returns>
     public bool TryMeet(ReplicaId member, ulong diskId)
     {
         lock (_gate)
@@ -37,7 +38,7 @@ internal sealed class PeerBook
         }
     }
 
-    /// <summary>The disk a member came with; 0 when it never came.</summary>
+    /// <summary>Returns a peer's disk ID, or 0 if it has never connected.</summary>
     public ulong DiskOf(ReplicaId member)
     {
         lock (_gate) return _disks.GetValueOrDefault(member);

@@ -13,11 +13,13 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Replica.Hosting;
 
-/// <summary>The real side effects of a turn. Called by the loop only; what it publishes may be read by any
-/// thread.</summary>
+/// <summary>
+/// Performs the replica loop's I/O on real disks and sockets. Only the loop calls it, but any thread may read the
+/// values that it publishes.
+/// </summary>
 internal sealed class HostRim : IReplicaRim, IAsyncDisposable
 {
-    // Often enough that a silent member is one that cannot be reached, before an election timeout is over.
+    // Frequent enough that a peer that is silent for an election timeout can be considered unreachable.
     private const int PingTicks = 3;
 
     private readonly Dictionary<ReplicaId, PeerLink> _links = [];
@@ -38,9 +40,11 @@ internal sealed class HostRim : IReplicaRim, IAsyncDisposable
     private volatile bool _isHandOverPutOff;
     private int _ticks;
 
-    /// <param name="post">Waits when the loop is far behind; never called by the loop itself.</param>
-    /// <param name="tryPost">Gives up when the loop is far behind.</param>
-    /// <param name="expel">Told when the group has no place for this member; any thread, more than once.</param>
+    /// <param name="post">Enqueues an input, and blocks if the queue is full. Never called by the loop itself.</param>
+    /// <param name="tryPost">Enqueues an input, or drops it if the queue is full.</param>
+    /// <param name="expel">
+    /// Called when the cluster rejects this member permanently. May be called repeatedly, on any thread.
+    /// </param>
     public HostRim(
         ReplicaOptions options, RaftNode node, PeerConnector connector, GuestList guests, MemberDisk disk,
         DiskThread diskThread,
@@ -73,16 +77,17 @@ internal sealed class HostRim : IReplicaRim, IAsyncDisposable
         if (_isHandOverPutOff) return true;
         if (ThreadPool.PendingWorkItemCount <= Environment.ProcessorCount) return false;
         _isHandOverPutOff = true;
-        // At the end of the pool's common queue: what waits there now has its turn first.
+        // Use the thread pool's global queue, so that work that is already queued runs first.
         ThreadPool.UnsafeQueueUserWorkItem(static rim => rim.AskForHandOver(), this, preferLocal: false);
         return true;
     }
 
     public void Send(PeerMessage message) => LinkTo(message.To)?.Send(message);
 
-    /// <summary>A member of the group called; any thread.</summary>
-    /// <param name="address">The address at which it says that others reach it. Empty, or of no use to others, when its
-    /// operator gave none.</param>
+    /// <summary>Records the address of a member that connected. Thread-safe.</summary>
+    /// <param name="address">
+    /// The peer's advertised address. Empty or unreachable if the operator configured none.
+    /// </param>
     public void Meet(ReplicaId peer, string address)
     {
         if (PeerAddress.IsReachable(address)) _callers[peer] = address;
@@ -116,7 +121,7 @@ internal sealed class HostRim : IReplicaRim, IAsyncDisposable
         });
     }
 
-    // On a thread of its own: it takes seconds, and the pool has few threads for the ticks of the log.
+    // Use a dedicated thread. Saving takes seconds, and must not starve the thread pool that runs the Raft ticks.
     public void SaveSnapshot(ReplicaImage image) => InBackground(() => Task.Factory.StartNew(
         () => Save(image), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default));
 
@@ -128,8 +133,8 @@ internal sealed class HostRim : IReplicaRim, IAsyncDisposable
         }
         catch (Exception problem) when (problem is StorageFullException or InvalidDataException)
         {
-            // The older snapshots and the log after them stand.
-            _options.Logger.LogError("no new snapshot: {Problem}", problem.Message);
+            // The older snapshots and the WAL after them remain valid.
+            _options.Logger.LogError("failed to save a snapshot: {Problem}", problem.Message);
             _post(new TurnInput.SnapshotNotSaved());
         }
     }
@@ -145,7 +150,7 @@ internal sealed class HostRim : IReplicaRim, IAsyncDisposable
     {
         if (Leadership.Value.IsLeader && !leadership.IsLeader)
         {
-            // The next leader sends snapshots of its own.
+            // Cancel snapshot transfers. The next leader sends its own.
             _leading.Cancel();
             _leading = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
         }
@@ -158,8 +163,7 @@ internal sealed class HostRim : IReplicaRim, IAsyncDisposable
     public void Follow(Configuration newest, Configuration committed)
     {
         _guests.Follow(newest, committed);
-        // A member that is being removed is sent messages until the removal is committed, and a new member from the
-        // start.
+        // Keep sending to a member until its removal is committed, and start sending to a new member immediately.
         var others = newest.Members.Concat(committed.Members).DistinctBy(member => member.Id)
             .Where(member => member.Id != _node.Self).ToList();
         _addresses = others.ToDictionary(member => member.Id, member => member.PeerAddress);
@@ -178,16 +182,17 @@ internal sealed class HostRim : IReplicaRim, IAsyncDisposable
         if (committed.Removed.Contains(_node.Self))
         {
             _expel(
-                $"this member, {_options.Name}, was removed from the group; to bring this machine back, empty its " +
+                $"this member, {_options.Name}, was removed from the cluster; to bring this host back, empty its " +
                 "data directory and add it as a new member");
         }
     }
 
-    /// <summary>Completes when every member that was known when it was called has answered a call, or not in
-    /// time.</summary>
+    /// <summary>
+    /// Completes when the first connection attempt to every currently known peer has finished or timed out.
+    /// </summary>
     public Task FirstCallsAsync() => Task.WhenAll(_links.Values.Select(link => link.FirstCall));
 
-    /// <summary>Called by the loop after each of its ticks.</summary>
+    /// <summary>Called by the loop after each tick.</summary>
     public void Tick()
     {
         if (++_ticks % PingTicks != 0) return;
@@ -210,8 +215,8 @@ internal sealed class HostRim : IReplicaRim, IAsyncDisposable
             UnreachableSince = _options.TimeProvider.GetUtcNow() - (member.SilentTicks * _options.Tick),
         };
 
-    // A member that lags behind a change of the group must answer a leader or a candidate that it does not know yet, or
-    // it would lag for ever. They gave their address when they called.
+    // A member with an outdated configuration must respond to a leader or candidate that it does not know yet, or it
+    // would never catch up. Use the address from that peer's handshake.
     private PeerLink? LinkTo(ReplicaId peer)
     {
         if (_links.TryGetValue(peer, out var link)) return link;

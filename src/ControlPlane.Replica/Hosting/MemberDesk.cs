@@ -5,15 +5,15 @@ using ControlPlane.Replica.Turns;
 
 namespace ControlPlane.Replica.Hosting;
 
-/// <summary>Hands an operator's calls to the member's loop, and waits for their outcome. Any thread.</summary>
-/// <param name="post">Hands an input to the loop; false when the member is stopping.</param>
+/// <summary>Posts operator requests to the replica loop and waits for their outcome. Thread-safe.</summary>
+/// <param name="post">Enqueues an input. Returns false if the member is stopping.</param>
 internal sealed class MemberDesk(
     Func<TurnInput, CancellationToken, ValueTask<bool>> post, IReplicatedStore store, Guid clusterId)
 {
-    /// <summary>The cluster's id in the 63 bits that other programs' numbers have.</summary>
+    /// <summary>The cluster ID reduced to 63 bits, so that it fits a signed integer in other software.</summary>
     public ulong ClusterId { get; } = BinaryPrimitives.ReadUInt64BigEndian(clusterId.ToByteArray(bigEndian: true)) >> 1;
 
-    /// <exception cref="FormatException">The name or the address is not one.</exception>
+    /// <exception cref="FormatException">The name or address is invalid.</exception>
     public Task<MembershipOutcome> AddLearnerAsync(
         string? name, string peerAddress, CancellationToken cancellationToken)
     {
@@ -28,7 +28,7 @@ internal sealed class MemberDesk(
     public Task<MembershipOutcome> RemoveAsync(MemberId member, CancellationToken cancellationToken) =>
         ChangeAsync(new MembershipRequest.Remove(new ReplicaId(member.Value)), cancellationToken);
 
-    /// <exception cref="FormatException">The address is not one.</exception>
+    /// <exception cref="FormatException">The address is invalid.</exception>
     public Task<MembershipOutcome> UpdateAddressAsync(
         MemberId member, string peerAddress, CancellationToken cancellationToken)
     {
@@ -42,11 +42,12 @@ internal sealed class MemberDesk(
             new MembershipRequest.MoveLeader(target is { } wanted ? new ReplicaId(wanted.Value) : null),
             cancellationToken);
 
-    /// <exception cref="StoreUnavailableException">No majority confirmed in time who leads, or the member is
-    /// stopping.</exception>
+    /// <exception cref="StoreUnavailableException">
+    /// No quorum confirmed the leader in time, or the member is stopping.
+    /// </exception>
     public async Task WriteSnapshotAsync(Stream destination, CancellationToken cancellationToken)
     {
-        // The state after a linearizable read includes every write acknowledged before it.
+        // After a linearizable read, the state includes every write acknowledged before it.
         await store.ReadAsync(cancellationToken);
         var completion = new TaskCompletionSource<ReplicaImage?>(TaskCreationOptions.RunContinuationsAsynchronously);
         if (!await post(new TurnInput.TakeImage(completion.SetResult), cancellationToken))

@@ -15,22 +15,23 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Replica.Hosting;
 
-/// <summary>One member of the group on a real disk, clock and network: a loop that takes turns, a thread that writes
-/// the log, and connections to the peers.</summary>
-/// <remarks>All members of the interface may be called from any thread. Cancelling a call stops waiting; a proposal
-/// that was handed in may still be committed.</remarks>
+/// <summary>
+/// Runs one cluster member with a real disk, clock and network: the replica loop, the WAL writer thread and the peer
+/// connections.
+/// </summary>
+/// <remarks>Thread-safe. Canceling a call only stops the wait: a submitted proposal may still be committed.</remarks>
 public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDisposable
 {
-    // A turn takes what is there, up to this: enough to share a sync among many, few enough that heartbeats are
-    // answered in between.
+    // The maximum number of inputs per iteration. Large enough to amortize an fsync, and small enough that heartbeats
+    // are handled in time.
     private const int TurnInputsMax = 1024;
 
-    // Inputs that wait for the loop. When the queue is full, callers and peers wait.
+    // The capacity of the input queue. When it is full, callers and peers wait.
     private const int QueuedInputsMax = 16_384;
 
-    // A thread that hands an input to a waiting loop runs the turn itself. So the disk thread, which reports that a
-    // write is durable, answers the caller without waking another thread. TurnAsync keeps no thread for more than one
-    // turn.
+    // With synchronous continuations, the thread that posts to an idle loop runs the iteration itself. The disk thread
+    // thus completes a durable write's caller without waking another thread. The loop keeps a borrowed thread for at
+    // most one iteration.
     private readonly Channel<TurnInput> _inputs = Channel.CreateBounded<TurnInput>(
         new BoundedChannelOptions(QueuedInputsMax) { SingleReader = true, AllowSynchronousContinuations = true });
 
@@ -51,8 +52,8 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
     private readonly Task _ticking;
     private volatile string? _diskFull;
 
-    // The question that reads share until a turn takes it. A later read may have seen a newer write, and needs a new
-    // question.
+    // The pending read that callers share until an iteration dequeues it. A later caller may have observed a newer
+    // write, and needs a new read.
     private TaskCompletionSource<StoreView?>? _openRead;
     private int _hasFailed;
     private int _isEnding;
@@ -69,7 +70,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         var node = remembered.ToNode(new RaftOptions
         {
             Self = self,
-            // The time of the start makes members that start together draw differently even if their ids were alike.
+            // Mix in the start time, so that members with similar IDs still get different election timeouts.
             Seed = self.Value ^ (ulong)options.TimeProvider.GetUtcNow().Ticks,
             ElectionTicks = options.ElectionTicks,
         });
@@ -83,7 +84,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         _rim = new HostRim(
             options, node, connector, _guests, disk, _disk, Post, input => _inputs.Writer.TryWrite(input), Expel,
             remembered.State.View);
-        // Seconds since 1970 are more than any member's starts.
+        // The Unix time in seconds exceeds any member's number of starts.
         var incarnation = IncarnationFile.Raise(
             directory, identity.IsNew ? 0 : (ulong)options.TimeProvider.GetUtcNow().ToUnixTimeSeconds());
         _core = new ReplicaCore(TurnOptions.Of(options), node, remembered.State, incarnation, _rim, own);
@@ -92,12 +93,12 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
             _listener = new PeerListener(connector, ListenAddress(node), options.Logger, ServePeerAsync);
         }
 
-        // On a new disk this may be a member whose data was wiped. Other members that remember it refuse it before it
-        // can vote.
+        // A new disk may belong to a wiped member. Contact the peers first, so that any that know its old disk ID
+        // reject it before it can vote.
         _introduced = identity.IsNew ? _rim.FirstCallsAsync() : Task.CompletedTask;
         _turning = Task.Run(TurnAsync);
         _ticking = Task.Run(TickAsync);
-        // There is no other member to wait for.
+        // A sole voter need not wait for an election timeout.
         IsAlone = node.Configuration.IsSoleVoter(self);
         if (IsAlone) Post(new TurnInput.Campaign());
     }
@@ -108,15 +109,16 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
 
     public IReadOnlyList<MemberStatus> Members => _rim.Members;
 
-    /// <summary>Completes with the reason when the group has no place for this member (any more): it was removed, its
-    /// data is gone, its program is too old. It takes part in nothing from then on; what is left is to stop
-    /// it.</summary>
+    /// <summary>
+    /// Completes with the reason if the cluster rejects this member permanently: it was removed, it lost its data, or
+    /// its binary is too old. The member no longer participates, and the caller should stop it.
+    /// </summary>
     public Task<string> Expelled => _expelled.Task;
 
-    /// <summary>The lowest version level that a member's program may have.</summary>
+    /// <summary>The minimum version level that a member's binary must support.</summary>
     public int VersionFloor => _guests.Committed.VersionFloor;
 
-    /// <summary>The size of the log's entries in memory. It grows until a snapshot is saved.</summary>
+    /// <summary>The size of the in-memory log entries. It grows until a snapshot is saved.</summary>
     public long LogSizeBytes => _core.LogSizeBytes;
 
     public MemberState State
@@ -136,19 +138,23 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         }
     }
 
-    // When it was opened.
+    // True if this member was the sole voter when it was opened.
     private bool IsAlone { get; }
 
-    /// <summary>Opens the member. A cluster of one leads and is complete when this returns; a member of several has
-    /// begun to listen and to call its peers.</summary>
-    /// <exception cref="ArgumentException">The options contradict each other.</exception>
-    /// <exception cref="UnusableDataDirectoryException">The data directory is another member's, in use, full or
-    /// damaged; the message says which and what to do.</exception>
+    /// <summary>
+    /// Opens the member. On return, a single member is the leader and has applied its log. A member of a larger cluster
+    /// is listening and connecting to its peers.
+    /// </summary>
+    /// <exception cref="ArgumentException">The options are inconsistent.</exception>
+    /// <exception cref="UnusableDataDirectoryException">
+    /// The data directory belongs to another member, or is in use, full or corrupt. The message states the cause and
+    /// the remedy.
+    /// </exception>
     public static async Task<ReplicaHost> OpenAsync(ReplicaOptions options, CancellationToken cancellationToken)
     {
-        // Refused before a directory is made.
+        // Validate before creating the directory.
         if (options.InitialCluster.Count > 0) ClusterIdentity.Of(options.Name, options.InitialCluster);
-        // Reading back a large log takes a while; not on the caller's thread.
+        // Recovering a large WAL is slow, so do not block the caller's thread.
         var host = await Task.Run(() => OpenHereAsync(options, cancellationToken), cancellationToken);
         try
         {
@@ -173,7 +179,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         var read = Volatile.Read(ref _openRead) ?? OpenRead();
         return await read.Task.WaitAsync(cancellationToken)
             ?? throw new StoreUnavailableException(
-                "no majority confirmed in time who leads; retry when the members see each other again");
+                "no quorum confirmed the leader in time; retry when the members can reach each other");
     }
 
     public async Task<ProposalOutcome> ProposeAsync(Command command, CancellationToken cancellationToken)
@@ -195,13 +201,13 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
     public ValueTask<Leadership> WaitForLeadershipChangeAsync(Leadership seen, CancellationToken cancellationToken) =>
         _rim.Leadership.WaitAsync(leadership => leadership != seen, cancellationToken);
 
-    /// <summary>For tests that look at or damage what lies behind the loop.</summary>
+    /// <summary>The replica core, for tests that inspect or corrupt its state.</summary>
     internal ReplicaCore Core => _core;
 
     public TimeSpan? LeaseRemaining(LeaseId lease) => _core.LeaseRemaining(lease);
 
     /// <inheritdoc/>
-    /// <exception cref="FormatException">The name or the address is not one.</exception>
+    /// <exception cref="FormatException">The name or address is invalid.</exception>
     public Task<MembershipOutcome> AddLearnerAsync(
         string? name, string peerAddress, CancellationToken cancellationToken) =>
         _desk.AddLearnerAsync(name, peerAddress, cancellationToken);
@@ -213,7 +219,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         _desk.RemoveAsync(member, cancellationToken);
 
     /// <inheritdoc/>
-    /// <exception cref="FormatException">The address is not one.</exception>
+    /// <exception cref="FormatException">The address is invalid.</exception>
     public Task<MembershipOutcome> UpdateAddressAsync(
         MemberId member, string peerAddress, CancellationToken cancellationToken) =>
         _desk.UpdateAddressAsync(member, peerAddress, cancellationToken);
@@ -224,13 +230,17 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
     public Task WriteSnapshotAsync(Stream destination, CancellationToken cancellationToken) =>
         _desk.WriteSnapshotAsync(destination, cancellationToken);
 
-    /// <summary>Asks to hand leadership to another member; watch <see cref="Leadership"/> for what comes of it. Does
-    /// nothing on a member that does not lead.</summary>
+    /// <summary>
+    /// Requests a leadership transfer. Observe <see cref="Leadership"/> for the result. Does nothing if this member is
+    /// not the leader.
+    /// </summary>
     public void TransferLeadership(MemberId target) => Post(new TurnInput.Transfer(new ReplicaId(target.Value)));
 
-    /// <summary>Stops. A leader first hands over to the voter that has most, so that the others need not miss it for an
-    /// election timeout before they elect; it waits for that no longer than three of them. Open calls end as unknown or
-    /// unavailable.</summary>
+    /// <summary>
+    /// Stops the member. A leader first transfers leadership to the most up-to-date voter, which spares the others an
+    /// election timeout, and waits at most three election timeouts for that. Pending calls complete as unknown or
+    /// unavailable.
+    /// </summary>
     public async ValueTask DisposeAsync()
     {
         if (Interlocked.Exchange(ref _isEnding, 1) != 0) return;
@@ -250,7 +260,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
     private async Task HandOverAsync()
     {
         if (!Leadership.IsLeader) return;
-        // The last member of a group has no successor to wait for, and must stop all the same.
+        // Bound the wait: the last running member has no successor, but must still stop.
         var elections = 3 * _options.ElectionTicks * _options.Tick;
         using var patience = new CancellationTokenSource(
             elections < _options.RequestTimeout ? elections : _options.RequestTimeout, _options.TimeProvider);
@@ -258,7 +268,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         {
             if (await MoveLeaderAsync(null, patience.Token) is MembershipOutcome.Done moved)
             {
-                _options.Logger.LogInformation("stopping; {Leader} leads now", moved.Member.Name);
+                _options.Logger.LogInformation("stopping; transferred leadership to {Leader}", moved.Member.Name);
             }
         }
         catch (OperationCanceledException)
@@ -279,7 +289,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
             foreach (var damage in storage.SnapshotDamage)
             {
                 options.Logger.LogError(
-                    "{File} is damaged ({Problem}); going on from the older snapshot and the log after it", damage.File,
+                    "{File} is damaged ({Problem}); recovering from the older snapshot and the log", damage.File,
                     damage.Problem);
             }
 
@@ -305,8 +315,8 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
     {
         if (options.Level >= newest.VersionFloor) return;
         throw new UnusableDataDirectoryException(
-            $"the group's version floor is {newest.VersionFloor}, this program understands {options.Level}: it is " +
-            $"older than what wrote {options.DataDirectory}; start the newer program");
+            $"the cluster's version floor is {newest.VersionFloor}, this binary supports {options.Level}: it is " +
+            $"older than the one that wrote {options.DataDirectory}; run the newer binary");
     }
 
     private string ListenAddress(RaftNode node) =>
@@ -314,8 +324,8 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         ?? _options.InitialCluster.FirstOrDefault(member => member.Name == _options.Name)?.Address
         ?? node.Configuration.Members.First(member => member.Id == node.Self).PeerAddress;
 
-    // A cluster of one that was made without a place to listen has port 0 in its configuration; once it has one, others
-    // must find it.
+    // A single-member cluster created without a peer address has port 0 in its configuration. Once an address is
+    // configured, publish it so that new members can connect.
     private async Task TellOwnAddressAsync(CancellationToken cancellationToken)
     {
         if ((_options.PeerAdvertise ?? _options.PeerListen) is not { } address
@@ -338,7 +348,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         }
         catch (IOException)
         {
-            // A file went while it was looked at; the figure is for an operator's eyes.
+            // A file was deleted during the scan. The value is only informational.
             return 0;
         }
     }
@@ -379,7 +389,8 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
                 var hasTick = false;
                 while (batch.Count < TurnInputsMax && _inputs.Reader.TryRead(out var input))
                 {
-                    // Late ticks count once, and after everything that arrived before this process could look.
+                    // Coalesce late ticks into one, and process it after the messages that arrived while this process
+                    // was paused.
                     if (input is not TurnInput.Tick) batch.Add(input);
                     else (hasTick, _isTickQueued) = (true, 0);
                 }
@@ -417,7 +428,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         }
     }
 
-    // Handed in while the member stops: never proposed, never asked.
+    // Fails inputs that were queued while the member was stopping. None of them was proposed or sent.
     private static void AbandonNew(IReadOnlyList<TurnInput> inputs)
     {
         foreach (var input in inputs)
@@ -440,7 +451,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         {
             while (await timer.WaitForNextTickAsync(_stopping.Token))
             {
-                // One in the queue at a time: a loop that is behind must not take old ticks for time that passes now.
+                // Queue at most one tick, so that a lagging loop does not mistake old ticks for elapsed time.
                 if (Interlocked.Exchange(ref _isTickQueued, 1) == 0)
                 {
                     await _inputs.Writer.WriteAsync(TurnInput.Tick.One, _stopping.Token);
@@ -456,7 +467,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
     private async Task ServePeerAsync(Stream stream, Hello hello, CancellationToken cancellationToken)
     {
         _rim.Meet(hello.From, hello.Address);
-        // False when this member stops or was expelled: then there is nothing more to read.
+        // Posting fails if this member is stopping or was expelled. There is then no need to read further.
         if (!await TryPostAsync(new TurnInput.PeerIntroduced(hello.From, hello.Caller), cancellationToken)) return;
         if (hello.Kind == ConnectionKind.Snapshot)
         {
@@ -477,18 +488,18 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
                     $"peer {hello.From} sent a message that does not belong on this connection");
             }
 
-            // A member that was removed while it was connected must call again to hear so.
+            // Disconnect a member that was removed while connected. It learns of the removal when it reconnects.
             if (_guests.Committed.Removed.Contains(hello.From)) return;
             if (!await TryPostAsync(new TurnInput.FromPeer(message), cancellationToken)) return;
         }
     }
 
-    /// <summary>For threads that must not lose what they say; waits when the loop is far behind.</summary>
+    /// <summary>Enqueues an input that must not be dropped. Blocks if the queue is full.</summary>
     private void Post(TurnInput input)
     {
         if (_inputs.Writer.TryWrite(input)) return;
         var waiting = _inputs.Writer.WriteAsync(input).AsTask();
-        // Closed means stopping: then the input is not needed any more.
+        // A closed channel means that the member is stopping, so the input is no longer needed.
         waiting.ContinueWith(static ended => _ = ended.Exception, TaskScheduler.Default).Wait();
     }
 
@@ -511,7 +522,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         if (problem != _diskFull && problem is not null) _options.Logger.LogError("{Problem}", problem);
         if (problem != _diskFull && problem is null)
         {
-            _options.Logger.LogInformation("there is room again in {Directory}", _options.DataDirectory);
+            _options.Logger.LogInformation("disk space is available again in {Directory}", _options.DataDirectory);
         }
 
         _diskFull = problem;

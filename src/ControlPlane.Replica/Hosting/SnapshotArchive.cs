@@ -6,11 +6,12 @@ using ControlPlane.Wal.Snapshots;
 
 namespace ControlPlane.Replica.Hosting;
 
-/// <summary>A snapshot outside its member: a snapshot file whose header also names the cluster
-/// (docs/formats/snapshot.md).</summary>
+/// <summary>
+/// Writes a snapshot for export: a snapshot file whose header also contains the cluster ID (docs/formats/snapshot.md).
+/// </summary>
 internal static class SnapshotArchive
 {
-    /// <summary>Encodes on another thread, as fast as <paramref name="destination"/> takes it.</summary>
+    /// <summary>Encodes on another thread, with backpressure from <paramref name="destination"/>.</summary>
     public static async Task WriteAsync(
         ReplicaImage image, Guid clusterId, Stream destination, CancellationToken cancellationToken)
     {
@@ -25,7 +26,7 @@ internal static class SnapshotArchive
         }
         catch (Exception problem)
         {
-            // The encoder sees it at its next piece and ends.
+            // The encoder notices this at its next write and stops.
             await pipe.Reader.CompleteAsync(problem);
             await encoding;
             throw;
@@ -45,7 +46,7 @@ internal static class SnapshotArchive
                 if (!isWanted) return;
                 bytes.CopyTo(writer.GetSpan(bytes.Length));
                 writer.Advance(bytes.Length);
-                // This thread has nothing else to do than to wait for the reader.
+                // Blocking is fine here: this thread only feeds the reader.
                 isWanted = !writer.FlushAsync().AsTask().GetAwaiter().GetResult().IsCompleted;
             });
             encoder.Begin(
@@ -60,7 +61,7 @@ internal static class SnapshotArchive
             problem = failure;
         }
 
-        // A failure surfaces where the bytes are copied.
+        // A failure is rethrown on the reading side.
         writer.Complete(problem);
     }
 }

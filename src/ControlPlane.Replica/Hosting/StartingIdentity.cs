@@ -9,22 +9,27 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Replica.Hosting;
 
-/// <summary>Finds the identity of a member that starts: on its disk, or, when the disk is new, from the operator (a new
-/// cluster) or from other members.</summary>
+/// <summary>
+/// Determines a starting member's identity: from its data directory or, if that is empty, from the options (a new
+/// cluster) or from other members.
+/// </summary>
 internal static class StartingIdentity
 {
     private static readonly TimeSpan AskPause = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan AskTimeout = TimeSpan.FromSeconds(3);
 
-    /// <summary>Reads the identity, or writes it down; durable when it completes.</summary>
-    /// <exception cref="ArgumentException">The options name neither an initial cluster nor members to join.</exception>
-    /// <exception cref="UnusableDataDirectoryException">The disk belongs to another member, or the group refuses this
-    /// one.</exception>
+    /// <summary>Reads the identity, or obtains and persists it. Durable on completion.</summary>
+    /// <exception cref="ArgumentException">
+    /// The options specify neither an initial cluster nor members to join.
+    /// </exception>
+    /// <exception cref="UnusableDataDirectoryException">
+    /// The directory belongs to another member, or the cluster rejects this one.
+    /// </exception>
     public static async Task<ClusterIdentity> FindAsync(
         ReplicaOptions options, MemberStorage storage, IStorageDirectory directory, CancellationToken cancellationToken)
     {
         if (storage.Identity is { } found) return Reopen(options, found, storage, directory);
-        // A disk id is drawn for the directory, not for the member: the next directory under this name has another one.
+        // The disk ID identifies the directory, not the member. A new directory for the same name gets a new ID.
         var diskId = (ulong)Random.Shared.NextInt64(1, long.MaxValue);
         ClusterIdentity born;
         var others = options.InitialCluster.Where(member => member.Name != options.Name).ToList();
@@ -37,12 +42,12 @@ internal static class StartingIdentity
         else
         {
             throw new ArgumentException(
-                $"the member '{options.Name}' has no data yet: name the initial cluster, or members of the cluster " +
-                "that it was added to");
+                $"the member '{options.Name}' has no data yet: specify the initial cluster, or members of the " +
+                "cluster that it was added to");
         }
 
         born = born with { Self = born.Self with { DiskId = diskId }, IsNew = true };
-        // Before the identity, which makes the directory a member's.
+        // Write this first, because the identity file marks the directory as initialized.
         InitialFile.Write(directory, born.Initial);
         born.Claim(storage, directory.Path);
         return born;
@@ -63,14 +68,14 @@ internal static class StartingIdentity
         {
             throw new UnusableDataDirectoryException(
                 $"the data directory {directory.Path} belongs to member '{found.Name}', not to '{options.Name}'; " +
-                "start with that name, or give another directory");
+                "start with that name, or use another directory");
         }
 
         if (initial is null && storage.Snapshot is null)
         {
             throw new ArgumentException(
-                $"the data directory {directory.Path} does not say which members the group began with: " +
-                "give the initial cluster as at the first start");
+                $"the data directory {directory.Path} does not record the cluster's initial members: " +
+                "specify the same initial cluster as on the first start");
         }
 
         initial ??= Codecs.EntryCodec.DecodeConfiguration(storage.Snapshot!.Configuration);
@@ -83,16 +88,17 @@ internal static class StartingIdentity
         return new ClusterIdentity(found, initial);
     }
 
-    // One of the members whose names made the cluster's id; others joined, or were restored under an id of their own.
+    // True for a founding member, whose name is part of the cluster ID. Other members joined later or were restored
+    // under a new cluster ID.
     private static bool IsFirst(MemberIdentity found, Configuration initial) =>
         initial.IsVoter(new ReplicaId(found.MemberId))
             && ClusterIdentity.IdOf(initial.Voters.Select(voter => voter.Name)) == found.ClusterId;
 
-    // The list may have grown with the group; the identity rules.
+    // The list may have grown with the cluster. The stored identity takes precedence.
     private static bool NamesAllOf(IReadOnlyList<PeerAddress> list, Configuration? initial) =>
         initial is not null && initial.Voters.All(voter => list.Any(member => member.Name == voter.Name));
 
-    /// <summary>Asks the other initial members, and meanwhile responds to them that this one is empty.</summary>
+    /// <summary>Queries the other initial members, and meanwhile reports to them that this member is empty.</summary>
     private static async Task<ClusterIdentity> WaitForClusterAsync(
         ReplicaOptions options, IReadOnlyList<PeerAddress> others, ulong diskId, CancellationToken cancellationToken)
     {
@@ -111,7 +117,7 @@ internal static class StartingIdentity
         Rejection = new Welcome(ConnectionRefusal.Empty, EmptyReason(options.Name, options)),
     };
 
-    // Callers compare this string, so a server with another name or another initial cluster does not count as empty.
+    // Peers compare this string, so a server with another name or initial cluster does not count as empty.
     private static string EmptyReason(string name, ReplicaOptions options)
     {
         var names = options.InitialCluster.Select(member => member.Name).Order(StringComparer.Ordinal);
@@ -120,19 +126,22 @@ internal static class StartingIdentity
 
     private static void NoticeWaiting(
         ReplicaOptions options, IReadOnlyList<PeerAddress> others, string problem) => options.Logger.LogWarning(
-        "waiting: {Directory} is empty, and no other server of the cluster says who {Name} is ({Problem}). Start " +
-        "{Others}. To make a new cluster without them, start one server, only this once, with " +
+        "waiting: {Directory} is empty, and no other server of the cluster has identified {Name} ({Problem}). Start " +
+        "{Others}. To create a new cluster without them, start one server, only this once, with " +
         "--initial-cluster-state new",
         options.DataDirectory, options.Name, problem, string.Join(" and ", others.Select(member => member.Name)));
 
-    /// <summary>Asks one member after the other until one knows this one, or all initial members are
-    /// empty.</summary>
-    /// <param name="options">The settings of this member.</param>
-    /// <param name="peers">The members to ask.</param>
-    /// <param name="diskId">The id of the new data directory.</param>
-    /// <param name="waiting">Told of each new reason why no member has answered, and then asking goes on for ever.
-    /// Null: it ends after <see cref="ReplicaOptions.JoinTimeout"/>.</param>
-    /// <param name="cancellationToken">Ends it too.</param>
+    /// <summary>
+    /// Queries the peers in order until one knows this member, or until all initial members are empty.
+    /// </summary>
+    /// <param name="options">This member's settings.</param>
+    /// <param name="peers">The members to query.</param>
+    /// <param name="diskId">The ID of the new data directory.</param>
+    /// <param name="waiting">
+    /// If set, retries indefinitely and is called with each new failure reason. If null, gives up after
+    /// <see cref="ReplicaOptions.JoinTimeout"/>.
+    /// </param>
+    /// <param name="cancellationToken">Cancels the wait.</param>
     private static async Task<ClusterIdentity> AskAsync(
         ReplicaOptions options, IReadOnlyList<PeerAddress> peers, ulong diskId, Action<string>? waiting,
         CancellationToken cancellationToken)
@@ -164,11 +173,11 @@ internal static class StartingIdentity
                 catch (Exception trouble) when (trouble is IOException or InvalidDataException
                     || (trouble is OperationCanceledException && !cancellationToken.IsCancellationRequested))
                 {
-                    // A refusal says more than a member that cannot be reached.
+                    // Prefer a rejection to a connection error, because it is more informative.
                     if (problem is not RefusedException)
                     {
                         problem = trouble is OperationCanceledException
-                            ? new IOException($"{peer.Address} does not answer")
+                            ? new IOException($"{peer.Address} does not respond")
                             : trouble;
                     }
                 }
@@ -176,7 +185,7 @@ internal static class StartingIdentity
 
             if (emptyCount == peers.Count && !options.RequiresExistingCluster)
             {
-                options.Logger.LogInformation("all servers of the initial cluster are empty; making a new cluster");
+                options.Logger.LogInformation("all servers of the initial cluster are empty; creating a new cluster");
                 return ClusterIdentity.Of(options.Name, options.InitialCluster);
             }
 
@@ -199,6 +208,6 @@ internal static class StartingIdentity
         await using var stream = await connector.ConnectAsync(address, default, ConnectionKind.Join, patience.Token);
         return JoinAnswer.Decode(
             await Codecs.Frame.ReadAsync(stream, patience.Token)
-                ?? throw new IOException($"{address} closed the connection without an answer"));
+                ?? throw new IOException($"{address} closed the connection without a response"));
     }
 }

@@ -2,10 +2,10 @@ using ControlPlane.Raft;
 
 namespace ControlPlane.Replica.Messages;
 
-/// <summary>A change of the group that an operator wants, as members hand it to their leader.</summary>
+/// <summary>A membership change requested by an operator, in the form that members forward to the leader.</summary>
 internal abstract record MembershipRequest
 {
-    /// <param name="Name">Null while it is not known.</param>
+    /// <param name="Name">Null if not yet known.</param>
     public sealed record AddLearner(string? Name, string PeerAddress) : MembershipRequest;
 
     public sealed record Promote(ReplicaId Member) : MembershipRequest;
@@ -14,6 +14,6 @@ internal abstract record MembershipRequest
 
     public sealed record UpdateAddress(ReplicaId Member, string PeerAddress) : MembershipRequest;
 
-    /// <param name="Target">Null: the most advanced voter.</param>
+    /// <param name="Target">Null to choose the most up-to-date voter.</param>
     public sealed record MoveLeader(ReplicaId? Target) : MembershipRequest;
 }

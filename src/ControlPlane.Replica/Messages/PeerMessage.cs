@@ -3,51 +3,63 @@ using ControlPlane.Raft.Messages;
 
 namespace ControlPlane.Replica.Messages;
 
-/// <summary>A message between members: the core's messages, and followers' requests to their leader. May be lost,
-/// delayed, repeated and reordered.</summary>
+/// <summary>
+/// A peer message: either a Raft message or a request or response of the replica layer. It may be lost, delayed,
+/// duplicated or reordered.
+/// </summary>
 internal abstract record PeerMessage(ReplicaId From, ReplicaId To)
 {
     public sealed record Consensus(Message Message) : PeerMessage(Message.From, Message.To);
 
-    /// <summary>Proposals of the sender's callers. Not answered when accepted: the sender sees them applied.</summary>
-    /// <param name="Sequences">The numbers of the proposals, so that a refusal can name them without decoding.</param>
-    /// <param name="Payload">The bytes of the entry that they become.</param>
+    /// <summary>
+    /// Proposals forwarded to the leader. Success is not acknowledged, because the sender sees them when it applies the
+    /// entry.
+    /// </summary>
+    /// <param name="Sequences">
+    /// The proposals' sequence numbers, so that they can be rejected without decoding the payload.
+    /// </param>
+    /// <param name="Payload">The payload of the resulting log entry.</param>
     public sealed record Forward(
         ReplicaId From, ReplicaId To, ulong Incarnation, IReadOnlyList<ulong> Sequences,
         ReadOnlyMemory<byte> Payload) : PeerMessage(From, To);
 
-    /// <summary>These were not taken; they may be sent again.</summary>
+    /// <summary>Reports that forwarded proposals were not accepted and can be resent.</summary>
     public sealed record ForwardRefused(
         ReplicaId From, ReplicaId To, ulong Incarnation, IReadOnlyList<ulong> Sequences) : PeerMessage(From, To);
 
-    /// <summary>Which index must a linearizable read wait for? <paramref name="Ask"/> is never used twice by the
-    /// sender.</summary>
+    /// <summary>
+    /// Requests the read index for a linearizable read. The sender never reuses <paramref name="Ask"/>.
+    /// </summary>
     public sealed record AskRead(ReplicaId From, ReplicaId To, ulong Incarnation, ulong Ask) : PeerMessage(From, To);
 
-    /// <param name="Index">Null when the receiver could not confirm that it leads.</param>
+    /// <param name="Index">The read index, or null if the responder could not confirm its leadership.</param>
     public sealed record AnswerRead(
         ReplicaId From, ReplicaId To, ulong Incarnation, ulong Ask, LogIndex? Index) : PeerMessage(From, To);
 
-    /// <summary>An operator at the sender wants this; only the leader can do it. <paramref name="Ask"/> is never used
-    /// twice by the sender.</summary>
+    /// <summary>A membership change forwarded to the leader. The sender never reuses <paramref name="Ask"/>.</summary>
     public sealed record AskChange(
         ReplicaId From, ReplicaId To, ulong Incarnation, ulong Ask, MembershipRequest Request) : PeerMessage(From, To);
 
-    /// <param name="Outcome">Null when the receiver does not lead and did nothing.</param>
+    /// <param name="Outcome">Null if the responder is not the leader and did nothing.</param>
     public sealed record AnswerChange(
         ReplicaId From, ReplicaId To, ulong Incarnation, ulong Ask, MembershipOutcome? Outcome) : PeerMessage(From, To);
 
-    /// <summary>"I am here": sent where nothing else was for a while, so that silence means something.</summary>
+    /// <summary>A keepalive sent on an idle link, so that silence indicates an unreachable peer.</summary>
     public sealed record Ping(ReplicaId From, ReplicaId To) : PeerMessage(From, To);
 
-    /// <summary>The sender leads and its disk is full; empty: there is room again. Repeated while it lasts.</summary>
+    /// <summary>
+    /// Reports that the leader's disk is full, and is repeated while it stays full. An empty problem means that space
+    /// is available again.
+    /// </summary>
     public sealed record DiskFull(ReplicaId From, ReplicaId To, string Problem) : PeerMessage(From, To);
 
-    /// <summary>The hash of your state after this entry?</summary>
+    /// <summary>Requests the hash of the receiver's state after this entry.</summary>
     public sealed record AskHash(ReplicaId From, ReplicaId To, LogIndex Index) : PeerMessage(From, To);
 
     public sealed record AnswerHash(ReplicaId From, ReplicaId To, LogIndex Index, ulong Hash) : PeerMessage(From, To);
 
-    /// <summary>A majority has this hash after the entry, and the receiver has told another.</summary>
+    /// <summary>
+    /// Reports that the receiver's hash after this entry differs from the majority's hash, which is included.
+    /// </summary>
     public sealed record HashDiffers(ReplicaId From, ReplicaId To, LogIndex Index, ulong Hash) : PeerMessage(From, To);
 }

@@ -8,22 +8,25 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Replica.Offline;
 
-/// <summary>Makes a cluster of one from the data of one member, when the majority of its group is lost for
-/// good.</summary>
+/// <summary>
+/// Creates a single-member cluster from one member's data after a permanent loss of quorum, like etcd's
+/// <c>--force-new-cluster</c>.
+/// </summary>
 public static class ForcedCluster
 {
-    /// <summary>Writes a new data directory in the place of the old one, which is kept beside it.</summary>
-    /// <param name="name">The member's name; must be the one in the directory.</param>
-    /// <param name="peerAddress">Null: as the group knew it.</param>
-    /// <exception cref="UnusableDataDirectoryException">There is no member of that name, its server runs, or its data
-    /// is damaged; nothing was changed.</exception>
-    /// <exception cref="IOException">It cannot be written; the old directory stands.</exception>
+    /// <summary>Replaces the data directory with a new one, and keeps the old one next to it.</summary>
+    /// <param name="name">The member name. Must match the name in the directory.</param>
+    /// <param name="peerAddress">The peer address, or null to keep the current one.</param>
+    /// <exception cref="UnusableDataDirectoryException">
+    /// The directory does not belong to that member, is in use, or is corrupt. Nothing was changed.
+    /// </exception>
+    /// <exception cref="IOException">Writing failed. The old directory is intact.</exception>
     public static ForcedReport Make(string dataDirectory, string name, string? peerAddress, DateTimeOffset now)
     {
         if (!Directory.Exists(dataDirectory))
         {
             throw new UnusableDataDirectoryException(
-                $"{dataDirectory} does not exist; give the data folder of a member that survived");
+                $"{dataDirectory} does not exist; specify the data directory of a surviving member");
         }
 
         try
@@ -60,8 +63,8 @@ public static class ForcedCluster
 
         var (state, configuration) = (remembered.State, remembered.Snapshot.Configuration);
         var (last, term) = (remembered.Snapshot.Index, remembered.Snapshot.Term);
-        // All of the log, committed or not: what a majority with this member acknowledged is in it, and this member may
-        // not have heard so.
+        // Apply uncommitted entries too: a quorum that included this member may have committed them without this member
+        // learning of it.
         foreach (var entry in remembered.Entries.Where(entry => entry.Index > remembered.Snapshot.Index))
         {
             state.Apply(entry);
@@ -95,13 +98,15 @@ public static class ForcedCluster
     }
 }
 
-/// <param name="ClusterId">The id of the new cluster, which refuses members of the old one.</param>
-/// <param name="Index">The last log entry that was kept; what a majority without this member acknowledged after it is
-/// lost.</param>
-/// <param name="Revision">The last one of the old cluster that was kept; the new cluster goes on at a later
-/// one.</param>
-/// <param name="Others">Members of the old group, none of which belongs to the new one.</param>
-/// <param name="KeptDirectory">The old data, as it was.</param>
+/// <param name="ClusterId">The ID of the new cluster, which rejects members of the old one.</param>
+/// <param name="Index">
+/// The last retained log entry. Later writes that a quorum committed without this member are lost.
+/// </param>
+/// <param name="Revision">
+/// The last retained revision of the old cluster. The new cluster starts at a higher one.
+/// </param>
+/// <param name="Others">The other members of the old cluster. None belongs to the new one.</param>
+/// <param name="KeptDirectory">The path of the unmodified old data.</param>
 public sealed record ForcedReport(
     Guid ClusterId, MemberId Member, string PeerAddress, long Index, long Term, long Revision, long KeyCount,
     IReadOnlyList<PeerAddress> Others, string KeptDirectory);

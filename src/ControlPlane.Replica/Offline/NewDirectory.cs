@@ -8,20 +8,25 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Replica.Offline;
 
-/// <summary>Makes a member's data directory from a state, beside its place and then renamed into it, so that a crash
-/// leaves all or nothing.</summary>
+/// <summary>
+/// Creates a member's data directory from a state. Writes to a temporary directory and renames it, so that the result
+/// is atomic across a crash.
+/// </summary>
 internal static class NewDirectory
 {
-    // A cluster that writes 100,000 times a second needs 115 days for as many revisions. JSON numbers hold some 4,500
-    // such steps.
+    // At 100,000 writes per second, a cluster needs 115 days for this many revisions. A JSON number can represent about
+    // 4,500 such steps.
     private const long RevisionStep = 1_000_000_000_000;
 
-    /// <summary>The state as the new cluster begins with it: without the requests of members that are no more, and at a
-    /// later revision.</summary>
-    /// <remarks>Clients of the old cluster may have seen revisions that the state does not have. Were those given out a
-    /// second time, a client that resumes its watch would take new changes for old ones. So the revision rises by one
-    /// to two <see cref="RevisionStep"/>s, and history begins there. The cluster's id decides by how much, so that
-    /// every member gets the same, and a second restore, of whatever backup, lands elsewhere.</remarks>
+    /// <summary>
+    /// Returns the initial state of the new cluster: without the old members' sessions, and with a bumped revision.
+    /// </summary>
+    /// <remarks>
+    /// Clients of the old cluster may have seen revisions that this state lacks. If those were reused, a resumed watch
+    /// would mistake new changes for old ones. The revision is therefore raised by one to two
+    /// <see cref="RevisionStep"/>s, and history starts there. The amount is derived from the cluster ID, so that all
+    /// members agree and a second restore, of any backup, gets a different revision.
+    /// </remarks>
     public static ReplicaImage ImageOf(ReplicaState state, SnapshotMark mark, Guid clusterId)
     {
         var step = RevisionStep + (long)(BitConverter.ToUInt64(clusterId.ToByteArray()) % RevisionStep);

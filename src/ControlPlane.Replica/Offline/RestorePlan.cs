@@ -7,8 +7,10 @@ using ControlPlane.Wal.Members;
 
 namespace ControlPlane.Replica.Offline;
 
-/// <summary>A snapshot on its way to become one member of a new cluster. Every member restores the same file with the
-/// same list, and gets the same cluster.</summary>
+/// <summary>
+/// A plan to restore a snapshot as one member of a new cluster. Members that restore the same file with the same member
+/// list form the same cluster.
+/// </summary>
 public sealed class RestorePlan
 {
     private readonly ReplicaImage _image;
@@ -22,28 +24,34 @@ public sealed class RestorePlan
     /// <summary>The snapshot to restore.</summary>
     public SnapshotReport Source { get; }
 
-    /// <summary>The new cluster's id: it refuses members of the old cluster, and they refuse it.</summary>
+    /// <summary>The new cluster's ID. Members of the old and new clusters reject each other.</summary>
     public Guid ClusterId => _identity.ClusterId;
 
     public MemberId Member => new(_identity.MemberId);
 
-    /// <summary>The revision at which the new cluster begins: above any that a client of the old one can have seen, so
-    /// that clients list again.</summary>
+    /// <summary>
+    /// The new cluster's first revision. It is above any that clients of the old cluster can have seen, which forces
+    /// them to relist.
+    /// </summary>
     public long Revision => _image.View.Revision.Value;
 
-    /// <summary>Reads and checks everything; writes nothing.</summary>
-    /// <param name="token">Tells two clusters apart that are restored from the same file with the same names; empty is
-    /// as good as any.</param>
-    /// <exception cref="ArgumentException"><paramref name="name"/> is not in
-    /// <paramref name="initialCluster"/>.</exception>
+    /// <summary>Reads and validates the snapshot without writing anything.</summary>
+    /// <param name="token">
+    /// Distinguishes clusters that are restored from the same file with the same member names. May be empty.
+    /// </param>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="name"/> is not in <paramref name="initialCluster"/>.
+    /// </exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
-    /// <exception cref="InvalidDataException">The file is not a whole snapshot, or of a newer program.</exception>
+    /// <exception cref="InvalidDataException">
+    /// The file is incomplete or corrupt, or was written by a newer version.
+    /// </exception>
     public static RestorePlan Of(string file, string name, IReadOnlyList<PeerAddress> initialCluster, string token)
     {
         if (initialCluster.All(member => member.Name != name))
         {
             throw new ArgumentException(
-                $"the member '{name}' is not among the initial cluster: " +
+                $"the member '{name}' is not in the initial cluster: " +
                 $"{string.Join(", ", initialCluster.Select(member => member.Name))}");
         }
 
@@ -51,8 +59,8 @@ public sealed class RestorePlan
         if (source.VersionFloor > VersionLevel.Current)
         {
             throw new InvalidDataException(
-                $"{file} has version floor {source.VersionFloor}, this program understands {VersionLevel.Current}; " +
-                "restore it with the program that wrote it or a newer one");
+                $"{file} has version floor {source.VersionFloor}, this binary supports {VersionLevel.Current}; " +
+                "restore it with the version that wrote it or a newer one");
         }
 
         var names = string.Join('\n', initialCluster.Select(member => member.Name).Order(StringComparer.Ordinal));
@@ -70,9 +78,9 @@ public sealed class RestorePlan
             new MemberIdentity(clusterId, ClusterIdentity.IdOf(clusterId, name).Value, name));
     }
 
-    /// <summary>Writes the member's data; all of it is there when this returns, or nothing.</summary>
+    /// <summary>Writes the member's data directory atomically.</summary>
     /// <exception cref="UnusableDataDirectoryException">The directory is not empty.</exception>
-    /// <exception cref="IOException">It cannot be written.</exception>
+    /// <exception cref="IOException">The directory cannot be written.</exception>
     public void CarryOut(string dataDirectory)
     {
         CheckEmpty(dataDirectory);
@@ -85,7 +93,7 @@ public sealed class RestorePlan
         if (Directory.Exists(dataDirectory) && Directory.EnumerateFileSystemEntries(dataDirectory).Any())
         {
             throw new UnusableDataDirectoryException(
-                $"{dataDirectory} is not empty: a restore never writes over data; give another folder, or move that " +
+                $"{dataDirectory} is not empty: a restore never overwrites data; use another directory, or move that " +
                 "one away");
         }
     }

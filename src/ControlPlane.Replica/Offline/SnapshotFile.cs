@@ -8,16 +8,19 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Replica.Offline;
 
-/// <summary>A snapshot in a file, as <c>snapshot save</c> writes it or as it lies in a member's data
-/// directory.</summary>
+/// <summary>
+/// Reads snapshot files, either written by <c>snapshot save</c> or taken from a member's data directory.
+/// </summary>
 public static class SnapshotFile
 {
     // "/registry/batch/jobs/" has four slashes.
     private const int PrefixSlashes = 4;
 
-    /// <summary>Reads all of it.</summary>
-    /// <exception cref="IOException">It cannot be read.</exception>
-    /// <exception cref="InvalidDataException">It is not a snapshot, or not whole; says what and where.</exception>
+    /// <summary>Reads and verifies the whole file.</summary>
+    /// <exception cref="IOException">The file cannot be read.</exception>
+    /// <exception cref="InvalidDataException">
+    /// The file is not a snapshot, or is incomplete or corrupt. The message has the details.
+    /// </exception>
     public static SnapshotReport Inspect(string path)
     {
         var (head, point, state, sizeBytes) = Read(path);
@@ -31,10 +34,12 @@ public static class SnapshotFile
             sizeBytes, Count(view));
     }
 
-    /// <summary>Checks a synced file and gives it its name; durable when it returns, and what had the name before is
-    /// replaced only by a whole snapshot.</summary>
-    /// <exception cref="IOException">It cannot be read or renamed.</exception>
-    /// <exception cref="InvalidDataException">It is not a whole snapshot; it was not renamed.</exception>
+    /// <summary>
+    /// Verifies a synced file and renames it to its final name. Durable on return. An existing file is replaced only by
+    /// a valid snapshot.
+    /// </summary>
+    /// <exception cref="IOException">The file cannot be read or renamed.</exception>
+    /// <exception cref="InvalidDataException">The file is not a valid snapshot, and was not renamed.</exception>
     public static SnapshotReport Admit(string path, string name)
     {
         var report = Inspect(path);
@@ -49,14 +54,14 @@ public static class SnapshotFile
         {
             using var reader = SnapshotReader.OpenFile(path);
             var state = SnapshotCodec.Read(reader.Read);
-            // The trailer follows the state; only reading on to it checks it.
+            // The trailer follows the state, and is verified only by reading past it.
             if (reader.Read(new byte[1]) != 0) throw new InvalidDataException("bytes follow the state");
             return (ArchiveHead.Decode(reader.Info.Configuration), reader.Info.Point, state, reader.FileLength);
         }
         catch (Exception problem) when (problem is DamagedException or InvalidDataException)
         {
             throw new InvalidDataException(
-                $"{path} is not a whole snapshot: {(problem as DamagedException)?.Problem ?? problem.Message}",
+                $"{path} is not a valid snapshot: {(problem as DamagedException)?.Problem ?? problem.Message}",
                 problem);
         }
     }

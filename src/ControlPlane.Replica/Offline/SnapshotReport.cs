@@ -1,11 +1,11 @@
 namespace ControlPlane.Replica.Offline;
 
-/// <summary>The content of a snapshot file, in numbers; every byte of it was checked.</summary>
-/// <param name="ClusterId">Null in a member's own snapshot, which does not name it.</param>
-/// <param name="Members">The members of the group when it was taken.</param>
-/// <param name="Index">The last log entry it includes.</param>
-/// <param name="StateHash">Equal on every member at the same revision.</param>
-/// <param name="Prefixes">Keys by their first parts, most first.</param>
+/// <summary>A summary of a fully verified snapshot file.</summary>
+/// <param name="ClusterId">Null for a snapshot from a data directory, which does not contain it.</param>
+/// <param name="Members">The cluster members when the snapshot was taken.</param>
+/// <param name="Index">The last included log index.</param>
+/// <param name="StateHash">Equal on all members at the same revision.</param>
+/// <param name="Prefixes">Key counts by prefix, in descending order.</param>
 public sealed record SnapshotReport(
     Guid? ClusterId,
     IReadOnlyList<PeerAddress> Members,
@@ -21,5 +21,5 @@ public sealed record SnapshotReport(
     IReadOnlyList<PrefixCount> Prefixes);
 
 /// <param name="Prefix">Ends with a slash, or is empty for keys without one.</param>
-/// <param name="ValueBytes">Total size of the values, in bytes.</param>
+/// <param name="ValueBytes">The total size of the values, in bytes.</param>
 public sealed record PrefixCount(string Prefix, long KeyCount, long ValueBytes);

@@ -5,8 +5,10 @@ using ControlPlane.Wal.Members;
 
 namespace ControlPlane.Replica.Peers;
 
-/// <summary>Decides which members may connect to this one. Only the committed configuration counts: an uncommitted one
-/// may be taken back, and a member that was refused as removed never calls again.</summary>
+/// <summary>
+/// Decides which members may connect. Uses only the committed configuration, because an uncommitted one can be rolled
+/// back, and a member that is rejected as removed never reconnects.
+/// </summary>
 internal sealed class GuestList(MemberIdentity self, Configuration newest, PeerBook book)
 {
     private volatile Configuration _committed = newest;
@@ -14,20 +16,24 @@ internal sealed class GuestList(MemberIdentity self, Configuration newest, PeerB
 
     public Configuration Committed => _committed;
 
-    /// <param name="newest">The last configuration in the log. A member that has just started does not know yet
-    /// that it is committed.</param>
-    /// <param name="committed">The last one that will never be taken back.</param>
+    /// <param name="newest">
+    /// The latest configuration in the log. A member that just started does not yet know whether it is committed.
+    /// </param>
+    /// <param name="committed">The latest committed configuration.</param>
     public void Follow(Configuration newest, Configuration committed) => (_newest, _committed) = (newest, committed);
 
-    /// <summary>May write to the disk: a member met for the first time is remembered before it is welcome.</summary>
+    /// <summary>
+    /// Accepts or rejects a handshake. May write to disk, because a new peer's disk ID is persisted before it is
+    /// accepted.
+    /// </summary>
     public Welcome Judge(Hello hello)
     {
         if (hello.Version != Hello.CurrentVersion)
         {
             return new Welcome(
                 ConnectionRefusal.Other,
-                $"this member speaks version {Hello.CurrentVersion} between members, not {hello.Version}; run the " +
-                "same program on both");
+                $"this member uses peer protocol version {Hello.CurrentVersion}, not {hello.Version}; run the " +
+                "same version on both");
         }
 
         if (!Enum.IsDefined(hello.Kind))
@@ -39,15 +45,17 @@ internal sealed class GuestList(MemberIdentity self, Configuration newest, PeerB
         if (hello.Caller.Level < group.VersionFloor)
         {
             return new Welcome(ConnectionRefusal.ProgramTooOld,
-                $"the group's version floor is {group.VersionFloor}, the program of {hello.Caller.Name} understands " +
-                $"{hello.Caller.Level}; start it with the newer program");
+                $"the cluster's version floor is {group.VersionFloor}, the binary of {hello.Caller.Name} supports " +
+                $"{hello.Caller.Level}; start it with the newer binary");
         }
 
         return hello.Kind == ConnectionKind.Join ? JudgeJoin(hello, group) : JudgeMember(hello, group);
     }
 
-    /// <summary>The member that a joining server was added as; found by name, or by address when it was added without a
-    /// name.</summary>
+    /// <summary>
+    /// Returns the identity under which a joining server was added. Matches by name, or by address if it was added
+    /// without a name.
+    /// </summary>
     public JoinAnswer? AnswerTo(Hello hello) =>
         Find(hello, _committed) is { } member ? new JoinAnswer(self.ClusterId, member.Id, _committed) : null;
 
@@ -55,16 +63,15 @@ internal sealed class GuestList(MemberIdentity self, Configuration newest, PeerB
         group.Members.FirstOrDefault(member => member.Name == hello.Caller.Name)
         ?? group.Members.FirstOrDefault(member => member.Name.Length == 0 && member.PeerAddress == hello.Address);
 
-    // Also from an entry that is not committed: the disk that a member came with stays true when the entry is taken
-    // back.
+    // Also use an uncommitted entry: the disk ID that a member reported stays valid even if the entry is truncated.
     private ulong DiskInLog(ReplicaId id) => DiskIn(_committed, id) is not 0 and var disk ? disk : DiskIn(_newest, id);
 
     private static ulong DiskIn(Configuration group, ReplicaId id) =>
         group.Members.FirstOrDefault(member => member.Id == id)?.DiskId ?? 0;
 
     private static Welcome DataGone(string name) => new(ConnectionRefusal.DataGone,
-        $"the data of member {name} is gone: it comes with another disk than before, and what it promised on that " +
-        "one is lost. " +
+        $"the data of member {name} is gone: it connected with a different disk ID, so its votes and "
+        + "acknowledged entries are lost. " +
         $"Remove it and add it again: `controlplane member remove {name}`, then `controlplane member add {name} " +
         "--peer-address HOST:PORT`");
 
@@ -73,7 +80,7 @@ internal sealed class GuestList(MemberIdentity self, Configuration newest, PeerB
         if (Find(hello, group) is not { } member)
         {
             return new Welcome(ConnectionRefusal.NotAdded,
-                $"no member {hello.Caller.Name} was added to this group; first run `controlplane member add " +
+                $"no member {hello.Caller.Name} was added to this cluster; first run `controlplane member add " +
                 $"{hello.Caller.Name} --peer-address HOST:PORT`");
         }
 
@@ -101,7 +108,7 @@ internal sealed class GuestList(MemberIdentity self, Configuration newest, PeerB
         if (group.Removed.Contains(hello.From))
         {
             return new Welcome(ConnectionRefusal.Removed,
-                $"member {hello.Caller.Name} ({hello.From}) was removed from the group; to bring this machine back, " +
+                $"member {hello.Caller.Name} ({hello.From}) was removed from the cluster; to bring this host back, " +
                 "empty its data directory and add it as a new member");
         }
 

@@ -10,14 +10,14 @@ internal enum ConnectionKind
     Messages = 0,
     Snapshot = 1,
 
-    /// <summary>A server that was added and has no data yet asks who it is; see <see cref="JoinAnswer"/>.</summary>
+    /// <summary>A newly added server without data requests its identity. See <see cref="JoinAnswer"/>.</summary>
     Join = 2,
 }
 
-/// <summary>The first frame on a connection: caller, receiver, cluster and purpose.</summary>
-/// <param name="ClusterId">Empty in a <see cref="ConnectionKind.Join"/>, as are the ids.</param>
-/// <param name="Caller">The caller's name, disk and version.</param>
-/// <param name="Address">The address on which the caller listens for peers; empty when its operator gave none.</param>
+/// <summary>The handshake request, sent as the first frame on a peer connection.</summary>
+/// <param name="ClusterId">Empty for <see cref="ConnectionKind.Join"/>, as are the member IDs.</param>
+/// <param name="Caller">The sender's name, disk ID and version level.</param>
+/// <param name="Address">The sender's peer address. Empty if none is configured.</param>
 internal sealed record Hello(
     int Version, Guid ClusterId, ReplicaId From, ReplicaId To, ConnectionKind Kind, Introduction Caller, string Address)
 {
@@ -37,10 +37,10 @@ internal sealed record Hello(
         writer.Write(hello.Address);
     });
 
-    /// <exception cref="InvalidDataException">Not a hello.</exception>
+    /// <exception cref="InvalidDataException">The data is not a valid handshake.</exception>
     public static Hello Decode(ReadOnlyMemory<byte> data) => Pack.Read(data, static (ref MessagePackReader reader) =>
     {
-        // Five fields are version 1: read as far as it takes to refuse it by its number.
+        // Version 1 has five fields. Decode just enough to reject it by its version number.
         var isOld = Pack.ExpectOneOf(ref reader, 5, 9) == 5;
         var version = reader.ReadInt32();
         var cluster = Pack.ReadBytes(ref reader);

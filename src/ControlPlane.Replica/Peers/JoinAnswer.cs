@@ -5,9 +5,9 @@ using MessagePack;
 
 namespace ControlPlane.Replica.Peers;
 
-/// <summary>The identity of a server that was added and starts for the first time.</summary>
-/// <param name="Member">Its id.</param>
-/// <param name="Group">The newest committed configuration; the server is in it.</param>
+/// <summary>The identity sent to a newly added server on its first start.</summary>
+/// <param name="Member">The server's member ID.</param>
+/// <param name="Group">The latest committed configuration, which includes the server.</param>
 internal sealed record JoinAnswer(Guid ClusterId, ReplicaId Member, Configuration Group)
 {
     public byte[] Encode() => Pack.Write(this, static (ref MessagePackWriter writer, JoinAnswer answer) =>
@@ -18,7 +18,7 @@ internal sealed record JoinAnswer(Guid ClusterId, ReplicaId Member, Configuratio
         EntryCodec.Write(ref writer, answer.Group);
     });
 
-    /// <exception cref="InvalidDataException">Not an answer.</exception>
+    /// <exception cref="InvalidDataException">The data is not a valid response.</exception>
     public static JoinAnswer Decode(ReadOnlyMemory<byte> data) =>
         Pack.Read(data, static (ref MessagePackReader reader) =>
     {

@@ -10,21 +10,21 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Replica.Peers;
 
-/// <summary>Makes and takes connections between members: TCP, TLS when configured, hello and welcome.</summary>
-/// <param name="self">This member; its cluster and id are empty while it joins.</param>
-/// <param name="own">This member's name, disk and version.</param>
-/// <param name="address">The address on which it listens for peers; empty when its operator gave none.</param>
-/// <param name="guests">Decides which members may connect; null on a member that has no identity yet.</param>
+/// <summary>Opens and accepts peer connections: TCP, optional TLS, and the handshake.</summary>
+/// <param name="self">This member. Its cluster and member IDs are empty while it joins.</param>
+/// <param name="own">This member's name, disk ID and version level.</param>
+/// <param name="address">This member's peer address. Empty if none is configured.</param>
+/// <param name="guests">Decides which members may connect. Null if this member has no identity yet.</param>
 internal sealed class PeerConnector(
     MemberIdentity self, Introduction own, string address, PeerTls? tls, GuestList? guests)
 {
     private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
 
-    /// <summary>The response to every caller when there is no guest list.</summary>
+    /// <summary>The response to every handshake if there is no allow list.</summary>
     public Welcome? Rejection { get; init; }
 
-    /// <exception cref="RefusedException">The peer refuses this member; the message says why.</exception>
-    /// <exception cref="IOException">Not reachable.</exception>
+    /// <exception cref="RefusedException">The peer rejected this member. The message has the reason.</exception>
+    /// <exception cref="IOException">The peer is unreachable.</exception>
     public async Task<Stream> ConnectAsync(
         string target, ReplicaId peer, ConnectionKind kind, CancellationToken cancellationToken)
     {
@@ -45,11 +45,11 @@ internal sealed class PeerConnector(
                 cancellationToken);
             await stream.FlushAsync(cancellationToken);
             var answer = await Frame.ReadAsync(stream, cancellationToken)
-                ?? throw new IOException($"{target} closed the connection without a word");
+                ?? throw new IOException($"{target} closed the connection without a response");
             var welcome = Welcome.Decode(answer);
             if (welcome.Refusal != ConnectionRefusal.None)
             {
-                throw new RefusedException(welcome.Refusal, $"{target} refuses: {welcome.Reason}");
+                throw new RefusedException(welcome.Refusal, $"{target} rejected the connection: {welcome.Reason}");
             }
 
             return stream;
@@ -69,7 +69,10 @@ internal sealed class PeerConnector(
         }
     }
 
-    /// <summary>Takes a connection in; null when it was refused, which the caller was told.</summary>
+    /// <summary>
+    /// Performs the handshake on an incoming connection. Returns null if the connection was rejected or needs no
+    /// further handling.
+    /// </summary>
     public async Task<(Stream Stream, Hello Hello)?> AcceptAsync(
         Socket socket, ILogger logger, CancellationToken cancellationToken)
     {
@@ -101,7 +104,7 @@ internal sealed class PeerConnector(
                 logger.LogWarning("{Reason}", welcome.Reason);
             }
 
-            // The caller has the last word, so that what was just written is read before the connection goes.
+            // Wait for the peer to close first, so that it reads the response before the connection is torn down.
             await stream.ReadAtLeastAsync(new byte[1], 1, throwOnEndOfStream: false, cancellationToken);
             await stream.DisposeAsync();
             return null;
@@ -123,7 +126,7 @@ internal sealed class PeerConnector(
                 TargetHost = host,
                 ClientCertificateContext = tls.Certificate.Context,
                 CertificateChainPolicy = ServersOfOurs(tls),
-                // A member says who it is in its hello; its certificate need not name the address that we called.
+                // A member identifies itself in the handshake, so its certificate need not match the dialed address.
                 RemoteCertificateValidationCallback = (_, _, _, errors) =>
                     errors is SslPolicyErrors.None or SslPolicyErrors.RemoteCertificateNameMismatch,
                 EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
@@ -147,7 +150,7 @@ internal sealed class PeerConnector(
         return secured;
     }
 
-    // Both sides of a connection between members are servers.
+    // Both ends of a peer connection must present a server certificate.
     private static X509ChainPolicy ServersOfOurs(PeerTls tls)
     {
         var policy = Trust.Only(tls.Authorities);

@@ -6,12 +6,14 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Replica.Peers;
 
-/// <summary>The way to one peer: one connection, made again with back-off when it breaks. Messages that find no
-/// connection are lost, which Raft expects; queueing them would only deliver old news.</summary>
+/// <summary>
+/// The outgoing connection to one peer, which reconnects with backoff. Messages are dropped while it is disconnected.
+/// Raft tolerates that, and queued messages would be stale.
+/// </summary>
 internal sealed class PeerLink : IAsyncDisposable
 {
-    // Enough for the window of appends to one follower and some answers; a peer that does not read loses messages
-    // instead of filling this member's memory.
+    // Enough for one follower's in-flight appends and some responses. If a peer stops reading, messages are dropped
+    // instead of exhausting memory.
     private const int QueueCountMax = 1024;
 
     private const int BatchSizeBytes = 1 << 20;
@@ -35,9 +37,10 @@ internal sealed class PeerLink : IAsyncDisposable
     private readonly TaskCompletionSource _firstCall = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private bool _wasSilent;
 
-    /// <param name="lost">Told when a connection broke or the queue overflowed: what was sent last may not have
-    /// arrived.</param>
-    /// <param name="refused">Told when the peer does not want this member.</param>
+    /// <param name="lost">
+    /// Called when the connection breaks or the queue overflows, so recent messages may be lost.
+    /// </param>
+    /// <param name="refused">Called when the peer rejects this member.</param>
     public PeerLink(
         PeerConnector connector, ReplicaId peer, string address, TimeProvider time, ILogger logger, Action lost,
         Action<RefusedException> refused)
@@ -49,18 +52,17 @@ internal sealed class PeerLink : IAsyncDisposable
 
     public string Address { get; }
 
-    /// <summary>Queues or loses.</summary>
+    /// <summary>Queues the message, or drops it if the link is down or the queue is full.</summary>
     public void Send(PeerMessage message)
     {
         _wasSilent = false;
         if (_isConnected && !_queue.Writer.TryWrite(message)) _lost();
     }
 
-    /// <summary>Completes when the peer was called once and has let this member in, refused it, or not answered in
-    /// time.</summary>
+    /// <summary>Completes when the first connection attempt has succeeded, been rejected or timed out.</summary>
     public Task FirstCall => _firstCall.Task;
 
-    /// <summary>Sends <paramref name="ping"/> when nothing was sent since the last call.</summary>
+    /// <summary>Sends <paramref name="ping"/> if nothing was sent since the previous call.</summary>
     public void BreakSilence(PeerMessage.Ping ping)
     {
         if (_wasSilent) Send(ping);
@@ -96,7 +98,7 @@ internal sealed class PeerLink : IAsyncDisposable
             catch (Exception problem) when (problem is IOException or OperationCanceledException)
             {
                 if (_stopping.IsCancellationRequested) return;
-                // Once for each new problem, not for each attempt.
+                // Log each distinct error once, not on every attempt.
                 if (problem.Message != lastProblem)
                 {
                     _logger.LogWarning("peer {Peer} at {Address}: {Problem}", _peer, Address, problem.Message);
@@ -129,7 +131,7 @@ internal sealed class PeerLink : IAsyncDisposable
     {
         var buffer = new FrameBuffer(BufferSizeBytes);
         using var broken = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
-        // The peer never speaks on this connection; the end of it is the first sign that the peer is gone.
+        // The peer never writes to this connection, so a read detects its close as early as possible.
         var closing = WatchForEndAsync(stream, broken);
         try
         {
@@ -160,7 +162,7 @@ internal sealed class PeerLink : IAsyncDisposable
         }
         catch (Exception end) when (end is IOException or OperationCanceledException)
         {
-            // Broken or given up: either way there is nothing more to watch.
+            // The connection is broken or canceled.
             return;
         }
         finally
@@ -177,7 +179,7 @@ internal sealed class PeerLink : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            // Stopping; the loop sees it.
+            // Shutting down. The loop exits next.
             return;
         }
     }

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Replica.Peers;
 
-/// <summary>Takes connections of peers and hands out what they say.</summary>
+/// <summary>Accepts peer connections and passes them to a handler after the handshake.</summary>
 internal sealed class PeerListener : IAsyncDisposable
 {
     private static readonly TimeSpan HelloTimeout = TimeSpan.FromSeconds(5);
@@ -18,8 +18,8 @@ internal sealed class PeerListener : IAsyncDisposable
     private readonly TcpListener _listener;
     private readonly Task _accepting;
 
-    /// <param name="serve">Serves one connection to its end; its stream is disposed afterwards.</param>
-    /// <exception cref="IOException">The address cannot be listened on.</exception>
+    /// <param name="serve">Serves one connection until it closes. The stream is disposed afterward.</param>
+    /// <exception cref="IOException">The address cannot be bound.</exception>
     public PeerListener(
         PeerConnector connector, string address, ILogger logger, Func<Stream, Hello, CancellationToken, Task> serve)
     {

@@ -1,11 +1,11 @@
 namespace ControlPlane.Replica.Peers;
 
-/// <summary>The peer refused the connection.</summary>
+/// <summary>Thrown when a peer rejects the handshake.</summary>
 internal sealed class RefusedException(ConnectionRefusal refusal, string message) : IOException(message)
 {
     public ConnectionRefusal Refusal { get; } = refusal;
 
-    /// <summary>Trying again cannot help: this member has no place in the group as it is.</summary>
+    /// <summary>True if the rejection is permanent, so that retrying cannot succeed.</summary>
     public bool IsFinal =>
         Refusal is ConnectionRefusal.Removed or ConnectionRefusal.DataGone or ConnectionRefusal.ProgramTooOld;
 }

@@ -3,11 +3,14 @@ using ControlPlane.Wal.Snapshots;
 
 namespace ControlPlane.Replica.Peers;
 
-/// <summary>Tells one snapshot file from another, also when another member sends it: its length and its last bytes,
-/// which hold a checksum of all of it.</summary>
-/// <remarks>24 bytes on the wire: length (8, little-endian), the file's last 16 bytes as two numbers. Two files that
-/// are alike in this and differ elsewhere would be found out when the whole is checked, and cost one more
-/// transfer.</remarks>
+/// <summary>
+/// Identifies a snapshot file, regardless of its sender, by its length and its trailer, which has a checksum of the
+/// whole file.
+/// </summary>
+/// <remarks>
+/// 24 bytes on the wire: the length (8 bytes, little-endian), then the file's last 16 bytes as two integers. A
+/// collision is detected when the complete file is verified, and costs one more transfer.
+/// </remarks>
 internal readonly record struct SnapshotLabel(long LengthBytes, ulong TrailerStart, ulong TrailerEnd)
 {
     public const int Size = 24;
@@ -21,7 +24,7 @@ internal readonly record struct SnapshotLabel(long LengthBytes, ulong TrailerSta
         if (snapshot.FileLength < TrailerSize
             || snapshot.ReadFile(snapshot.FileLength - TrailerSize, trailer) < TrailerSize)
         {
-            throw new IOException("the snapshot's file became shorter");
+            throw new IOException("the snapshot file was truncated");
         }
 
         return new SnapshotLabel(
@@ -38,12 +41,12 @@ internal readonly record struct SnapshotLabel(long LengthBytes, ulong TrailerSta
         return bytes;
     }
 
-    /// <exception cref="InvalidDataException">Not a label.</exception>
+    /// <exception cref="InvalidDataException">The length is wrong.</exception>
     public static SnapshotLabel Decode(ReadOnlySpan<byte> bytes)
     {
         if (bytes.Length != Size)
         {
-            throw new InvalidDataException($"a snapshot's label has {Size} bytes, not {bytes.Length}");
+            throw new InvalidDataException($"a snapshot fingerprint has {Size} bytes, not {bytes.Length}");
         }
 
         return new SnapshotLabel(

@@ -3,17 +3,23 @@ using ControlPlane.Wal.Snapshots;
 
 namespace ControlPlane.Replica.Peers;
 
-/// <summary>Keeps what arrived of a snapshot whose connection broke, so that the next one goes on from there: a large
-/// snapshot on a bad line would otherwise begin again for ever.</summary>
-/// <remarks>One at a time and in memory only: a restart begins anew, and the shelf removes the file. Any
-/// thread.</remarks>
+/// <summary>
+/// Retains a partially received snapshot after a connection failure, so that the transfer can resume. Otherwise a large
+/// snapshot might never complete over an unreliable link.
+/// </summary>
+/// <remarks>
+/// Tracks one snapshot, in memory only. After a restart the snapshot store deletes the file and the transfer starts
+/// over. Thread-safe.
+/// </remarks>
 internal sealed class SnapshotReception(MemberDisk disk) : IDisposable
 {
     private readonly Lock _gate = new();
     private (SnapshotLabel Label, SnapshotReceiver Receiver)? _kept;
 
-    /// <summary>Goes on with what is kept of this very file, or begins. The caller gives it back to <see cref="Keep"/>,
-    /// or disposes it.</summary>
+    /// <summary>
+    /// Resumes the partial transfer of this file, or starts a new one. The caller must pass the receiver to
+    /// <see cref="Keep"/> or dispose it.
+    /// </summary>
     public SnapshotReceiver Take(SnapshotLabel label)
     {
         lock (_gate)
@@ -26,7 +32,7 @@ internal sealed class SnapshotReception(MemberDisk disk) : IDisposable
         }
     }
 
-    /// <summary>The connection broke.</summary>
+    /// <summary>Retains the receiver after its connection failed.</summary>
     public void Keep(SnapshotLabel label, SnapshotReceiver receiver)
     {
         lock (_gate)

@@ -4,15 +4,18 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Replica.Peers;
 
-/// <summary>One snapshot on its way to one member, on connections of its own so that heartbeats and entries go on
-/// beside it. A cut connection is made again and goes on where the receiver stands, with the same file: it stays
-/// readable here although newer snapshots have taken its place.</summary>
-/// <param name="connect">Makes a connection for the snapshot.</param>
+/// <summary>
+/// Sends one snapshot to one member over dedicated connections, so that heartbeats and appends are not blocked. After a
+/// connection failure it reconnects and resumes at the receiver's offset. The open file stays readable even if newer
+/// snapshots replace it.
+/// </summary>
+/// <param name="connect">Opens a snapshot connection.</param>
 internal sealed class SnapshotSending(
     InstallSnapshot message, SnapshotReader snapshot, Func<CancellationToken, Task<Stream>> connect, TimeProvider time,
     ILogger logger)
 {
-    // Without a byte of progress between them; then the core decides anew, with whatever snapshot is the newest.
+    // The limit on consecutive attempts without progress. After that, the Raft core starts over with the latest
+    // snapshot.
     private const int FruitlessAttemptsMax = 4;
 
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(5);
@@ -20,7 +23,7 @@ internal sealed class SnapshotSending(
 
     private long _stands;
 
-    /// <summary>True when the receiver has said that it is whole and on its disk.</summary>
+    /// <summary>Returns true once the receiver confirms that the snapshot is complete and durable.</summary>
     public async Task<bool> RunAsync(CancellationToken cancellationToken)
     {
         var fruitless = 0;
@@ -57,7 +60,7 @@ internal sealed class SnapshotSending(
         }
         catch (OperationCanceledException)
         {
-            // The next attempt sees it.
+            // The next attempt observes the cancellation.
             return;
         }
     }
@@ -65,7 +68,7 @@ internal sealed class SnapshotSending(
     private async Task AttemptAsync(CancellationToken cancellationToken)
     {
         await using var stream = await ConnectAsync(cancellationToken);
-        // Where the receiver stands is progress that is certain; what was written to a socket is not.
+        // Only the receiver's offset proves progress. Bytes written to the socket may be lost.
         await SnapshotTransfer.SendAsync(
             stream, message, snapshot, offset => _stands = Math.Max(_stands, offset), cancellationToken);
     }

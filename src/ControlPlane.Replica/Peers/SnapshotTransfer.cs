@@ -9,24 +9,26 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Replica.Peers;
 
-/// <summary>A snapshot on its own connection, in pieces, so that heartbeats and entries go on beside it: the message,
-/// the file's label, the receiver's word how much of it is there from an earlier connection, the pieces after that, and
-/// its word that all is whole.</summary>
+/// <summary>
+/// The snapshot transfer protocol, which uses its own connection so that heartbeats and appends are not blocked. The
+/// sender writes the Raft message and the file's fingerprint. The receiver responds with its resume offset, gets the
+/// remaining chunks, and confirms completion.
+/// </summary>
 internal static class SnapshotTransfer
 {
-    // On a line of 2 KB/s a piece still arrives within its time; on a fast one its frame costs a two-thousandth.
+    // Small enough to arrive within the timeout at 2 KB/s, and large enough that framing costs 0.05%.
     private const int PieceSizeBytes = 16 << 10;
 
     private const byte StillChecking = 0;
     private const byte Whole = 1;
 
-    // For one piece, not for the whole: a large snapshot on a slow line takes as long as it takes.
+    // The timeout is per chunk, because a large snapshot on a slow link can take arbitrarily long.
     private static readonly TimeSpan PieceTimeout = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan CheckingInterval = TimeSpan.FromSeconds(2);
 
-    /// <param name="stands">Told how much of the file the receiver has when the transfer begins.</param>
-    /// <exception cref="IOException">It did not arrive.</exception>
+    /// <param name="stands">Called with the receiver's resume offset when the transfer starts.</param>
+    /// <exception cref="IOException">The transfer failed.</exception>
     public static async Task SendAsync(
         Stream stream, InstallSnapshot message, SnapshotReader snapshot, Action<long> stands,
         CancellationToken cancellationToken)
@@ -37,7 +39,7 @@ internal static class SnapshotTransfer
         await Frame.WriteAsync(stream, SnapshotLabel.Of(snapshot).Encode(), patience.Token);
         await stream.FlushAsync(patience.Token);
         var known = await Frame.ReadAsync(stream, patience.Token)
-            ?? throw new IOException("the receiver did not say where to begin");
+            ?? throw new IOException("the receiver did not send a resume offset");
         if (known.Length != sizeof(long)) throw new InvalidDataException($"an offset has 8 bytes, not {known.Length}");
         var piece = new byte[PieceSizeBytes];
         var offset = BinaryPrimitives.ReadInt64LittleEndian(known);
@@ -46,13 +48,13 @@ internal static class SnapshotTransfer
         {
             patience.CancelAfter(PieceTimeout);
             var read = snapshot.ReadFile(offset, piece);
-            if (read == 0) throw new IOException("the snapshot's file became shorter");
+            if (read == 0) throw new IOException("the snapshot file was truncated");
             await Frame.WriteAsync(stream, piece.AsMemory(0, read), patience.Token);
             offset += read;
         }
 
         await stream.FlushAsync(patience.Token);
-        // The receiver checks and decodes all of it before it answers, and says meanwhile that it is at it.
+        // The receiver verifies and decodes the whole file before it confirms, and sends keepalives meanwhile.
         while (true)
         {
             patience.CancelAfter(PieceTimeout);
@@ -62,8 +64,8 @@ internal static class SnapshotTransfer
         }
     }
 
-    /// <summary>Receives, checks and decodes a snapshot; it is durable when this returns.</summary>
-    /// <exception cref="InvalidDataException">The received bytes are not a snapshot of a peer.</exception>
+    /// <summary>Receives, verifies and decodes a snapshot. Durable on return.</summary>
+    /// <exception cref="InvalidDataException">The received data is not a valid snapshot transfer.</exception>
     public static async Task<ReceivedSnapshot> ReceiveAsync(
         Stream stream, MemberDisk disk, SnapshotReception reception, CancellationToken cancellationToken)
     {
@@ -72,14 +74,14 @@ internal static class SnapshotTransfer
         var first = PeerCodec.Decode(await NextAsync(stream, patience.Token));
         if (first is not PeerMessage.Consensus { Message: InstallSnapshot message })
         {
-            throw new InvalidDataException("a snapshot begins with its message");
+            throw new InvalidDataException("a snapshot transfer must start with InstallSnapshot");
         }
 
         var label = SnapshotLabel.Decode(await NextAsync(stream, patience.Token));
         try
         {
             using var receiver = await FillAsync(stream, reception, label, patience);
-            // Reading back a large file takes longer than the sender waits for a word.
+            // Verifying a large file takes longer than the sender's timeout, so send keepalives.
             var completing = Task.Run(
                 () => new ReceivedSnapshot(message, disk.Take(receiver, message.Snapshot)), CancellationToken.None);
             while (await Task.WhenAny(completing, Task.Delay(CheckingInterval, CancellationToken.None)) != completing)
@@ -101,8 +103,8 @@ internal static class SnapshotTransfer
         await stream.FlushAsync(cancellationToken);
     }
 
-    // The sender may have gone; the file is complete all the same, and its receiver must not be disposed under the
-    // work.
+    // If the sender has disconnected, still wait for the work: the file is complete, and its receiver must not be
+    // disposed while in use.
     private static async Task SayAsync(Stream stream, byte word, Task work, CancellationToken cancellationToken)
     {
         try
@@ -137,7 +139,7 @@ internal static class SnapshotTransfer
         }
         catch (StorageFullException)
         {
-            // The received part takes up the room that is missing.
+            // Delete the partial file to free the space that it uses.
             receiver.Dispose();
             throw;
         }
@@ -150,5 +152,5 @@ internal static class SnapshotTransfer
 
     private static async Task<byte[]> NextAsync(Stream stream, CancellationToken cancellationToken) =>
         await Frame.ReadAsync(stream, cancellationToken)
-            ?? throw new InvalidDataException("the snapshot's connection ended before the snapshot");
+            ?? throw new InvalidDataException("the connection closed before the snapshot was complete");
 }

@@ -3,15 +3,17 @@ using System.Net.Sockets;
 
 namespace ControlPlane.Replica.Peers;
 
-/// <summary>Limits how long a connection stays open without a sign of life from the other machine. The kernel alone
-/// would keep the connections of a vanished peer for a quarter of an hour.</summary>
+/// <summary>
+/// Configures TCP keepalive and <c>TCP_USER_TIMEOUT</c> to detect a dead peer. With the kernel defaults, its
+/// connections would stay open for 15 minutes.
+/// </summary>
 internal static class SocketPatience
 {
     private const int IdleSeconds = 5;
     private const int ProbeSeconds = 1;
     private const int ProbeCount = 5;
 
-    // Linux: how long sent bytes may stay without an acknowledgement (tcp(7), TCP_USER_TIMEOUT).
+    // Linux only: the maximum time that sent data may remain unacknowledged (TCP_USER_TIMEOUT in tcp(7)).
     private const int TcpLevel = 6;
     private const int UserTimeoutOption = 18;
     private const int UserTimeoutMilliseconds = 10_000;

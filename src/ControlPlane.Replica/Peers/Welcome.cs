@@ -3,10 +3,11 @@ using MessagePack;
 
 namespace ControlPlane.Replica.Peers;
 
-/// <summary>The answer to a <see cref="Hello"/>.</summary>
-/// <param name="Refusal">The reason of a refusal; <see cref="ConnectionRefusal.None"/> when the caller is
-/// welcome.</param>
-/// <param name="Reason">For the caller's operator.</param>
+/// <summary>The response to a <see cref="Hello"/>.</summary>
+/// <param name="Refusal">
+/// The reason for a rejection, or <see cref="ConnectionRefusal.None"/> if the connection is accepted.
+/// </param>
+/// <param name="Reason">A message for the operator of the connecting member.</param>
 internal sealed record Welcome(ConnectionRefusal Refusal, string Reason)
 {
     public static readonly Welcome Granted = new(ConnectionRefusal.None, "");
@@ -18,7 +19,7 @@ internal sealed record Welcome(ConnectionRefusal Refusal, string Reason)
         writer.Write(welcome.Reason);
     });
 
-    /// <exception cref="InvalidDataException">Not an answer.</exception>
+    /// <exception cref="InvalidDataException">The data is not a valid response.</exception>
     public static Welcome Decode(ReadOnlyMemory<byte> data) => Pack.Read(data, static (ref MessagePackReader reader) =>
     {
         Pack.Expect(ref reader, 2);
@@ -31,21 +32,21 @@ internal enum ConnectionRefusal
 {
     None = 0,
 
-    /// <summary>A wrong address, another cluster; may be right later.</summary>
+    /// <summary>Another reason, such as a wrong address or cluster. A retry may succeed.</summary>
     Other = 1,
 
-    /// <summary>The caller was removed from the group, for ever.</summary>
+    /// <summary>The caller was permanently removed from the cluster.</summary>
     Removed = 2,
 
-    /// <summary>The caller comes with another disk than before.</summary>
+    /// <summary>The caller's disk ID has changed, so it has lost its data.</summary>
     DataGone = 3,
 
-    /// <summary>The caller's program is older than the group's floor.</summary>
+    /// <summary>The caller's binary is below the cluster's version floor.</summary>
     ProgramTooOld = 4,
 
-    /// <summary>No member of this name or address was added (yet).</summary>
+    /// <summary>No member with this name or address has been added yet.</summary>
     NotAdded = 5,
 
-    /// <summary>The receiver has no data either, and waits for its cluster.</summary>
+    /// <summary>The receiver has no data either, and is waiting for its cluster.</summary>
     Empty = 6,
 }

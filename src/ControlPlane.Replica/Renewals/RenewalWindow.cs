@@ -3,14 +3,18 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Replica.Renewals;
 
-/// <summary>Lets renewals share log entries: the most frequent writes there are, none of which minds a few
-/// milliseconds. The first goes at once; what comes within <see cref="Length"/> of the last entry waits for the end of
-/// that time and travels together.</summary>
-/// <remarks>Any thread. Cancelling a call stops waiting; the renewal may still be carried out.</remarks>
+/// <summary>
+/// Batches renewals into shared log entries. They are the most frequent writes, and tolerate a few milliseconds of
+/// delay. The first is proposed immediately. Those that arrive within <see cref="Length"/> of the last entry are
+/// proposed together at the end of that window.
+/// </summary>
+/// <remarks>Thread-safe. Canceling a call only stops the wait: the renewal may still be committed.</remarks>
 public sealed class RenewalWindow(IReplicatedStore store, TimeProvider time)
 {
-    /// <summary>20 ms: 50,000 nodes that renew every 10 s through three servers become 150 entries a second instead of
-    /// 5,000; a renewal that a lease of seconds waits for does not notice.</summary>
+    /// <summary>
+    /// 20 ms. With 50,000 nodes renewing every 10 s through three servers, this yields 150 entries per second instead
+    /// of 5,000. The delay is negligible for TTLs of seconds.
+    /// </summary>
     public static readonly TimeSpan Length = TimeSpan.FromMilliseconds(20);
 
     private readonly Window<Transaction> _transactions = new(
@@ -24,12 +28,13 @@ public sealed class RenewalWindow(IReplicatedStore store, TimeProvider time)
         return renewed with { Unknown = renewed.Unknown.Contains(lease) ? [lease] : [] };
     });
 
-    /// <summary>Proposes a transaction that renews something; answered as if it had been proposed alone.</summary>
+    /// <summary>Proposes a renewal transaction. The outcome is the same as if it were proposed alone.</summary>
     public Task<ProposalOutcome> ProposeAsync(Transaction transaction, CancellationToken cancellationToken) =>
         _transactions.ProposeAsync(transaction, cancellationToken);
 
-    /// <summary>Renews a lease of the store; committed as a <see cref="LeaseResult"/> that names it when it does not
-    /// exist.</summary>
+    /// <summary>
+    /// Renews a store lease. The committed <see cref="LeaseResult"/> lists the lease if it does not exist.
+    /// </summary>
     public Task<ProposalOutcome> RenewAsync(LeaseId lease, CancellationToken cancellationToken) =>
         _leases.ProposeAsync(lease, cancellationToken);
 }

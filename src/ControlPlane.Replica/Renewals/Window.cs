@@ -3,13 +3,13 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Replica.Renewals;
 
-/// <summary>Gathers one kind of request into commands, at most one command a window's length.</summary>
-/// <param name="join">Makes one command of requests.</param>
-/// <param name="part">The answer to the request of that number, out of the command's.</param>
+/// <summary>Batches one kind of request into commands, at most one command per window.</summary>
+/// <param name="join">Combines requests into one command.</param>
+/// <param name="part">Extracts the result of the request at an index from the command's result.</param>
 internal sealed class Window<T>(
     IReplicatedStore store, TimeProvider time, Func<ImmutableArray<T>, Command> join, Func<Result, int, T, Result> part)
 {
-    // Node leases have about half a kilobyte: 256 make an entry of 128 KiB, an eighth of an append.
+    // A node Lease is about 500 bytes, so 256 make a 128 KiB entry, an eighth of an append.
     private const int CountMax = 256;
 
     private readonly Lock _lock = new();
@@ -26,7 +26,7 @@ internal sealed class Window<T>(
             if (!_isOpen) _isOpen = isFirst = true;
         }
 
-        // Ends by itself within a window after the last request; every failure goes to those who wait.
+        // Fire and forget: the task exits one window after the last request, and reports all failures to the waiters.
         if (isFirst) _ = RunAsync();
         return waiter.Completion.Task.WaitAsync(cancellationToken);
     }
@@ -35,7 +35,7 @@ internal sealed class Window<T>(
     {
         while (Take() is { Count: > 0 } batch)
         {
-            // Not awaited: a commit that takes long must not make the next window longer.
+            // Do not await: a slow commit must not lengthen the next window.
             _ = SendAsync(batch);
             if (batch.Count < CountMax) await Task.Delay(RenewalWindow.Length, time);
         }

@@ -4,9 +4,11 @@ using MessagePack;
 
 namespace ControlPlane.Replica.Snapshots;
 
-/// <summary>The header of a saved snapshot, beside index and term: <c>[[voters, outgoing, learners, …], cluster id (16
-/// bytes)]</c>. A member's own snapshots have the configuration alone.</summary>
-/// <param name="ClusterId">Null in a member's own snapshot.</param>
+/// <summary>
+/// The configuration field in the header of an exported snapshot: <c>[[voters, outgoing, learners, …], cluster ID (16
+/// bytes)]</c>. Snapshots in a data directory have only the configuration.
+/// </summary>
+/// <param name="ClusterId">Null for a snapshot from a data directory.</param>
 internal sealed record ArchiveHead(Configuration Configuration, Guid? ClusterId)
 {
     public byte[] Encode() => Pack.Write(this, static (ref MessagePackWriter writer, ArchiveHead head) =>
@@ -16,10 +18,10 @@ internal sealed record ArchiveHead(Configuration Configuration, Guid? ClusterId)
         writer.Write(head.ClusterId!.Value.ToByteArray(bigEndian: true));
     });
 
-    /// <exception cref="InvalidDataException">Neither of the two.</exception>
+    /// <exception cref="InvalidDataException">The data has neither form.</exception>
     public static ArchiveHead Decode(ReadOnlyMemory<byte> data)
     {
-        // 92 is a list of two; a configuration has three or five parts.
+        // 0x92 is a two-element MessagePack array. A bare configuration has three or five elements.
         if (data.IsEmpty || data.Span[0] != 0x92) return new ArchiveHead(EntryCodec.DecodeConfiguration(data), null);
         return Pack.Read(data, static (ref MessagePackReader reader) =>
         {

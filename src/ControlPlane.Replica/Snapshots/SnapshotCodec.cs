@@ -10,39 +10,46 @@ using MessagePack;
 
 namespace ControlPlane.Replica.Snapshots;
 
-/// <summary>The state in a snapshot: parts of a length (4 bytes, little-endian) and MessagePack; layout in
-/// docs/formats/snapshot-content.md.</summary>
-/// <remarks>Written and read in parts of some tens of kilobytes, so that a snapshot of any size needs no second copy in
-/// memory. Checksums are the file's.</remarks>
+/// <summary>
+/// Encodes the state in a snapshot as parts, each a length (4 bytes, little-endian) followed by MessagePack. See
+/// docs/formats/snapshot-content.md.
+/// </summary>
+/// <remarks>
+/// Parts are a few tens of kilobytes and are streamed, so a snapshot of any size needs no second copy in memory. The
+/// file format provides the checksums.
+/// </remarks>
 internal static class SnapshotCodec
 {
-    /// <summary>64 MiB, kept by the writer and the reader. A part holds some tens of kilobytes, or one record, which is
-    /// no larger than the command that put it.</summary>
+    /// <summary>
+    /// 64 MiB, enforced by both the writer and the reader. A part holds a few tens of kilobytes, or one record, which
+    /// is no larger than the command that wrote it.
+    /// </summary>
     internal const int PartSizeBytesMax = 64 << 20;
 
     private const int Version = 3;
     private const int PartSizeBytes = 64 << 10;
 
-    // A lease takes up to 37 bytes.
+    // An encoded lease is at most 37 bytes.
     private const int LeasesPerPart = 2_000;
 
-    // 1 GiB: until version 3 the head held all leases, however many there were.
+    // 1 GiB, because in versions 1 and 2 the head contains all leases.
     private const int HeadSizeBytesMax = 1 << 30;
 
     public delegate void Sink(ReadOnlySpan<byte> bytes);
 
-    /// <summary>Reads into the span; returns how many bytes, 0 at the end.</summary>
+    /// <summary>Reads into the span and returns the number of bytes read, or 0 at the end.</summary>
     public delegate int Source(Span<byte> buffer);
 
-    /// <exception cref="InvalidDataException">The state has a part that no member would read back; the bytes written so
-    /// far are no snapshot.</exception>
+    /// <exception cref="InvalidDataException">
+    /// A part would exceed the size that members can read. The output so far is not a valid snapshot.
+    /// </exception>
     public static void Write(ReplicaImage image, Sink sink)
     {
-        // Rented, and grown with what is written: snapshots come by the hundred in a small group, and their pieces are
-        // of one size.
+        // Use a pooled, growable buffer: a small cluster writes snapshots frequently, and their parts have similar
+        // sizes.
         using var buffer = new PoolingArrayBufferWriter<byte>();
         var head = image.View.Head;
-        // Below this floor a member may be, or may be rolled back to, a binary that reads versions 1 and 2 only.
+        // Below this floor, a member may run or be rolled back to a binary that reads only versions 1 and 2.
         var isVersion2 = image.Mark.Configuration.VersionFloor < VersionLevel.SnapshotVersion3 && !head.CountsOverhead;
         WriteHead(buffer, image, head, isVersion2);
         Flush(buffer, sink);
@@ -76,7 +83,9 @@ internal static class SnapshotCodec
         sink([0, 0, 0, 0]);
     }
 
-    /// <exception cref="InvalidDataException">Not a state, or not the state that was written.</exception>
+    /// <exception cref="InvalidDataException">
+    /// The data is invalid, or does not match the recorded key count and hash.
+    /// </exception>
     public static ReplicaState Read(Source source, long historyBytesMax = StoreState.HistoryBytesMaxUsual)
     {
         var head = Pack.Read(
@@ -85,7 +94,7 @@ internal static class SnapshotCodec
         {
             head.Leases.AddRange(Pack.Read(
                 ReadPart(source, PartSizeBytesMax)
-                    ?? throw new InvalidDataException($"{head.Leases.Count} of {head.LeaseCount} leases are there"),
+                    ?? throw new InvalidDataException($"{head.Leases.Count} of {head.LeaseCount} leases were found"),
                 static (ref MessagePackReader reader) => Pack.ReadList(ref reader, ReadLease)));
         }
 
@@ -130,7 +139,7 @@ internal static class SnapshotCodec
         if (sizeBytes == 0) return null;
         if (sizeBytes < 0 || sizeBytes > sizeBytesMax)
         {
-            throw new InvalidDataException($"a part of {sizeBytes} bytes; the most is {sizeBytesMax}");
+            throw new InvalidDataException($"a part of {sizeBytes} bytes; the limit is {sizeBytesMax}");
         }
 
         var part = new byte[sizeBytes];
@@ -153,7 +162,7 @@ internal static class SnapshotCodec
         if (buffer.WrittenCount > PartSizeBytesMax)
         {
             throw new InvalidDataException(
-                $"a part of the snapshot would have {buffer.WrittenCount} bytes; the most is {PartSizeBytesMax}");
+                $"a part of the snapshot would have {buffer.WrittenCount} bytes; the limit is {PartSizeBytesMax}");
         }
 
         Span<byte> length = stackalloc byte[4];
@@ -191,8 +200,9 @@ internal static class SnapshotCodec
         writer.Flush();
     }
 
-    /// <summary>First and count of each run of consecutive numbers. One request that hangs leaves a run of millions
-    /// behind it.</summary>
+    /// <summary>
+    /// Run-length encodes ascending numbers as (first, count) pairs. One stuck request can leave a run of millions.
+    /// </summary>
     private static List<ulong> RunsOf(IEnumerable<ulong> ascending)
     {
         var runs = new List<ulong>();
@@ -219,7 +229,7 @@ internal static class SnapshotCodec
         if (version is < 1 or > Version)
         {
             throw new InvalidDataException(
-                $"the snapshot has content version {version}, this program reads 1 to {Version}");
+                $"the snapshot has content version {version}, this binary reads 1 to {Version}");
         }
 
         Pack.ExpectFields(version, fieldCount, version switch { 1 => 6, 2 => 9, _ => 10 });
@@ -304,7 +314,7 @@ internal static class SnapshotCodec
             r.ReadInt64(), new LeaseId(r.ReadInt64()));
     });
 
-    /// <param name="Leases">Those that were read with the head: until version 3 all of them.</param>
+    /// <param name="Leases">The leases read with the head. In versions 1 and 2, all of them.</param>
     private sealed record Head(
         StoreHead Store, List<Lease> Leases, int LeaseCount, ImmutableArray<SessionRecord> Sessions, long KeyCount,
         ulong StateHash);

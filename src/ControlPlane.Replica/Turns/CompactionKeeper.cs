@@ -3,14 +3,17 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>Forgets history by time: remembers which revision there was when, and proposes to compact to the one of
-/// <see cref="TurnOptions.HistoryTicks"/> ago.</summary>
-/// <remarks>Every member remembers by its own ticks and its own state, which is never ahead of the group's: a new
-/// leader forgets later, not sooner. History that outgrows its bytes before its time shrinks on each member by
-/// itself.</remarks>
+/// <summary>
+/// Compacts history periodically. Samples the revision over time, and proposes compaction to the revision from
+/// <see cref="TurnOptions.HistoryTicks"/> ago.
+/// </summary>
+/// <remarks>
+/// Each member samples its own state, which is never ahead of the cluster's, so a new leader compacts late but never
+/// early. History that exceeds its size limit is trimmed locally by each member.
+/// </remarks>
 internal sealed class CompactionKeeper(TurnOptions options) : ILeaderDuty
 {
-    // Samples in the time that history is kept, so that it lasts up to a tenth longer than asked for.
+    // The number of samples per retention period. History is therefore kept up to 10% longer than configured.
     private const int SamplesPerSpan = 10;
 
     private readonly Queue<(long Tick, Revision Revision)> _samples = new();

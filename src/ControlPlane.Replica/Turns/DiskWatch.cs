@@ -2,16 +2,18 @@ using ControlPlane.Raft;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>Watches how long this member's own writes take, in ticks, and says when it should not lead any more: an
-/// entry is applied, and its caller answered, only when the leader's disk has it, so that one slow disk under the
-/// leader makes the whole group slow.</summary>
-/// <remarks>A disk is slow only beside another one: what counts are writes that some other voter had on its disk while
-/// this member still waited. Where all disks are slow, another leader would be no faster.</remarks>
-/// <param name="electionTicks">The time in which a group answers a vanished leader; a slow disk should not cost more
-/// than that.</param>
+/// <summary>
+/// Measures this member's write latency in ticks, and decides when it should give up leadership. The leader applies and
+/// acknowledges an entry only after its own fsync, so a slow leader disk slows the whole cluster.
+/// </summary>
+/// <remarks>
+/// Latency is relative: a write counts only if another voter persisted it while this member was still waiting. If all
+/// disks are slow, another leader would be no faster.
+/// </remarks>
+/// <param name="electionTicks">The election timeout. A slow disk should not cost more than a failed leader.</param>
 internal sealed class DiskWatch(int electionTicks)
 {
-    // Odd, so that there is a median; enough that a single pause (a snapshot being synced) does not decide.
+    // Odd, to have a median, and large enough that one stall (such as a snapshot fsync) does not trigger a transfer.
     private const int SampleCount = 15;
 
     private readonly Queue<Write> _outstanding = new();
@@ -19,21 +21,22 @@ internal sealed class DiskWatch(int electionTicks)
     private int _nextSample;
     private long _quietUntilTick;
 
-    /// <summary>The reason why nothing can be written; null while there is room.</summary>
+    /// <summary>The disk-full error, or null if there is space.</summary>
     public string? Full { get; set; }
 
-    // Half a minute at usual ticks: long enough that two slow members do not hand leadership to and fro all the time.
+    // 30 s with default ticks, so that two slow members do not keep transferring leadership back and forth.
     private int CoolDownTicks => 60 * electionTicks;
 
-    // A full disk is certain, and nothing works while its owner leads.
+    // Shorter, because a full disk is unambiguous and blocks all writes while this member is the leader.
     private int FullCoolDownTicks => 4 * electionTicks;
 
     public void Written(ulong number, LogIndex last, long nowTick) =>
         _outstanding.Enqueue(new Write(number, last, nowTick));
 
-    /// <summary>The write and all before it are on the disk.</summary>
-    /// <param name="furthest">The last index on another voter's disk at that time; index 0 on a member that does not
-    /// lead.</param>
+    /// <summary>Records that the write and all earlier ones are durable.</summary>
+    /// <param name="furthest">
+    /// The highest match index of any other voter, or 0 if this member is not the leader.
+    /// </param>
     public void Durable(ulong number, LogIndex furthest, long nowTick)
     {
         while (_outstanding.TryPeek(out var write) && write.Number <= number)
@@ -44,11 +47,14 @@ internal sealed class DiskWatch(int electionTicks)
         }
     }
 
-    /// <summary>Whether this member, which leads, should hand over now. Says so once, and again only after a
-    /// while.</summary>
-    /// <param name="furthest">The last index on another voter's disk.</param>
-    /// <param name="committed">The commit index. A voter that has less on its disk cannot take over from a leader whose
-    /// disk is full.</param>
+    /// <summary>
+    /// Returns true if this leader should transfer leadership now. After returning true, returns false for a cooldown
+    /// period.
+    /// </summary>
+    /// <param name="furthest">The highest match index of any other voter.</param>
+    /// <param name="committed">
+    /// The commit index. A voter below it cannot take over from a leader whose disk is full.
+    /// </param>
     public bool IsHandOverDue(LogIndex furthest, LogIndex committed, long nowTick)
     {
         if (nowTick < _quietUntilTick) return false;

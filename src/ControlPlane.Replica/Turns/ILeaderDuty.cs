@@ -2,15 +2,20 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>Something that the leader proposes by itself as time passes. Every member keeps count, so that the next
-/// leader can go on.</summary>
+/// <summary>
+/// A periodic task that proposes commands on the leader. It ticks on every member, so that a new leader can continue
+/// it.
+/// </summary>
 internal interface ILeaderDuty
 {
-    /// <summary>Moves time by one tick and returns what to propose, or null.</summary>
-    /// <param name="isLeading">This member leads and has applied an entry of its term, so that it knows everything that
-    /// was acknowledged before; else nothing may be proposed.</param>
-    /// <param name="isWaiting">This duty's last proposal has no outcome yet; nothing may be proposed until
-    /// then.</param>
-    /// <param name="state">The state that is applied here.</param>
+    /// <summary>Advances by one tick and returns the command to propose, or null.</summary>
+    /// <param name="isLeading">
+    /// True if this member is the leader and has applied an entry of its term, so that its state includes every
+    /// acknowledged write. If false, the task must return null.
+    /// </param>
+    /// <param name="isWaiting">
+    /// True if the task's last proposal is still pending. If so, the task must return null.
+    /// </param>
+    /// <param name="state">The locally applied state.</param>
     Command? Tick(bool isLeading, bool isWaiting, ReplicaState state);
 }

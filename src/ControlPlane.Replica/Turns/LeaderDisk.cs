@@ -5,20 +5,22 @@ using ControlPlane.Replica.Messages;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>The disk under the leader: hands leadership over when it is slow or full, and while it is full tells every
-/// member, so that each member refuses new writes instead of sending them to a disk that cannot take them.</summary>
+/// <summary>
+/// Transfers leadership when the leader's disk is slow or full. While it is full, notifies all members, so that they
+/// reject new writes instead of forwarding them.
+/// </summary>
 internal sealed class LeaderDisk(RaftNode node, TurnOptions options, IReplicaRim rim)
 {
     private readonly DiskWatch _watch = new(options.ElectionTicks);
     private (ReplicaId Leader, string Problem, long Tick)? _told;
     private long _nowTick;
 
-    // Repeated sooner than it is forgotten, so that a lost message changes nothing.
+    // The notification is repeated well before it expires, so that one lost message has no effect.
     private int RepeatTicks => Math.Max(1, options.ElectionTicks / 2);
 
     private int ForgetTicks => 2 * options.ElectionTicks;
 
-    /// <summary>Why a write that is handed in now could not be kept; null when it can, as far as is known.</summary>
+    /// <summary>The leader's disk-full error, or null if none is known.</summary>
     public string? Problem
     {
         get
@@ -34,7 +36,7 @@ internal sealed class LeaderDisk(RaftNode node, TurnOptions options, IReplicaRim
 
     public void Durable(ulong number) => _watch.Durable(number, Furthest().Match, _nowTick);
 
-    /// <param name="problem">The problem of this member's disk; null: there is room again.</param>
+    /// <param name="problem">This member's disk-full error, or null if space is available again.</param>
     public void SetFull(string? problem)
     {
         _watch.Full = problem;
@@ -65,7 +67,9 @@ internal sealed class LeaderDisk(RaftNode node, TurnOptions options, IReplicaRim
         }
     }
 
-    /// <summary>The other voter that has most on its disk; none on a member that does not lead.</summary>
+    /// <summary>
+    /// Returns the other voter with the highest match index. Returns none if this member is not the leader.
+    /// </summary>
     private (ReplicaId? Peer, LogIndex Match) Furthest()
     {
         (ReplicaId? Peer, LogIndex Match) furthest = (null, LogIndex.Zero);

@@ -2,13 +2,13 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>The duties of a leader, and which of them have a proposal on its way.</summary>
+/// <summary>Runs the leader tasks and tracks which of them have a pending proposal.</summary>
 internal sealed class LeaderDuties(IEnumerable<ILeaderDuty> duties)
 {
     private readonly List<Post> _posts = [.. duties.Select(duty => new Post(duty))];
 
-    /// <summary>Moves time by one tick.</summary>
-    /// <param name="propose">Takes what is due, and an action to be called once with whatever outcome it has.</param>
+    /// <summary>Advances every task by one tick.</summary>
+    /// <param name="propose">Proposes a command, and must invoke the callback once when it has any outcome.</param>
     public void Tick(bool isLeading, ReplicaState state, Action<Command, Action> propose)
     {
         foreach (var post in _posts)

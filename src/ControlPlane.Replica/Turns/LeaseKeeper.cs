@@ -6,24 +6,24 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>Counts the time of every lease in ticks of this member, and says, on the leader, which ones are
-/// over.</summary>
+/// <summary>
+/// Counts down every lease in local ticks and, on the leader, proposes the expiry of those whose TTL has elapsed.
+/// </summary>
 /// <remarks>
-/// <para>A lease's time is counted from when this member applied its grant or renewal, never from a time that another
-/// machine wrote down. Applying comes after proposing, so a member counts late and never early; a pause of the process
-/// counts as one tick.</para>
-/// <para>One caller; <see cref="Remaining"/> may be asked by any thread.</para>
+/// <para>A TTL is counted from when this member applied the grant or renewal, never from another host's timestamp.
+/// Applying follows proposing, so a lease can expire late but never early. A process pause counts as one tick.</para>
+/// <para>Not thread-safe, except for <see cref="Remaining"/>.</para>
 /// </remarks>
 internal sealed class LeaseKeeper(TurnOptions options) : ILeaderDuty
 {
-    // Leases in one entry, which then has some kilobytes.
+    // The maximum number of leases per checkpoint entry, which keeps it to a few kilobytes.
     private const int CheckpointCountMax = 1_000;
 
-    // Places of leases that are gone, which the queue may hold beside those of as many that live.
+    // The number of stale queue entries tolerated. The queue is rebuilt once they also outnumber the live ones.
     private const int LeftPlacesMax = 1_024;
 
-    // Read by other threads: the only state of a turn that is, because every question for a lease's time through the
-    // loop would cost a turn.
+    // The only loop state that other threads read directly. Routing each TTL query through the loop would cost an
+    // iteration.
     private readonly ConcurrentDictionary<LeaseId, Countdown> _countdowns = [];
     private readonly PriorityQueue<LeaseId, long> _byDeadline = new();
     private readonly Queue<LeaseId> _toCheckpoint = new();
@@ -32,17 +32,19 @@ internal sealed class LeaseKeeper(TurnOptions options) : ILeaderDuty
     private bool _isLeading;
     private int _leftPlaces;
 
-    /// <summary>Places in the queue of deadlines.</summary>
+    /// <summary>The number of entries in the deadline queue.</summary>
     internal int QueuedCount => _byDeadline.Count;
 
-    /// <summary>The time that a lease has left by this member's count, at least zero; null when it does not exist
-    /// here.</summary>
+    /// <summary>
+    /// Returns a lease's remaining TTL by this member's count (at least zero), or null if the lease does not exist
+    /// here.
+    /// </summary>
     public TimeSpan? Remaining(LeaseId lease) => _countdowns.TryGetValue(lease, out var countdown)
         ? TimeSpan.FromSeconds(
             Math.Max(0, countdown.DeadlineTick - Volatile.Read(ref _nowTick)) / options.TicksPerSecond)
         : null;
 
-    /// <summary>Takes over the leases of a state that came as a whole, at a start or from the leader.</summary>
+    /// <summary>Reloads all leases after the state was replaced, at startup or by a snapshot from the leader.</summary>
     public void Restart(StoreView view)
     {
         _countdowns.Clear();
@@ -52,7 +54,7 @@ internal sealed class LeaseKeeper(TurnOptions options) : ILeaderDuty
         foreach (var lease in view.Leases) Follow(lease.Id, lease);
     }
 
-    /// <summary>Follows what was applied to one lease; null when it ended. Harmless when repeated.</summary>
+    /// <summary>Updates the countdown after a change to a lease. Pass null if it was revoked. Idempotent.</summary>
     public void Follow(LeaseId id, Lease? lease)
     {
         if (lease is null)
@@ -65,12 +67,12 @@ internal sealed class LeaseKeeper(TurnOptions options) : ILeaderDuty
         var isKnown = _countdowns.TryGetValue(id, out var known);
         if (isKnown && known!.Lease == lease) return;
         var deadlineTick = _nowTick + TicksOf(lease.RemainingSeconds);
-        // The same life with less time: what the leader noted, or what was counted here, whichever is over first;
-        // neither is early.
+        // A checkpoint of the same renewal. Use the earlier of the leader's deadline and the local one, since neither
+        // is early.
         if (isKnown && known!.Lease.Renewal == lease.Renewal) deadlineTick = Math.Min(deadlineTick, known.DeadlineTick);
 
-        // A lease is queued once, under its first deadline, and queued again when that comes and the lease was renewed;
-        // an earlier one must be queued at once.
+        // A lease is queued once under its first deadline, and requeued then if it was renewed. An earlier deadline
+        // must be queued immediately.
         var queuedTick = isKnown ? Math.Min(known!.QueuedTick, deadlineTick) : deadlineTick;
         if (!isKnown || queuedTick < known!.QueuedTick) _byDeadline.Enqueue(id, queuedTick);
         _countdowns[id] = new Countdown(lease, deadlineTick, queuedTick);
@@ -78,7 +80,9 @@ internal sealed class LeaseKeeper(TurnOptions options) : ILeaderDuty
 
     Command? ILeaderDuty.Tick(bool isLeading, bool isWaiting, ReplicaState state) => Tick(isLeading, isWaiting);
 
-    /// <summary>Whatever the outcome of a proposal: leases that are still there come up again.</summary>
+    /// <summary>
+    /// Advances by one tick. Leases that survive a proposal, regardless of its outcome, are proposed again.
+    /// </summary>
     public Command? Tick(bool isLeading, bool isWaiting)
     {
         Volatile.Write(ref _nowTick, _nowTick + 1);
@@ -89,8 +93,8 @@ internal sealed class LeaseKeeper(TurnOptions options) : ILeaderDuty
         return Checkpoint() is { Length: > 0 } checkpoint ? new CheckpointLeases([.. checkpoint]) : null;
     }
 
-    // A lease that ends leaves its place in the queue until its deadline comes, which may be years, and on a follower
-    // never.
+    // A revoked lease stays in the queue until its deadline, which may be years away. On a follower it would stay
+    // indefinitely.
     private void QueueAnew()
     {
         _leftPlaces = 0;
@@ -98,8 +102,10 @@ internal sealed class LeaseKeeper(TurnOptions options) : ILeaderDuty
         _byDeadline.EnqueueRange(_countdowns.Select(static pair => (pair.Key, pair.Value.QueuedTick)));
     }
 
-    /// <summary>Without a leader no lease could be renewed. So every lease gets at least the time of an election, for
-    /// its holder to renew it.</summary>
+    /// <summary>
+    /// Extends every lease to at least the duration of an election, because none could be renewed while there was no
+    /// leader.
+    /// </summary>
     private void GiveGrace()
     {
         _toCheckpoint.Clear();
@@ -119,7 +125,7 @@ internal sealed class LeaseKeeper(TurnOptions options) : ILeaderDuty
         {
             _byDeadline.Dequeue();
             if (!_countdowns.TryGetValue(id, out var countdown) || countdown.QueuedTick != queuedTick) continue;
-            // Queued again even when it is over: should the proposal get lost, the lease comes up again.
+            // Requeue an expired lease too, so that it is proposed again if the proposal is lost.
             var nextTick = Math.Max(countdown.DeadlineTick, _nowTick + 1);
             _byDeadline.Enqueue(id, nextTick);
             _countdowns[id] = countdown with { QueuedTick = nextTick };
@@ -151,14 +157,16 @@ internal sealed class LeaseKeeper(TurnOptions options) : ILeaderDuty
         return [.. checkpoint];
     }
 
-    // A short lease is renewed or over before it is worth an entry.
+    // Short leases are renewed or expire before a checkpoint would pay off.
     private bool IsWorthNoting(Countdown countdown) => countdown.DeadlineTick > _nowTick
         && TicksOf(countdown.Lease.RemainingSeconds) - (
             countdown.DeadlineTick - _nowTick) >= options.LeaseCheckpointTicks / 2;
 
-    // One tick more because the first may come at once, and one because one may be waiting in the queue already.
+    // Add two ticks: the first may arrive immediately, and another may already be queued.
     private long TicksOf(long seconds) => (long)Math.Ceiling(seconds * options.TicksPerSecond) + 2;
 
-    /// <param name="QueuedTick">The one entry of the queue that counts.</param>
+    /// <param name="QueuedTick">
+    /// The priority of the lease's current queue entry. Other entries for it are stale.
+    /// </param>
     private sealed record Countdown(Lease Lease, long DeadlineTick, long QueuedTick);
 }

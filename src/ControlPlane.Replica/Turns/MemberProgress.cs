@@ -1,4 +1,4 @@
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>The position of a member's log.</summary>
+/// <summary>A member's log indexes.</summary>
 internal sealed record MemberProgress(long LastIndex, long CommitIndex, long AppliedIndex, bool IsLearner);

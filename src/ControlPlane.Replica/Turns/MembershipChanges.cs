@@ -7,14 +7,16 @@ using ControlPlane.Replica.Messages;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>Changes of the group on their way: one at a time through the leader's log, the others wait. Also what the
-/// leader writes down about members by itself.</summary>
+/// <summary>
+/// Tracks pending membership changes and proposes them one at a time. Also proposes the member metadata updates that
+/// the leader makes on its own.
+/// </summary>
 internal sealed class MembershipChanges : IGroupFacts
 {
-    // Contexts of the core's answers are shared with proposals and reads, which never count this far.
+    // Raft request contexts are shared with proposals and reads, whose counters never reach this bit.
     private const ulong ContextBit = 1UL << 63;
 
-    // Operators' questions of other members whose answers are kept for a repetition; they come by hand, a few a minute.
+    // The number of forwarded requests whose outcomes are cached for retries. Operators issue only a few per minute.
     private const int HeardMax = 256;
 
     private readonly List<OpenChange> _waiting = [];
@@ -37,8 +39,9 @@ internal sealed class MembershipChanges : IGroupFacts
     private long _nowTick;
     private bool _mayStart = true;
 
-    /// <param name="own">This member's name, disk and version; null where members have neither disks nor versions of
-    /// their own.</param>
+    /// <param name="own">
+    /// This member's name, disk ID and version level. Null if members have none, as in the simulator.
+    /// </param>
     public MembershipChanges(RaftNode node, TurnOptions options, Introduction? own, ulong incarnation, IReplicaRim rim)
     {
         (_node, _options, _rim, _incarnation, _knowsDisks) = (node, options, rim, incarnation, own is not null);
@@ -46,7 +49,7 @@ internal sealed class MembershipChanges : IGroupFacts
         Committed = node.MarkAt(node.Applied).Configuration;
     }
 
-    /// <summary>The newest configuration that is applied, and so will never be taken back.</summary>
+    /// <summary>The latest applied, and therefore committed, configuration.</summary>
     public Configuration Committed { get; private set; }
 
     public (Term Term, LogIndex Index) NextEntry => (_node.Term, _node.LastIndex.Next);
@@ -71,11 +74,11 @@ internal sealed class MembershipChanges : IGroupFacts
 
     public void Introduced(ReplicaId peer, Introduction introduction) => _contacts.Introduced(peer, introduction);
 
-    /// <summary>Takes a change that a caller of this member wants.</summary>
+    /// <summary>Queues a change requested by a local caller.</summary>
     public void Request(MembershipRequest request, Action<MembershipOutcome> complete) =>
         _waiting.Add(new OpenChange(request, complete, _nowTick + _options.RequestTicks));
 
-    /// <summary>Another member passes on a change that its caller wants.</summary>
+    /// <summary>Handles a change forwarded by another member.</summary>
     public void Receive(PeerMessage.AskChange ask)
     {
         void Answer(MembershipOutcome? outcome) =>
@@ -83,7 +86,7 @@ internal sealed class MembershipChanges : IGroupFacts
         var number = (ask.From, ask.Incarnation, ask.Ask);
         if (_heard.TryGetValue(number, out var known))
         {
-            // Asked again, because the answer may be lost; while there is none, it will come.
+            // A retry, because the response may have been lost. If there is no outcome yet, it is sent later.
             if (known is not null) Answer(known);
         }
         else if (_node.Role == Role.Leader)
@@ -110,8 +113,8 @@ internal sealed class MembershipChanges : IGroupFacts
             return;
         }
 
-        // That member does not lead (any more). Wait for the next tick: else two members that each take the other for
-        // the leader would ask each other without end.
+        // That member is not the leader. Wait for the next tick, or two members that each consider the other the leader
+        // would forward the request endlessly.
         change.AskedOf = null;
         _waiting.Add(change);
         _mayStart = false;
@@ -130,7 +133,7 @@ internal sealed class MembershipChanges : IGroupFacts
             Settle(
                 late,
                 new MembershipOutcome.Unknown(
-                    "the leader did not answer in time; list the members before trying again"));
+                    "the leader did not respond in time; list the members before trying again"));
         }
 
         foreach (var (ask, change) in _asked.Where(asked => _nowTick - asked.Value.AskedAtTick >= _options.ResendTicks))
@@ -144,11 +147,11 @@ internal sealed class MembershipChanges : IGroupFacts
             Settle(
                 current,
                 new MembershipOutcome.Unknown(
-                    "no majority confirmed the change in time; list the members before trying again"));
+                    "no quorum confirmed the change in time; list the members before trying again"));
         }
     }
 
-    /// <summary>Begins what can begin; once a turn, after its inputs.</summary>
+    /// <summary>Starts any change that can start. Called once per iteration, after its inputs.</summary>
     public void Advance(Effects effects)
     {
         FollowTransfer();
@@ -157,7 +160,7 @@ internal sealed class MembershipChanges : IGroupFacts
         else AskLeader();
     }
 
-    /// <summary>Takes the core's answer to a change that this member proposed.</summary>
+    /// <summary>Handles the Raft core's response to a change that this member proposed.</summary>
     public void Answered(Answer answer)
     {
         if (_current is null || answer.Context != _currentContext) return;
@@ -167,13 +170,13 @@ internal sealed class MembershipChanges : IGroupFacts
             return;
         }
 
-        // Something is under way that only the core sees; the next tick tries again. A note of the leader's own comes
-        // up anew by itself.
+        // The Raft core rejected the change for now, so retry on the next tick. A metadata update is regenerated and
+        // need not be requeued.
         if (_current.Request is not null) _waiting.Insert(0, _current);
         (_current, _mayStart) = (null, false);
     }
 
-    /// <summary>An entry was applied.</summary>
+    /// <summary>Called for each applied entry.</summary>
     public void Applied(Entry entry)
     {
         if (entry.Kind == EntryKind.Configuration) Adopt(entry.Configuration!);
@@ -190,11 +193,11 @@ internal sealed class MembershipChanges : IGroupFacts
                 current,
                 Refused(
                     MembershipProblem.NoLeader,
-                    "the leader changed before the change was confirmed, and it did not come to pass; try again"));
+                    "the leader changed before the change was confirmed, and it was not applied; try again"));
         }
     }
 
-    /// <summary>A snapshot took the log's place.</summary>
+    /// <summary>Called when a snapshot has replaced the log.</summary>
     public void Installed(SnapshotMark mark)
     {
         Adopt(mark.Configuration);
@@ -222,7 +225,10 @@ internal sealed class MembershipChanges : IGroupFacts
         CompleteCallers();
     }
 
-    /// <summary>Last in a turn, so that a caller that goes on at once finds everything in place.</summary>
+    /// <summary>
+    /// Completes the callers. Runs last in an iteration, so that a caller that continues immediately sees the updated
+    /// state.
+    /// </summary>
     public void CompleteCallers()
     {
         foreach (var (change, outcome) in _outcomes) change.Complete(outcome);
@@ -234,8 +240,8 @@ internal sealed class MembershipChanges : IGroupFacts
 
     private void Settle(OpenChange change, MembershipOutcome outcome) => _outcomes.Add((change, outcome));
 
-    // The member that asked for a removal sees it here. The leader's answer may come too late, above all to the removed
-    // member.
+    // Complete a forwarded removal as soon as it is applied. The leader's response may arrive too late, especially at
+    // the removed member.
     private void Adopt(Configuration committed)
     {
         foreach (var (ask, change) in _asked.ToList())
@@ -253,8 +259,8 @@ internal sealed class MembershipChanges : IGroupFacts
     {
         _waiting.Remove(change);
         Settle(change, _node.Role == Role.Leader
-            ? Refused(MembershipProblem.ChangeUnderWay, "another change of the group is not confirmed yet; try again")
-            : Refused(MembershipProblem.NoLeader, "no leader is known; retry when the members see each other again"));
+            ? Refused(MembershipProblem.ChangeUnderWay, "another membership change is still in progress; try again")
+            : Refused(MembershipProblem.NoLeader, "no leader is known; retry when the members can reach each other"));
     }
 
     private void AskLeader()
@@ -271,7 +277,8 @@ internal sealed class MembershipChanges : IGroupFacts
         _waiting.Clear();
     }
 
-    // The same member under the same number, so that it is done once; another leader would do it a second time.
+    // Retry with the same member and request number, which deduplicates it. Another leader would apply it a second
+    // time.
     private void Ask(ulong ask, OpenChange change)
     {
         change.AskedAtTick = _nowTick;
@@ -285,7 +292,8 @@ internal sealed class MembershipChanges : IGroupFacts
         if (_heardInOrder.Count > HeardMax) _heard.Remove(_heardInOrder.Dequeue());
     }
 
-    // Not before an entry of this term is applied, and not while a change is joint: the core would refuse.
+    // Wait until an entry of this term is applied and no configuration is joint. The Raft core would reject the change
+    // otherwise.
     private void Start(Effects effects)
     {
         while (_current is null && _transfer is null && _mayStart && _node.IsReady
@@ -320,7 +328,7 @@ internal sealed class MembershipChanges : IGroupFacts
 
     private void WriteDown(Effects effects)
     {
-        // Once a tick at most.
+        // At most once per tick.
         _mayStart = false;
         var present = _node.Configuration;
         var next = MembershipRules.WriteDown(present, _contacts.Introductions);
@@ -352,7 +360,7 @@ internal sealed class MembershipChanges : IGroupFacts
             case MembershipDecision.Change(_, var subject):
                 change.Subject = subject;
                 _transfer = change;
-                // The core gives up after an election timeout; the next leader's first word takes a moment more.
+                // The Raft core aborts after one election timeout. Allow extra time for the new leader's first message.
                 _transferDeadlineTick = _nowTick + (2 * _options.ElectionTicks);
                 _node.Step(new Input.Transfer(subject.Id), effects);
                 break;
@@ -361,7 +369,8 @@ internal sealed class MembershipChanges : IGroupFacts
 
     private void FollowTransfer()
     {
-        // The member that asked for a transfer sees it here. The answer of the former leader may come too late.
+        // Complete a forwarded transfer as soon as the leader changes. The former leader's response may arrive too
+        // late.
         if (_node.Leader is { } present && _asked.Count > 0)
         {
             foreach (var (ask, moved)

@@ -8,11 +8,10 @@ using ControlPlane.Replica.Messages;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>Decides whether a change of the group is allowed, and which configuration it leads to. A pure
-/// function.</summary>
+/// <summary>Pure functions that validate a membership change and compute the resulting configuration.</summary>
 internal static class MembershipRules
 {
-    // Each one receives the whole log from the leader and none helps to commit.
+    // Each learner receives the whole log from the leader without contributing to a quorum.
     private const int LearnersMax = 4;
 
     public static MembershipDecision Decide(
@@ -26,7 +25,7 @@ internal static class MembershipRules
             _ => throw new ArgumentOutOfRangeException(nameof(request), request, null),
         };
 
-    /// <summary>The member to transfer leadership to, or the reason why none qualifies.</summary>
+    /// <summary>Chooses the target of a leadership transfer, or returns the reason why no member qualifies.</summary>
     public static MembershipDecision ChooseTransferee(
         Configuration present, ReplicaId? target, ReplicaId self, IGroupFacts facts)
     {
@@ -53,8 +52,10 @@ internal static class MembershipRules
             : new MembershipDecision.Change(present, best);
     }
 
-    /// <summary>Adds what the group has learnt about its members: their disks, names not known before, and the version
-    /// floor that all of them allow. Returns the same configuration when there is nothing new.</summary>
+    /// <summary>
+    /// Adds what the members have reported: disk IDs, missing names, and the highest version floor that all support.
+    /// Returns an equal configuration if nothing is new.
+    /// </summary>
     public static Configuration WriteDown(
         Configuration present, IReadOnlyDictionary<ReplicaId, Introduction> introductions)
     {
@@ -88,7 +89,7 @@ internal static class MembershipRules
         {
             return Refuse(
                 MembershipProblem.TooManyLearners,
-                $"there are {present.Learners.Length} learners already, the most is {LearnersMax}; promote or " +
+                $"there are {present.Learners.Length} learners already, the limit is {LearnersMax}; promote or " +
                 "remove one first");
         }
 
@@ -98,7 +99,10 @@ internal static class MembershipRules
 
     private static MembershipDecision Promote(Configuration present, Member member, IGroupFacts facts)
     {
-        if (present.IsVoter(member.Id)) return Refuse(MembershipProblem.NotALearner, $"{member.Label()} votes already");
+        if (present.IsVoter(member.Id))
+        {
+            return Refuse(MembershipProblem.NotALearner, $"{member.Label()} is already a voter");
+        }
         if (member.DiskId == 0 && facts.KnowsDisks)
         {
             return Refuse(MembershipProblem.LearnerNotReady, $"{member.Label()} has not started yet");
@@ -113,8 +117,8 @@ internal static class MembershipRules
         {
             return Refuse(
                 MembershipProblem.LearnerNotReady,
-                $"{member.Label()} holds the log up to {facts.MatchOf(member.Id)} and is still catching up; try " +
-                "again when it has");
+                $"{member.Label()} is still catching up (match index {facts.MatchOf(member.Id)}); try "
+                + "again when it has caught up");
         }
 
         var next = present with
@@ -147,8 +151,8 @@ internal static class MembershipRules
         var silent = string.Join(
             ", ", next.Voters.Where(voter => !facts.IsReachable(voter.Id)).Select(voter => voter.Label()));
         return Refuse(MembershipProblem.WouldLoseQuorum,
-            $"without {member.Label()} there would be {next.Voters.Length} voters, of which {needed} must answer " +
-            $"and {reachable} do ({silent} cannot be reached); remove those that are gone first");
+            $"without {member.Label()} there would be {next.Voters.Length} voters, of which {needed} must respond " +
+            $"and {reachable} do ({silent} cannot be reached); remove the failed members first");
     }
 
     private static MembershipDecision Update(Configuration present, Member member, string address)
@@ -164,7 +168,7 @@ internal static class MembershipRules
         {
             return Refuse(
                 MembershipProblem.NoSuchMember,
-                $"member {id} was removed; a removed member never comes back, add a new one");
+                $"member {id} was removed; a removed member cannot rejoin, add a new one");
         }
 
         return Find(present, id) is { } member ? decide(member) : NoSuchMember(id);
@@ -172,7 +176,7 @@ internal static class MembershipRules
 
     private static Configuration Replace(Configuration configuration, Func<Member, Member> replace)
     {
-        // The same arrays when nothing changed, so that records compare equal.
+        // Reuse the arrays if nothing changed, so that the records compare equal.
         ImmutableArray<Member> Each(ImmutableArray<Member> members)
         {
             ImmutableArray<Member> replaced = [.. members.Select(replace)];
@@ -193,8 +197,10 @@ internal static class MembershipRules
     private static Member? TakenBy(Configuration present, string address) =>
         present.Members.FirstOrDefault(member => member.PeerAddress == address);
 
-    /// <summary>Depends on the place in the log, so that two attempts differ; and the removed ids are asked, so that
-    /// none comes back.</summary>
+    /// <summary>
+    /// Generates a member ID. It depends on the log position, so that retries differ, and is never that of a removed
+    /// member.
+    /// </summary>
     private static ReplicaId FreshId(
         Configuration present, string name, string address, (Term Term, LogIndex Index) place)
     {
@@ -203,7 +209,7 @@ internal static class MembershipRules
             var hash = SHA256.HashData(
                 Encoding.UTF8.GetBytes(
                     $"controlplane member\n{place.Term}\n{place.Index}\n{name}\n{address}\n{attempt}"));
-            // 63 bits, so that the id also fits the signed numbers of other programs; 0 means "no member".
+            // 63 bits, so that the ID also fits a signed integer in other software. 0 means "no member".
             var id = new ReplicaId(Math.Max(1, BinaryPrimitives.ReadUInt64BigEndian(hash) >> 1));
             if (Find(present, id) is null && !present.Removed.Contains(id)) return id;
         }
@@ -212,7 +218,7 @@ internal static class MembershipRules
     private static string Label(this Member member) => member.Name.Length > 0 ? member.Name : $"member {member.Id}";
 
     private static MembershipDecision AddressInUse(string address, Member holder) =>
-        Refuse(MembershipProblem.AddressInUse, $"the peer address {address} belongs to {holder.Label()}; give another");
+        Refuse(MembershipProblem.AddressInUse, $"the peer address {address} belongs to {holder.Label()}; use another");
 
     private static MembershipDecision NoSuchMember(ReplicaId id) =>
         Refuse(MembershipProblem.NoSuchMember, $"there is no member {id}; `controlplane member list` shows them");
@@ -221,27 +227,31 @@ internal static class MembershipRules
         new MembershipDecision.Refuse(problem, reason);
 }
 
-/// <summary>The state of the followers, as the leader knows it.</summary>
+/// <summary>The leader's view of its followers.</summary>
 internal interface IGroupFacts
 {
-    /// <summary>Heard within the last election timeout; true of the leader itself.</summary>
+    /// <summary>
+    /// Returns true if the member sent a message within the last election timeout. Always true for the leader itself.
+    /// </summary>
     bool IsReachable(ReplicaId member);
 
-    /// <summary>Its log holds what was committed one election timeout ago: it needs less than that to follow.</summary>
+    /// <summary>
+    /// Returns true if the member's log contains everything that was committed one election timeout ago.
+    /// </summary>
     bool HasCaughtUp(ReplicaId member);
 
     LogIndex MatchOf(ReplicaId member);
 
-    /// <summary>Term and index of the entry that comes next.</summary>
+    /// <summary>The term and index of the next entry.</summary>
     (Term Term, LogIndex Index) NextEntry { get; }
 
-    /// <summary>False where members have no disks of their own (in the simulator).</summary>
+    /// <summary>False if members have no disk IDs, as in the simulator.</summary>
     bool KnowsDisks { get; }
 }
 
 internal abstract record MembershipDecision
 {
-    /// <param name="Subject">The member it is about, as it will be.</param>
+    /// <param name="Subject">The affected member, as it is after the change.</param>
     public sealed record Change(Configuration Next, Member Subject) : MembershipDecision;
 
     public sealed record Refuse(MembershipProblem Problem, string Reason) : MembershipDecision;

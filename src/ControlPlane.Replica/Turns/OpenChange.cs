@@ -4,8 +4,8 @@ using ControlPlane.Replica.Messages;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>A change of the group that has no outcome yet.</summary>
-/// <param name="request">Null for a change that the leader makes by itself.</param>
+/// <summary>A pending membership change.</summary>
+/// <param name="request">Null for a change that the leader initiates itself.</param>
 internal sealed class OpenChange(MembershipRequest? request, Action<MembershipOutcome> complete, long deadlineTick)
 {
     public MembershipRequest? Request { get; } = request;
@@ -14,14 +14,16 @@ internal sealed class OpenChange(MembershipRequest? request, Action<MembershipOu
 
     public long DeadlineTick { get; } = deadlineTick;
 
-    /// <summary>The leader it was sent to, in a message that may be lost; null while it waits here.</summary>
+    /// <summary>
+    /// The leader to which the change was forwarded (the message may be lost). Null while it is queued locally.
+    /// </summary>
     public ReplicaId? AskedOf { get; set; }
 
     public long AskedAtTick { get; set; }
 
-    /// <summary>Its place in the log, once it has one.</summary>
+    /// <summary>The change's term and index, once it is appended.</summary>
     public (Term Term, LogIndex Index)? Place { get; set; }
 
-    /// <summary>The member that it changes.</summary>
+    /// <summary>The affected member.</summary>
     public Member? Subject { get; set; }
 }

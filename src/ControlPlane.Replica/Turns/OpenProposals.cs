@@ -3,7 +3,7 @@ using ControlPlane.Replica.Messages;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>A proposal of a local caller that has no outcome yet.</summary>
+/// <summary>A pending proposal from a local caller.</summary>
 internal sealed class OpenProposal(
     ulong sequence, ReadOnlyMemory<byte> command, Action<ProposalOutcome> complete, long deadlineTick)
 {
@@ -15,19 +15,19 @@ internal sealed class OpenProposal(
 
     public long DeadlineTick { get; } = deadlineTick;
 
-    /// <summary>It may be in a log, so that its caller can no longer be told that it failed.</summary>
+    /// <summary>True if the proposal may be in a log, so that it can no longer be reported as failed.</summary>
     public bool MayBeInLog { get; set; }
 
-    /// <summary>The leader it was handed to; null while it waits.</summary>
+    /// <summary>The leader to which the proposal was submitted, or null while it is waiting.</summary>
     public ReplicaId? HandedTo { get; set; }
 
-    /// <summary>It waits to be handed over in the next turn that knows a leader.</summary>
+    /// <summary>True if the proposal is queued for the next iteration in which a leader is known.</summary>
     public bool IsQueued { get; set; }
 
     public long HandedAtTick { get; set; }
 }
 
-/// <summary>The open proposals of one member, in order of arrival.</summary>
+/// <summary>A member's pending proposals, in arrival order.</summary>
 internal sealed class OpenProposals(MemberId self, ulong incarnation, TurnOptions options)
 {
     private readonly Dictionary<ulong, OpenProposal> _open = [];
@@ -38,10 +38,10 @@ internal sealed class OpenProposals(MemberId self, ulong incarnation, TurnOption
 
     public int Count => _open.Count;
 
-    /// <summary>Total size of the open commands, in bytes.</summary>
+    /// <summary>The total size of the pending commands, in bytes.</summary>
     public long SizeBytes { get; private set; }
 
-    /// <summary>Everything below it is settled.</summary>
+    /// <summary>The lowest pending sequence number. All lower ones are complete.</summary>
     public ulong Oldest
     {
         get
@@ -76,14 +76,16 @@ internal sealed class OpenProposals(MemberId self, ulong incarnation, TurnOption
 
     public void Settle(OpenProposal proposal) => Remove(proposal.Sequence);
 
-    /// <summary>Takes a proposal out; null when it is settled already or not ours.</summary>
+    /// <summary>
+    /// Removes and returns a proposal. Returns null if it is already complete or has another origin or incarnation.
+    /// </summary>
     public OpenProposal? Settle(RequestId id) =>
         id.Origin == self && id.Incarnation == incarnation ? Remove(id.Sequence) : null;
 
-    /// <summary>The oldest proposal whose time is up, taken out.</summary>
+    /// <summary>Removes and returns the oldest proposal if it has timed out.</summary>
     public OpenProposal? SettleExpired(long nowTick)
     {
-        // All wait equally long, so that the oldest is the first to expire.
+        // All proposals have the same timeout, so the oldest expires first.
         if (!_open.TryGetValue(Oldest, out var oldest) || oldest.DeadlineTick > nowTick) return null;
         return Remove(oldest.Sequence);
     }

@@ -3,8 +3,10 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>Linearizable reads of local callers on their way: asked of the leader in batches, then waiting for the
-/// state to reach the answer.</summary>
+/// <summary>
+/// The pending linearizable reads of local callers. They are sent to the leader in batches, and then wait until the
+/// read index is applied.
+/// </summary>
 internal sealed class OpenReads(TurnOptions options)
 {
     private readonly List<OpenRead> _waiting = [];
@@ -17,8 +19,10 @@ internal sealed class OpenReads(TurnOptions options)
     public void Add(Action<StoreView?> complete, long nowTick) =>
         _waiting.Add(new OpenRead(complete, nowTick + options.RequestTicks));
 
-    /// <summary>Puts all waiting reads into one question under a number that is never used again, so that a late answer
-    /// to an earlier attempt fits nothing.</summary>
+    /// <summary>
+    /// Batches all waiting reads into one request. Its number is never reused, so a late response to an earlier attempt
+    /// is ignored.
+    /// </summary>
     public ulong Ask(long nowTick)
     {
         var ask = _nextAsk++;
@@ -27,7 +31,7 @@ internal sealed class OpenReads(TurnOptions options)
         return ask;
     }
 
-    /// <summary>A number for a question that another member asked.</summary>
+    /// <summary>Allocates a request number for a read from another member.</summary>
     public ulong NextAsk() => _nextAsk++;
 
     public void Answered(ulong ask, LogIndex index)
@@ -35,13 +39,13 @@ internal sealed class OpenReads(TurnOptions options)
         if (_asked.Remove(ask, out var batch)) _ready.Add((index, batch.Reads));
     }
 
-    /// <summary>No leader confirmed; the reads wait for the next question.</summary>
+    /// <summary>Requeues the reads of a request that no leader confirmed.</summary>
     public void Refused(ulong ask)
     {
         if (_asked.Remove(ask, out var batch)) _waiting.AddRange(batch.Reads);
     }
 
-    /// <summary>The member that was asked leads no more, or the question is too old to be answered.</summary>
+    /// <summary>Requeues the reads of requests that timed out or were sent to a former leader.</summary>
     public void AskAgain(Func<long, bool> isLost)
     {
         foreach (var ask in _asked.Where(asked => isLost(asked.Value.AskedAtTick)).Select(asked => asked.Key).ToList())
@@ -50,7 +54,7 @@ internal sealed class OpenReads(TurnOptions options)
         }
     }
 
-    /// <summary>Completes what the state now satisfies.</summary>
+    /// <summary>Completes the reads whose read index is applied.</summary>
     public void Complete(LogIndex applied, StoreView view)
     {
         for (var i = _ready.Count - 1; i >= 0; i--)
@@ -61,10 +65,10 @@ internal sealed class OpenReads(TurnOptions options)
         }
     }
 
-    /// <summary>Gives up on all reads.</summary>
+    /// <summary>Fails all reads.</summary>
     public void Abandon() => Expire(long.MaxValue);
 
-    /// <summary>Gives up on reads whose time is over.</summary>
+    /// <summary>Fails the reads that have timed out.</summary>
     public void Expire(long nowTick)
     {
         Expire(_waiting, nowTick);

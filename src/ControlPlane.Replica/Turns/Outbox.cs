@@ -2,15 +2,16 @@ using ControlPlane.Raft.Messages;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>Knows messages that a later one of the same turn to the same peer makes superfluous. Any message may be
-/// lost, so none is needed for safety, and each that is left out spares both sides a frame, a turn and mostly an
-/// answer.</summary>
+/// <summary>
+/// Detects messages that a later message to the same peer in the same iteration supersedes. Dropping them is safe,
+/// because Raft tolerates message loss. It saves a frame, an iteration and usually a response.
+/// </summary>
 internal static class Outbox
 {
-    // A turn says little to each peer; beyond this a search would cost more than it saves.
+    // An iteration sends few messages per peer. A longer search would cost more than it saves.
     private const int LookAheadMax = 16;
 
-    /// <param name="messages">The messages of one turn, in order.</param>
+    /// <param name="messages">The messages of one iteration, in order.</param>
     public static bool IsSuperfluous(List<Message> messages, int index)
     {
         for (var later = index + 1; later < messages.Count && later <= index + LookAheadMax; later++)
@@ -26,7 +27,7 @@ internal static class Outbox
         if (later.To != earlier.To || later.Term != earlier.Term) return false;
         return (earlier, later) switch
         {
-            // It only conveyed the commit index, or probed where the later one probes as well.
+            // The empty append only carried the commit index, or probed the same index as the later one.
             (Append { Entries.Count: 0 } empty, Append append) =>
                 append.PreviousIndex == empty.PreviousIndex && append.Commit >= empty.Commit,
             (AppendAccepted first, AppendAccepted second) => second.Match >= first.Match,

@@ -3,8 +3,7 @@ using ControlPlane.Replica.Messages;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>When this member last heard each of the others, in ticks of its own, and what they said about
-/// themselves.</summary>
+/// <summary>Tracks the local tick of the last message from each peer, and the information from its handshake.</summary>
 internal sealed class PeerContacts(ReplicaId self, Introduction? own)
 {
     private readonly Dictionary<ReplicaId, long> _heardAtTick = [];
@@ -16,7 +15,9 @@ internal sealed class PeerContacts(ReplicaId self, Introduction? own)
 
     public void Introduced(ReplicaId peer, Introduction introduction) => _introductions[peer] = introduction;
 
-    /// <summary>Ticks since anything came from it; since the start when nothing ever did. 0 for this member.</summary>
+    /// <summary>
+    /// Returns the ticks since the peer's last message, or since startup if there was none. 0 for this member.
+    /// </summary>
     public long SilentTicks(ReplicaId peer, long nowTick) =>
         peer == self ? 0 : nowTick - _heardAtTick.GetValueOrDefault(peer);
 }

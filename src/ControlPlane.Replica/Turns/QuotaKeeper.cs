@@ -3,10 +3,9 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>Carries this member's setting of the quota into the log, and raises and ends the alarm of a full
-/// store.</summary>
+/// <summary>Replicates this member's quota setting, and raises and clears the NOSPACE alarm.</summary>
 /// <param name="self">The member that raises the alarm.</param>
-/// <param name="quotaBytes">The setting of this member; null leaves the quota that is in force.</param>
+/// <param name="quotaBytes">This member's setting. Null keeps the current quota.</param>
 internal sealed class QuotaKeeper(MemberId self, long? quotaBytes) : ILeaderDuty
 {
     private long _refusalsSeen;
@@ -16,7 +15,7 @@ internal sealed class QuotaKeeper(MemberId self, long? quotaBytes) : ILeaderDuty
         var refusals = state.SpaceRefusals;
         if (!isLeading)
         {
-            // Refusals that were seen before this member leads raise no alarm.
+            // Rejections from before this member became leader raise no alarm.
             _refusalsSeen = refusals;
             return null;
         }
@@ -26,7 +25,7 @@ internal sealed class QuotaKeeper(MemberId self, long? quotaBytes) : ILeaderDuty
         var view = state.View;
         if (quotaBytes is { } wanted && wanted != view.QuotaBytes) return new SetQuota(wanted);
         var raised = view.Alarms.FirstOrDefault(alarm => alarm.Kind == AlarmKind.NoSpace);
-        // A tenth, so that a store at its limit does not raise and end the alarm with every write.
+        // A hysteresis of 10% keeps the alarm from flapping on every write near the limit.
         var isRoomy = view.LiveBytes <= view.QuotaBytes - (view.QuotaBytes / 10);
         if (raised != default) return isRoomy ? new SetAlarm(raised, IsRaised: false) : null;
         var wasRefused = refusals != _refusalsSeen;

@@ -10,16 +10,18 @@ using ControlPlane.Store;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>A member without its disk, clock and sockets: takes a batch of inputs and carries them through one turn —
-/// step, persist, send, apply, answer.</summary>
-/// <remarks>One caller. The host runs it on its loop, the simulator directly.</remarks>
+/// <summary>
+/// A member without its disk, clock or sockets. Each iteration processes a batch of inputs: step, persist, send, apply,
+/// respond.
+/// </summary>
+/// <remarks>Not thread-safe. The host runs it on the replica loop, and the simulator calls it directly.</remarks>
 internal sealed class ReplicaCore
 {
-    // Size of the proposals in one entry: a larger one would keep heartbeats behind it waiting. A larger single
-    // proposal still goes alone.
+    // The maximum size of the proposals in one entry, so that it does not delay heartbeats. A larger proposal gets its
+    // own entry.
     private const int EntrySizeBytesMax = 1 << 20;
 
-    // Enough for a large entry of small writes; beyond it the disk is no reason to wait.
+    // Enough for a large entry of small writes. Beyond this count, proposals no longer wait for the disk.
     private const int HeldProposalsMax = 4_096;
 
     private readonly TurnOptions _options;
@@ -37,7 +39,7 @@ internal sealed class ReplicaCore
     private readonly List<(OpenProposal Proposal, ProposalOutcome Outcome)> _outcomes = [];
     private readonly Queue<OpenProposal> _toHandOver = new();
 
-    // Those that became entries in this turn; the context of an entry is its place in the list, counted from 1.
+    // The batches that became entries in this iteration. An entry's context is its 1-based position in this list.
     private readonly List<List<OpenProposal>> _handedOver = [];
     private readonly Dictionary<ulong, (ReplicaId Peer, ulong Incarnation, ulong Ask)> _askedByPeers = [];
     private readonly List<Action<ReplicaImage?>> _imageTakers = [];
@@ -50,15 +52,17 @@ internal sealed class ReplicaCore
     private (ReplicaId? Leader, Term Term) _handedOverTo;
     private long _nowTick;
 
-    // The proposals that wait were put off once, or have seen a tick: they are not put off again.
+    // True if the queued proposals were already deferred once or have waited for a tick. They are not deferred again.
     private bool _isHandOverDue;
     private bool _mayAskForReads = true;
 
-    /// <param name="state">The state of the newest snapshot; the core applies the log from there.</param>
-    /// <param name="incarnation">Raised at every start of this member, so that its requests are told from those of its
-    /// earlier lives.</param>
-    /// <param name="own">This member's name, disk and version; null where members have neither disks nor versions of
-    /// their own.</param>
+    /// <param name="state">The state of the latest snapshot. The log is applied from there.</param>
+    /// <param name="incarnation">
+    /// Incremented on every start, to distinguish this member's requests from those of earlier runs.
+    /// </param>
+    /// <param name="own">
+    /// This member's name, disk ID and version level. Null if members have none, as in the simulator.
+    /// </param>
     public ReplicaCore(
         TurnOptions options, RaftNode node, ReplicaState state, ulong incarnation, IReplicaRim rim,
         Introduction? own = null)
@@ -86,20 +90,20 @@ internal sealed class ReplicaCore
 
     public RaftNode Node => _node;
 
-    /// <summary>The position of this member's log; any thread, as of the last turn.</summary>
+    /// <summary>This member's log indexes as of the last iteration. Thread-safe.</summary>
     public MemberProgress Progress => _progress;
 
     public ReplicaState State => _state;
 
-    /// <summary>The time that a lease has left by this member's count; any thread.</summary>
+    /// <summary>Returns a lease's remaining TTL by this member's count. Thread-safe.</summary>
     public TimeSpan? LeaseRemaining(LeaseId lease) => _leases.Remaining(lease);
 
-    /// <summary>The size of the entries in memory; any thread.</summary>
+    /// <summary>The size of the in-memory log entries. Thread-safe.</summary>
     public long LogSizeBytes => _node.LogSizeBytes;
 
     public int OpenProposalCount => _proposals.Count;
 
-    /// <summary>One turn. Ticks in <paramref name="inputs"/> must come last.</summary>
+    /// <summary>Runs one iteration. Ticks must come last in <paramref name="inputs"/>.</summary>
     public void Turn(IReadOnlyList<TurnInput> inputs)
     {
         foreach (var input in inputs) Handle(input);
@@ -113,7 +117,7 @@ internal sealed class ReplicaCore
         CompleteCallers();
     }
 
-    /// <summary>Ends everything that is open, because this member stops.</summary>
+    /// <summary>Fails all pending requests, because this member is stopping.</summary>
     public void Abandon()
     {
         foreach (var proposal in _proposals.InOrder.ToList())
@@ -200,7 +204,7 @@ internal sealed class ReplicaCore
         _reads.AskAgain(askedAtTick => _nowTick - askedAtTick >= _options.ResendTicks);
         foreach (var proposal in _proposals.InOrder)
         {
-            // In the own log nothing gets lost; on the way to a leader it may.
+            // Only forwarded proposals can be lost. Those in the local log need no retry.
             if (proposal.HandedTo is { } leader && leader != _node.Self
                 && _nowTick - proposal.HandedAtTick >= _options.ResendTicks)
             {
@@ -217,7 +221,7 @@ internal sealed class ReplicaCore
     }
 
     private ProposalOutcome GiveUp(OpenProposal proposal) => proposal.MayBeInLog
-        ? new ProposalOutcome.Unknown("no majority confirmed the write in time; read before retrying")
+        ? new ProposalOutcome.Unknown("no quorum confirmed the write in time; read before retrying")
         : new ProposalOutcome.NotLeader(ToMember(_node.Leader));
 
     private void Propose(ReadOnlyMemory<byte> command, Action<ProposalOutcome> complete)
@@ -226,7 +230,7 @@ internal sealed class ReplicaCore
         {
             complete(
                 new ProposalOutcome.Rejected(
-                    $"the command has {command.Length} bytes; at most {_options.CommandSizeBytesMax} are taken"));
+                    $"the command has {command.Length} bytes; the limit is {_options.CommandSizeBytesMax}"));
             return;
         }
 
@@ -234,7 +238,7 @@ internal sealed class ReplicaCore
         {
             complete(
                 new ProposalOutcome.Rejected(
-                    $"{_proposals.Count} writes wait for their commit; retry when some are through"));
+                    $"{_proposals.Count} writes are waiting to be committed; retry later"));
             return;
         }
 
@@ -242,7 +246,7 @@ internal sealed class ReplicaCore
         {
             complete(
                 new ProposalOutcome.Rejected(
-                    $"{_proposals.SizeBytes} bytes of writes wait for their commit; retry when some are through"));
+                    $"{_proposals.SizeBytes} bytes of writes are waiting to be committed; retry later"));
             return;
         }
 
@@ -267,8 +271,8 @@ internal sealed class ReplicaCore
                 Receive(forward);
                 break;
             case PeerMessage.ForwardRefused refused when refused.Incarnation == _proposals.Incarnation:
-                // Wait for the next tick, which sends it to the leader of that time: else two members that each take
-                // the other for the leader would forward it without end.
+                // Resend on the next tick, to whichever member is the leader then. Otherwise two members that each
+                // consider the other the leader would forward it endlessly.
                 foreach (var sequence in refused.Sequences)
                 {
                     if (_proposals.Find(sequence) is { } proposal && proposal.HandedTo == refused.From)
@@ -316,8 +320,7 @@ internal sealed class ReplicaCore
             return;
         }
 
-        // A refusal for too much in flight is not reported: the sender tries again by itself, which is the back-off
-        // wanted.
+        // Do not report a rejection for too much in flight. The sender's retry timeout provides the backoff.
         _node.Step(new Input.Propose([new Proposal(0, forward.Payload)]), _effects);
     }
 
@@ -327,8 +330,10 @@ internal sealed class ReplicaCore
         if (ReferenceEquals(_effects.Install, snapshot.Message.Snapshot)) _received = snapshot;
     }
 
-    /// <summary>After a change of leader, proposals that were handed to the former one may be lost. All of them are
-    /// handed over again, and applied once.</summary>
+    /// <summary>
+    /// Resubmits all pending proposals after a leader change, since the former leader may have lost them. Each is still
+    /// applied only once.
+    /// </summary>
     private void FollowLeadership()
     {
         var now = (_node.Leader, _node.Term);
@@ -352,13 +357,15 @@ internal sealed class ReplicaCore
         _toHandOver.Enqueue(proposal);
     }
 
-    /// <summary>Everything that waits becomes one entry, so that the log, the disk and the peers handle one thing a
-    /// turn (ADR 0016).</summary>
+    /// <summary>
+    /// Batches all queued proposals into one entry, so that the log, the disk and the peers handle one item per
+    /// iteration (ADR 0016).
+    /// </summary>
     private void HandOver()
     {
         if (_toHandOver.Count == 0 || _node.Leader is not { } leader) return;
-        // While this member's disk is at work another entry would only queue behind it: what comes meanwhile shares the
-        // next one.
+        // While a local write is in flight, another entry would only queue behind it. Wait, so that later proposals
+        // share the next entry.
         if (leader == _node.Self && _node.Durable < _node.LastIndex && _toHandOver.Count < HeldProposalsMax) return;
         if (!_isHandOverDue && _toHandOver.Count < HeldProposalsMax && _rim.TryPutOffHandOver()) return;
         _isHandOverDue = false;
@@ -503,7 +510,7 @@ internal sealed class ReplicaCore
         }
     }
 
-    // Forwarded proposals have no context: the members that sent them see them applied.
+    // Forwarded proposals have no context. Their origins see them when they are applied.
     private List<OpenProposal> HandedOver(ulong context) =>
         context == 0 || context > (ulong)_handedOver.Count ? [] : _handedOver[(int)context - 1];
 
@@ -512,11 +519,11 @@ internal sealed class ReplicaCore
         proposal.HandedTo = null;
         if (reason != RefusalReason.TooMuchInFlight || proposal.MayBeInLog) return;
         _proposals.Settle(proposal);
-        var outcome = new ProposalOutcome.Rejected("too many bytes wait for their commit; retry when some are through");
+        var outcome = new ProposalOutcome.Rejected("too many bytes are waiting to be committed; retry later");
         _outcomes.Add((proposal, outcome));
     }
 
-    // The leader would refuse again, so wait for the next tick.
+    // The leader would reject it again, so wait for the next tick.
     private void RefuseRead(ulong ask)
     {
         _reads.Refused(ask);
@@ -526,7 +533,8 @@ internal sealed class ReplicaCore
     private void Reply((ReplicaId Peer, ulong Incarnation, ulong Ask) asker, LogIndex? index) =>
         _rim.Send(new PeerMessage.AnswerRead(_node.Self, asker.Peer, asker.Incarnation, asker.Ask, index));
 
-    // Asked in every turn: one may have become due while the last was written, and no further entry need come.
+    // Checked in every iteration: a snapshot may have become due while the last one was being written, and no further
+    // entry may arrive.
     private void SaveSnapshotIfDue()
     {
         if (!_snapshots.IsDue) return;
@@ -536,8 +544,8 @@ internal sealed class ReplicaCore
 
     private void Compact(SnapshotMark saved, LogIndex compactTo)
     {
-        // The disk keeps the log from the older of its two snapshots on: when the newest turns out damaged, a start
-        // goes on from there.
+        // Keep the WAL from the older of the two snapshots on, so that recovery can use that one if the latest is
+        // corrupt.
         var older = saved.Index < _node.Snapshot.Index ? saved.Index : _node.Snapshot.Index;
         _node.Step(new Input.SnapshotTaken(saved, compactTo), _effects);
         _rim.CompactLog(older < _node.CompactedTo ? older : _node.CompactedTo);
@@ -555,17 +563,17 @@ internal sealed class ReplicaCore
 
         FollowConfiguration();
         _progress = CurrentProgress();
-        // Here the state is at what the core calls applied; within a turn it may lag.
+        // At this point the state matches the Raft core's applied index. Earlier in the iteration it may lag.
         foreach (var complete in _imageTakers) complete(_state.TakeImage(_node.MarkAt(_node.Applied)));
         _imageTakers.Clear();
 
-        // Last, so that a caller that goes on at once finds everything in place.
+        // Complete callers last, so that one that continues immediately sees the updated state.
         foreach (var (proposal, outcome) in _outcomes) proposal.Complete(outcome);
         _outcomes.Clear();
         _membership.CompleteCallers();
     }
 
-    // The same object while nothing moved: a turn that only took a heartbeat need not make one.
+    // Keep the same object if nothing changed, such as after a heartbeat.
     private MemberProgress CurrentProgress()
     {
         var now = new MemberProgress(

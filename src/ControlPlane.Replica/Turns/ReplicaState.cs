@@ -7,8 +7,9 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>The state that the log's entries change: the store, and the table that keeps repeated requests from being
-/// applied twice.</summary>
+/// <summary>
+/// The replicated state machine: the store, and the session table that deduplicates retried requests.
+/// </summary>
 internal sealed class ReplicaState(StoreState store, SessionTable sessions)
 {
     public ReplicaState()
@@ -20,13 +21,15 @@ internal sealed class ReplicaState(StoreState store, SessionTable sessions)
 
     public StoreView View => store.View;
 
-    /// <summary>Leases that entries have changed since <see cref="ForgetTouchedLeases"/>.</summary>
+    /// <summary>The leases that entries have changed since the last <see cref="ForgetTouchedLeases"/>.</summary>
     public IReadOnlyList<LeaseId> TouchedLeases => _touchedLeases;
 
-    /// <summary>Applies one committed entry; what it carries and was applied before is left out of the
-    /// answer.</summary>
-    /// <exception cref="InvalidDataException">The entry is not of this program's making: damage, or a version that this
-    /// one does not know.</exception>
+    /// <summary>
+    /// Applies one committed entry and returns the results. Requests that were already applied are skipped.
+    /// </summary>
+    /// <exception cref="InvalidDataException">
+    /// The entry is corrupt or was written by an unsupported version.
+    /// </exception>
     public IReadOnlyList<AppliedRequest> Apply(Entry entry)
     {
         if (entry.Configuration is { VersionFloor: >= VersionLevel.OverheadCounts }) store.CountOverhead();
@@ -43,17 +46,20 @@ internal sealed class ReplicaState(StoreState store, SessionTable sessions)
         return applied;
     }
 
-    /// <summary>Equal on members that have applied the same entries: records, revision, leases and limits.</summary>
+    /// <summary>
+    /// A hash of the records, revision, leases and limits. Equal on members that have applied the same entries.
+    /// </summary>
     public ulong Hash => store.View.WholeHash;
 
-    /// <summary>As <see cref="StoreState.SpaceRefusals"/>.</summary>
+    /// <summary>See <see cref="StoreState.SpaceRefusals"/>.</summary>
     public long SpaceRefusals => store.SpaceRefusals;
 
-    /// <summary>Changes the state as no entry does: for tests of what notices it.</summary>
+    /// <summary>Changes the state outside the log, to test divergence detection.</summary>
     internal void Damage(Command command) => store.Apply(command);
 
-    /// <summary>Goes on at a later revision, with no history before it: a reader that stands at an earlier one is told
-    /// to read everything again.</summary>
+    /// <summary>
+    /// Skips to a later revision and compacts all history before it, so that readers at earlier revisions must relist.
+    /// </summary>
     public void BeginHistoryAt(Revision revision)
     {
         store.Adopt(revision, []);
@@ -62,12 +68,13 @@ internal sealed class ReplicaState(StoreState store, SessionTable sessions)
 
     public void ForgetTouchedLeases() => _touchedLeases.Clear();
 
-    /// <summary>An immutable copy for a snapshot at <paramref name="mark"/>. The store's part is a pointer
-    /// copy.</summary>
+    /// <summary>
+    /// Returns an immutable copy for a snapshot at <paramref name="mark"/>. Copying the store copies only a reference.
+    /// </summary>
     public ReplicaImage TakeImage(SnapshotMark mark) => new(mark, store.View, sessions.Copy());
 }
 
 internal readonly record struct AppliedRequest(RequestId Id, Result Result);
 
-/// <summary>The state at one index, ready to be written while newer entries are applied.</summary>
+/// <summary>The state at one index, which can be written to disk while later entries are applied.</summary>
 internal sealed record ReplicaImage(SnapshotMark Mark, StoreView View, SessionTable Sessions);

@@ -2,20 +2,22 @@ using System.Numerics;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>A set of sequence numbers near a rising floor, one bit each: what is applied of one origin's open requests.
-/// At most as wide as an origin has open requests.</summary>
+/// <summary>
+/// A sliding bitmap of one origin's applied sequence numbers, above a rising floor. It spans at most that origin's
+/// range of pending requests.
+/// </summary>
 internal sealed class SequenceWindow
 {
     private const int BitCount = 64;
 
-    // One request that is stuck for a minute at a million requests a second; wider is a bug or damage, and would ask
-    // for absurd memory.
+    // Allows one request to be stuck for a minute at a million requests per second. A wider window indicates a bug or
+    // corruption, and would allocate too much memory.
     private const ulong WidthMax = 1UL << 26;
 
-    // A ring: the word of a number is its quotient by 64, modulo the length, which is a power of two.
+    // A ring buffer. A number's word is (number / 64) modulo the length, which is a power of two.
     private ulong[] _words = new ulong[16];
 
-    /// <param name="floor">Numbers below it are not kept.</param>
+    /// <param name="floor">The lowest number that is tracked.</param>
     public SequenceWindow(ulong floor, IEnumerable<ulong> numbers)
     {
         Floor = floor;
@@ -26,7 +28,7 @@ internal sealed class SequenceWindow
 
     public ulong Floor { get; private set; }
 
-    /// <summary>The numbers in the set, ascending.</summary>
+    /// <summary>The numbers in the set, in ascending order.</summary>
     public IEnumerable<ulong> Numbers
     {
         get
@@ -44,7 +46,9 @@ internal sealed class SequenceWindow
 
     public SequenceWindow Copy() => new(Floor, [.. _words]);
 
-    /// <summary>False when <paramref name="number"/> is below the floor or in the set already.</summary>
+    /// <summary>
+    /// Adds a number. Returns false if <paramref name="number"/> is below the floor or already in the set.
+    /// </summary>
     public bool TryAdd(ulong number)
     {
         if (number < Floor) return false;
@@ -57,7 +61,7 @@ internal sealed class SequenceWindow
         return true;
     }
 
-    /// <summary>Forgets what lies below <paramref name="floor"/>.</summary>
+    /// <summary>Discards the numbers below <paramref name="floor"/>.</summary>
     public void RaiseFloor(ulong floor)
     {
         if (floor <= Floor) return;

@@ -2,8 +2,10 @@ using ControlPlane.Replica.Messages;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>The requests that are applied already, by the member that sent them. Part of the replicated state: changed
-/// by applied entries only, carried in snapshots.</summary>
+/// <summary>
+/// The applied requests of each origin, for deduplication. Part of the replicated state: changed only by applied
+/// entries, and included in snapshots.
+/// </summary>
 internal sealed class SessionTable
 {
     private readonly SortedDictionary<ulong, Session> _sessions = [];
@@ -35,7 +37,7 @@ internal sealed class SessionTable
         return copy;
     }
 
-    /// <summary>True the first time a request comes by; false for every repetition, however late.</summary>
+    /// <summary>Records a request. Returns true the first time, and false for every duplicate, however late.</summary>
     public bool TryEnter(RequestId id)
     {
         if (!_sessions.TryGetValue(id.Origin.Value, out var session) || session.Incarnation < id.Incarnation)
@@ -44,8 +46,8 @@ internal sealed class SessionTable
             _sessions[id.Origin.Value] = session;
         }
 
-        // A request from before its origin's last start has no caller any more, and whether it was applied is
-        // forgotten.
+        // Drop requests from an earlier incarnation. They have no caller left, and it is no longer known whether they
+        // were applied.
         if (id.Incarnation < session.Incarnation) return false;
         session.Applied.RaiseFloor(id.OldestOpen);
         return session.Applied.TryAdd(id.Sequence);
@@ -54,7 +56,9 @@ internal sealed class SessionTable
     private sealed record Session(ulong Incarnation, SequenceWindow Applied);
 }
 
-/// <summary>One origin's session as a snapshot keeps it.</summary>
-/// <param name="Applied">Sequences at and above <paramref name="OldestOpen"/> that are applied, ascending; read from
-/// the table, so only while it does not change.</param>
+/// <summary>One origin's session as stored in a snapshot.</summary>
+/// <param name="Applied">
+/// The applied sequence numbers at or above <paramref name="OldestOpen"/>, ascending. Enumerated lazily, so the table
+/// must not change meanwhile.
+/// </param>
 internal sealed record SessionRecord(MemberId Origin, ulong Incarnation, ulong OldestOpen, IEnumerable<ulong> Applied);

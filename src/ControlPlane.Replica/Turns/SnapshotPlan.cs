@@ -2,14 +2,16 @@ using ControlPlane.Raft;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>When a snapshot is due, and how much of the log stays before it. The log from there on lies in memory and
-/// is what a start repeats.</summary>
+/// <summary>
+/// Decides when to take a snapshot and how many entries to retain before it. The retained log stays in memory and is
+/// reloaded at startup.
+/// </summary>
 internal sealed class SnapshotPlan(TurnOptions options)
 {
-    // Steps in which the kept bytes are reckoned: an eighth of them may stay longer.
+    // Retained bytes are tracked in this many steps, so up to an eighth more may be kept.
     private const int StepsPerKept = 8;
 
-    // The ends of the last steps of applied bytes.
+    // The last index of each recent step.
     private readonly Queue<(LogIndex Index, long AppliedBytes)> _steps = new();
     private LogIndex _keptFrom;
     private long _appliedBytes;
@@ -19,8 +21,10 @@ internal sealed class SnapshotPlan(TurnOptions options)
     private long _lastSizeBytes;
     private bool _isSaving;
 
-    /// <summary>Half the last snapshot's size is enough: what writing snapshots costs stays at about twice what writing
-    /// the log does, however large the state grows.</summary>
+    /// <summary>
+    /// True if a snapshot should be taken. Waiting for half the last snapshot's size keeps snapshot I/O at about twice
+    /// the WAL I/O, however large the state grows.
+    /// </summary>
     public bool IsDue => !_isSaving
         && (
             _appliedEntriesSince >= options.SnapshotEntries
@@ -43,7 +47,7 @@ internal sealed class SnapshotPlan(TurnOptions options)
         }
     }
 
-    /// <summary>A state came as a whole.</summary>
+    /// <summary>Resets the counters after a snapshot replaced the state.</summary>
     public void Restart()
     {
         _steps.Clear();
@@ -56,10 +60,13 @@ internal sealed class SnapshotPlan(TurnOptions options)
         (_appliedEntriesSince, _appliedBytesSince) = (0, 0);
     }
 
-    /// <summary>There was no room; tried again when as much as before has been applied.</summary>
+    /// <summary>Records a failed save (disk full). The next attempt follows after another full interval.</summary>
     public void NotSaved() => _isSaving = false;
 
-    /// <summary>Returns up to where the log is needed no more, for followers that are a little behind.</summary>
+    /// <summary>
+    /// Records a saved snapshot and returns the index to compact to, which leaves entries for slightly lagging
+    /// followers.
+    /// </summary>
     public LogIndex Saved(LogIndex index, long sizeBytes)
     {
         _isSaving = false;

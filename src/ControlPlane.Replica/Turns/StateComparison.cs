@@ -5,20 +5,22 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>Compares the members' states after the same entry. Now and then the leader asks the followers for the hash
-/// of their state after an index that it has applied. They apply that index a little later, and answer. A member that
-/// differs from the majority stops. When no hash has a majority, the leader raises an alarm.</summary>
-/// <param name="options">Says how often.</param>
+/// <summary>
+/// Detects divergence by comparing state hashes. The leader periodically requests each follower's hash at an index that
+/// it has applied, and followers respond when they apply that index. A member that differs from the majority stops. If
+/// no hash has a majority, the leader raises the CORRUPT alarm.
+/// </summary>
+/// <param name="options">Provides the check interval.</param>
 /// <param name="self">This member.</param>
-/// <param name="members">All members that keep a state, this one included.</param>
-/// <param name="applied">The last index that the state at the start includes.</param>
-/// <param name="send">Sends or loses.</param>
+/// <param name="members">All members that hold a state, including this one.</param>
+/// <param name="applied">The applied index at startup.</param>
+/// <param name="send">Sends a message, without a delivery guarantee.</param>
 internal sealed class StateComparison(
     TurnOptions options, ReplicaId self, Func<IReadOnlyList<ReplicaId>> members, LogIndex applied,
     Action<PeerMessage> send) : ILeaderDuty
 {
-    // Rounds in a row, all answers that can be had in, without a majority for any hash: more than a lost message, and
-    // soon enough.
+    // The number of consecutive rounds without a majority hash before an alarm is raised. Tolerates a lost message but
+    // still reacts quickly.
     private const int UndecidedRoundsMax = 3;
 
     private readonly Dictionary<ReplicaId, ulong> _answers = [];
@@ -29,8 +31,9 @@ internal sealed class StateComparison(
     private long _nowTick;
     private int _undecidedRounds;
 
-    /// <exception cref="StateDivergedException">This member leads, and a majority of the others has another
-    /// state.</exception>
+    /// <exception cref="StateDivergedException">
+    /// This member is the leader, and its state differs from the majority's.
+    /// </exception>
     public Command? Tick(bool isLeading, bool isWaiting, ReplicaState state)
     {
         _nowTick++;
@@ -50,14 +53,14 @@ internal sealed class StateComparison(
         return suspect == default ? null : new SetAlarm(new Alarm(suspect.Value, AlarmKind.Corrupt), IsRaised: true);
     }
 
-    /// <summary>Called after each entry that was applied.</summary>
+    /// <summary>Called after each applied entry.</summary>
     public void Applied(LogIndex index, ReplicaState state)
     {
         _applied = index;
         if (_asked is { } asked && asked.Index <= index) Answer(asked, state);
     }
 
-    /// <summary>A state came as a whole.</summary>
+    /// <summary>Resets the check after a snapshot replaced the state.</summary>
     public void Restart(LogIndex index) => (_applied, _asked, _told) = (index, null, null);
 
     public void Receive(PeerMessage.AskHash asked, ReplicaState state)
@@ -66,7 +69,7 @@ internal sealed class StateComparison(
         else _asked = asked;
     }
 
-    /// <exception cref="StateDivergedException">See there.</exception>
+    /// <exception cref="StateDivergedException">This member's state differs from the majority's.</exception>
     public void Receive(PeerMessage.AnswerHash answer)
     {
         if (answer.Index != _comparedAt || _answers.Count == 0) return;
@@ -80,7 +83,7 @@ internal sealed class StateComparison(
         }
     }
 
-    /// <exception cref="StateDivergedException">See there.</exception>
+    /// <exception cref="StateDivergedException">This member's state differs from the majority's.</exception>
     public void Receive(PeerMessage.HashDiffers differs)
     {
         if (_told is { } told && told.Index == differs.Index && told.Hash != differs.Hash)
@@ -91,9 +94,9 @@ internal sealed class StateComparison(
 
     private static StateDivergedException Diverged(LogIndex index, ulong own, ulong right) => new(
         $"the state of this member differs from that of the majority after entry {index} (hash {own:x16}, theirs " +
-        $"{right:x16}). Its memory or disk is damaged, or its " +
-        "program is not the others'. It stops, so that no client reads from it. Start it again once; should it " +
-        "happen again, remove the member and add it anew");
+        $"{right:x16}). Its memory or disk is damaged, or it "
+        + "runs a different binary. It is stopping so that no client reads from it. Restart it once; if this "
+        + "happens again, remove the member and add it again");
 
     private void Ask(ReplicaState state)
     {
@@ -106,7 +109,7 @@ internal sealed class StateComparison(
         }
     }
 
-    // A member that is past the index already can not tell any more: it comes into the next round.
+    // A member that is already past the index cannot compute that hash. It takes part in the next round.
     private void Answer(PeerMessage.AskHash asked, ReplicaState state)
     {
         _asked = null;
@@ -126,7 +129,9 @@ internal sealed class StateComparison(
         return null;
     }
 
-    /// <summary>Ends a round; members that differ from this one when several rounds have shown no majority.</summary>
+    /// <summary>
+    /// Ends a round. After several rounds without a majority, returns the members that differ from this one.
+    /// </summary>
     private List<ReplicaId> Undecided()
     {
         if (_answers.Count == 0) return [];

@@ -1,72 +1,85 @@
 namespace ControlPlane.Replica.Turns;
 
-/// <summary>Limits of a member's turns, in ticks, entries and bytes. What an operator sets comes from
-/// <see cref="ReplicaOptions"/>, where the defaults stand.</summary>
+/// <summary>
+/// The limits of the replica loop, in ticks, entries and bytes. Operator settings and their defaults come from
+/// <see cref="ReplicaOptions"/>.
+/// </summary>
 internal sealed record TurnOptions
 {
     private TurnOptions()
     {
     }
 
-    /// <summary>As a member has them whose operator sets nothing.</summary>
+    /// <summary>The default settings.</summary>
     public static TurnOptions Usual { get; } = Of(new ReplicaOptions { Name = "", DataDirectory = "" });
 
-    /// <summary>A proposal or read that is not settled by then is answered "unknown" or "unavailable".</summary>
+    /// <summary>
+    /// The request timeout. A proposal or read that is still pending then fails as unknown or unavailable.
+    /// </summary>
     public int RequestTicks { get; init; }
 
-    /// <summary>A forwarded proposal or read without an answer is sent again after this long. Too small: the leader
-    /// gets everything twice when it is busy. Too large: a lost message costs its caller that time.</summary>
+    /// <summary>
+    /// The retry interval for a forwarded proposal or read. If too low, a busy leader gets everything twice. If too
+    /// high, a lost message delays its caller that long.
+    /// </summary>
     public int ResendTicks { get; init; } = 20;
 
-    /// <summary>As the core has it: a member that was not heard for longer counts as out of reach.</summary>
+    /// <summary>The Raft election timeout. A member that is silent for longer counts as unreachable.</summary>
     public int ElectionTicks { get; init; }
 
-    /// <summary>Open proposals of this member. Beyond it callers are told to slow down.</summary>
+    /// <summary>The maximum number of pending proposals on this member. Further ones are rejected.</summary>
     public int OpenProposalsMax { get; init; } = 65_536;
 
-    /// <summary>Total size of the open proposals. 128 MiB: without a majority, all that callers write in a request's
-    /// time waits in memory.</summary>
+    /// <summary>
+    /// The maximum total size of pending proposals. Without a quorum, all writes within the request timeout accumulate
+    /// in memory.
+    /// </summary>
     public long OpenProposalBytesMax { get; init; } = 128 << 20;
 
-    /// <summary>Size of one command. Kubernetes refuses objects above about 1.5 MiB long before this.</summary>
+    /// <summary>
+    /// The maximum size of one command. Kubernetes rejects objects above about 1.5 MiB, far below this.
+    /// </summary>
     public int CommandSizeBytesMax { get; init; } = 16 << 20;
 
-    /// <summary>As <see cref="ReplicaOptions.SnapshotEntries"/>.</summary>
+    /// <summary>See <see cref="ReplicaOptions.SnapshotEntries"/>.</summary>
     public long SnapshotEntries { get; init; }
 
-    /// <summary>As <see cref="ReplicaOptions.SnapshotBytes"/>.</summary>
+    /// <summary>See <see cref="ReplicaOptions.SnapshotBytes"/>.</summary>
     public long SnapshotBytes { get; init; }
 
-    /// <summary>The ticks in a second of a lease.</summary>
+    /// <summary>The number of ticks per second of lease TTL.</summary>
     public double TicksPerSecond { get; init; }
 
-    /// <summary>Leases ended in one tick: a thousand a second, so that other writes go on when many holders vanish
-    /// together.</summary>
+    /// <summary>
+    /// The maximum number of leases expired per tick. 1,000 per second lets other writes proceed when many holders fail
+    /// at once.
+    /// </summary>
     public int LeaseExpiriesPerTickMax { get; init; } = 50;
 
-    /// <summary>As <see cref="ReplicaOptions.LeaseCheckpointInterval"/>.</summary>
+    /// <summary>See <see cref="ReplicaOptions.LeaseCheckpointInterval"/>.</summary>
     public int LeaseCheckpointTicks { get; init; }
 
-    /// <summary>The least that a new leader gives every lease: the time of an election, in which no lease could be
-    /// renewed.</summary>
+    /// <summary>
+    /// The minimum TTL that a new leader gives every lease, to cover the election during which none could be renewed.
+    /// </summary>
     public int LeaseGraceTicks { get; init; }
 
-    /// <summary>As <see cref="ReplicaOptions.QuotaBytes"/>.</summary>
+    /// <summary>See <see cref="ReplicaOptions.QuotaBytes"/>.</summary>
     public long? QuotaBytes { get; init; }
 
-    /// <summary>As <see cref="ReplicaOptions.CompareInterval"/>.</summary>
+    /// <summary>See <see cref="ReplicaOptions.CompareInterval"/>.</summary>
     public int CompareTicks { get; init; }
 
-    /// <summary>As <see cref="ReplicaOptions.HistoryDuration"/>.</summary>
+    /// <summary>See <see cref="ReplicaOptions.HistoryDuration"/>.</summary>
     public long? HistoryTicks { get; init; }
 
-    /// <summary>As <see cref="ReplicaOptions.KeptEntries"/>.</summary>
+    /// <summary>See <see cref="ReplicaOptions.KeptEntries"/>.</summary>
     public ulong KeptEntries { get; init; }
 
-    /// <summary>As <see cref="ReplicaOptions.KeptBytes"/>.</summary>
+    /// <summary>See <see cref="ReplicaOptions.KeptBytes"/>.</summary>
     public long KeptBytes { get; init; }
 
-    /// <summary>A member's settings, with its durations in ticks.</summary>
+    /// <summary>Converts a member's settings, with durations in ticks.</summary>
     public static TurnOptions Of(ReplicaOptions options) => new()
     {
         ElectionTicks = options.ElectionTicks,

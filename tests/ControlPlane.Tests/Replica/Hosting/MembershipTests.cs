@@ -27,14 +27,14 @@ public sealed class MembershipTests
             () =>
                 group[2].RemoveAsync(removed, CancellationToken.None).GetAwaiter()
                     .GetResult() is MembershipOutcome.Done);
-        Assert.Contains("was removed from the group", await group[0].Expelled);
+        Assert.Contains("was removed from the cluster", await group[0].Expelled);
         await group.StopAsync(0);
         await group.LeaderAsync();
         await group.PutCommittedAsync(1, "after", "1");
         Assert.Equal(21, (await group[2].ReadAsync(CancellationToken.None)).KeyCount);
         // It knows from its own log, or hears it from a member that it calls.
         await group.StartAsync(0);
-        Assert.Contains("was removed from the group", await group[0].Expelled);
+        Assert.Contains("was removed from the cluster", await group[0].Expelled);
     }
 
     [Fact]
@@ -198,7 +198,7 @@ public sealed class MembershipTests
         await group.UntilAsync(
             "both to say so",
             () => group.Notices.Count(
-                line => line.Contains("is empty, and no other server of the cluster says who")) >= 2);
+                line => line.Contains("is empty, and no other server of the cluster has identified")) >= 2);
         Assert.All(emptied, start => Assert.False(start.IsCompleted));
         // The one that was away comes back, and knows.
         await group.StartAsync(2);
@@ -259,7 +259,7 @@ public sealed class MembershipTests
         await group.StopAsync(1);
         levels[1] = older;
         var refusal = await Assert.ThrowsAsync<UnusableDataDirectoryException>(() => group.StartAsync(1));
-        Assert.Contains($"the group's version floor is {newer}, this program understands {older}", refusal.Message);
+        Assert.Contains($"the cluster's version floor is {newer}, this binary supports {older}", refusal.Message);
     }
 
     [Fact]
@@ -269,6 +269,6 @@ public sealed class MembershipTests
             1, options => options with { JoinTimeout = TimeSpan.FromMilliseconds(100) });
         group.Reserve();
         var refusal = await Assert.ThrowsAsync<UnusableDataDirectoryException>(() => group.StartAsync(1));
-        Assert.Contains("no member s1 was added to this group; first run `controlplane member add s1", refusal.Message);
+        Assert.Contains("no member s1 was added to this cluster; first run `controlplane member add s1", refusal.Message);
     }
 }

@@ -64,7 +64,7 @@ public sealed class OfflineTests : IDisposable
             bad[at] ^= 0x10;
             await File.WriteAllBytesAsync(SavedPath, bad);
             Assert.Contains(
-                "is not a whole snapshot",
+                "is not a valid snapshot",
                 Assert.Throws<InvalidDataException>(() => SnapshotFile.Inspect(SavedPath)).Message);
             await File.WriteAllBytesAsync(SavedPath, good[..at]);
             Assert.Throws<InvalidDataException>(() => SnapshotFile.Inspect(SavedPath));

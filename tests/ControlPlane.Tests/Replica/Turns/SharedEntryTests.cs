@@ -20,7 +20,7 @@ public sealed class SharedEntryTests
         var put = new Transaction([], [new Operation.Put("a"u8.ToArray(), new byte[4_000], LeaseId.None)], []);
         Func<ProposalOutcome?>[] outcomes = [member.Propose(put), member.Propose(put), member.Propose(put)];
         Assert.Null(outcomes[1]());
-        Assert.Contains("wait for their commit", Assert.IsType<ProposalOutcome.Rejected>(outcomes[2]()).Reason);
+        Assert.Contains("waiting to be committed", Assert.IsType<ProposalOutcome.Rejected>(outcomes[2]()).Reason);
 
         group.TickUntil(() => outcomes[1]() is not null);
         group.TickUntil(() => member.Propose(put)() is ProposalOutcome.Committed);
