@@ -3,8 +3,10 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>Cuts a batch where a transaction could see what an earlier one does, so that what lies between cuts may run
-/// in any order.</summary>
+/// <summary>
+/// Splits a batch wherever a transaction could observe an earlier one, so that the transactions within each group can
+/// run in any order.
+/// </summary>
 internal static class BatchWaves
 {
     public static IEnumerable<Range> Of(ImmutableArray<Transaction> transactions)
@@ -35,8 +37,10 @@ internal static class BatchWaves
         if (start < transactions.Length) yield return start..transactions.Length;
     }
 
-    /// <summary>Every key that is read, compared or changed, as text; null when a range is among them, which is taken
-    /// to touch everything.</summary>
+    /// <summary>
+    /// Returns every key that is read, compared or changed, as a hex string. Returns null if a range is involved, which
+    /// is assumed to overlap everything.
+    /// </summary>
     private static HashSet<string>? KeysOf(Transaction transaction)
     {
         var keys = new HashSet<string>();

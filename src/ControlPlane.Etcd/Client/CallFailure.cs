@@ -3,18 +3,22 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>The meaning of a failed call to etcd.</summary>
+/// <summary>The classification of a failed etcd call.</summary>
 internal abstract record CallFailure(string Reason)
 {
-    /// <summary>etcd has not carried it out and will not: it was not reached, or it has no leader to give it to.
-    /// Another member may take it.</summary>
+    /// <summary>
+    /// The request was not executed, because etcd was unreachable or had no leader. It can be retried on another
+    /// member.
+    /// </summary>
     public sealed record NotTaken(string Reason) : CallFailure(Reason);
 
-    /// <summary>etcd has not carried it out and would not elsewhere. <paramref name="Refusal"/> is null when the
-    /// refusal is not about the command's content.</summary>
+    /// <summary>
+    /// The request was rejected, and any member would reject it. <paramref name="Refusal"/> is null if the reason is
+    /// not the command's content.
+    /// </summary>
     public sealed record Refused(Refusal? Refusal, string Reason) : CallFailure(Reason);
 
-    /// <summary>It may or may not be carried out.</summary>
+    /// <summary>The request may or may not have been executed.</summary>
     public sealed record Unknown(string Reason) : CallFailure(Reason);
 
     public static CallFailure Of(RpcException failed)
@@ -34,7 +38,7 @@ internal abstract record CallFailure(string Reason)
                 new Refused(null, $"{text}: start etcd with a larger --max-txn-ops, or split the transaction"),
             StatusCode.InvalidArgument when text.Contains("too large") =>
                 new Refused(null, $"{text}: start etcd with a larger --max-request-bytes, or make the object smaller"),
-            // etcd answers so before it proposes, but also after it has carried out the write that crossed the quota.
+            // etcd returns this error before proposing, but also after applying the write that exceeded the quota.
             StatusCode.ResourceExhausted when text.Contains("space exceeded") =>
                 new Unknown(
                     $"{text}: compact and defragment etcd, or raise its --quota-backend-bytes, then `etcdctl alarm " +
@@ -46,17 +50,17 @@ internal abstract record CallFailure(string Reason)
             StatusCode.Unknown when text.Contains("proposal dropped") => new NotTaken(text),
             StatusCode.Unavailable when text.Contains("etcdserver: no leader") => new NotTaken(text),
             StatusCode.Unavailable when IsConnecting(failed.Status) =>
-                new NotTaken($"etcd was not reached: {RootOf(failed).Message}"),
+                new NotTaken($"etcd is unreachable: {RootOf(failed).Message}"),
             _ => new Unknown(text),
         };
     }
 
-    /// <summary>Whether another member of etcd should be asked next.</summary>
+    /// <summary>Returns true if the client should fail over to another etcd member.</summary>
     public static bool IsOfTheMember(RpcException failed) =>
         failed.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Internal
             or StatusCode.Unknown or StatusCode.DataLoss;
 
-    // The client's own words for "before anything was sent".
+    // The gRPC client's message for a failure before anything was sent.
     private static bool IsConnecting(Status status) =>
         status.Detail.StartsWith("Error connecting to subchannel", StringComparison.Ordinal)
         || status.DebugException is HttpRequestException

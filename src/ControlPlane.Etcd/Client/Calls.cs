@@ -1,8 +1,10 @@
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>The limits of calls to etcd.</summary>
+/// <summary>Deadlines for etcd calls.</summary>
 internal static class Calls
 {
-    /// <summary>By the machine's clock, as gRPC counts deadlines, whatever clock the store was given.</summary>
+    /// <summary>
+    /// Returns a deadline on the system clock, which gRPC uses regardless of the store's <c>TimeProvider</c>.
+    /// </summary>
     public static DateTime Deadline(TimeSpan timeout) => TimeProvider.System.GetUtcNow().UtcDateTime + timeout;
 }

@@ -6,10 +6,14 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>One server's part in the election among those that share an etcd: the server that puts the key
-/// <c>leader</c> under its session leads while both last.</summary>
-/// <remarks>The term is the revision that made the key, so that it rises with every leader. What the mirror shows
-/// decides, and the session's clock can only say no.</remarks>
+/// <summary>
+/// Leader election among the servers that share an etcd. The server that creates the key <c>leader</c> under its
+/// session is the leader while both exist.
+/// </summary>
+/// <remarks>
+/// The term is the key's create revision, so it increases with every leader. The mirror determines the leader. The
+/// session's local deadline can only revoke leadership.
+/// </remarks>
 internal sealed class Candidacy
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(200);
@@ -30,13 +34,16 @@ internal sealed class Candidacy
         _leadership = new Published<Leadership>(new Leadership(_self, null, Term: 0, IsReady: false));
     }
 
-    /// <summary>Never says that this server leads once its session may be over, however late that is noticed.</summary>
+    /// <summary>
+    /// The current leadership. Never reports this server as the leader once its session may have expired, even if the
+    /// loop has not noticed yet.
+    /// </summary>
     public Leadership Leadership =>
         _leadership.Value is { IsLeader: true } leading && !IsCertain
             ? leading with { Leader = null, IsReady = false }
             : _leadership.Value;
 
-    /// <summary>The servers that etcd knows to live, by name.</summary>
+    /// <summary>The servers with a live session, ordered by name.</summary>
     public IReadOnlyList<MemberStatus> Members
     {
         get
@@ -56,7 +63,7 @@ internal sealed class Candidacy
     public ValueTask<Leadership> WaitForChangeAsync(Leadership seen, CancellationToken cancellationToken) =>
         _leadership.WaitAsync(leadership => leadership != seen, cancellationToken);
 
-    /// <summary>Until cancelled; then the session is given back.</summary>
+    /// <summary>Campaigns until canceled, and then revokes the session.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         string? trouble = null;
@@ -97,14 +104,13 @@ internal sealed class Candidacy
     private static MemberId IdOf(string name) =>
         new(BitConverter.ToUInt64(SHA256.HashData(Encoding.UTF8.GetBytes(name))) | 1);
 
-    /// <summary>One session, from its grant to its loss.</summary>
+    /// <summary>Runs one session, from its grant until it is lost.</summary>
     private async Task LiveAsync(string name, Action began, CancellationToken cancellationToken)
     {
         var session = await Session.OpenAsync(
             _endpoints, _options.TimeProvider, _options.SessionTimeToLive, cancellationToken);
         _session = session;
-        // etcd may go on believing in the session that was lost, after a restart of its own even for its whole time
-        // again.
+        // etcd may still hold the lost session, and resets its full TTL if etcd restarts.
         if (_lost is not null) await _lost.CloseAsync();
         _lost = null;
         var isTold = false;
@@ -129,12 +135,12 @@ internal sealed class Candidacy
                 {
                     isTold = true;
                     _options.Logger.LogWarning(
-                        "etcd knows a server named {Name} already; unless it was this one before a restart, give " +
-                        "each server a name of its own",
+                        "a server named {Name} is already registered in etcd; unless this server just "
+                        + "restarted, give each server a unique name",
                         name);
                 }
 
-                // Only who is listed may lead: the list tells operators who does.
+                // Only a registered server may become leader, because operators find the leader in the server list.
                 if (roster.Leader is null && entry?.Lease == session.Lease)
                 {
                     await session.TryClaimAsync(_layout.Leader, name, cancellationToken);
@@ -144,7 +150,7 @@ internal sealed class Candidacy
             }
             catch (RpcException) when (session.Certain > TimeSpan.Zero && !cancellationToken.IsCancellationRequested)
             {
-                // Another try while there is time; a change of etcd's leader takes a second or two.
+                // Retry while the session is valid. An etcd leader change takes a second or two.
                 await Task.Delay(RetryDelay, _options.TimeProvider, cancellationToken);
                 continue;
             }
@@ -152,7 +158,7 @@ internal sealed class Candidacy
             await WhenAnyAsync(changed, Wait(session), cancellationToken);
         }
 
-        _options.Logger.LogWarning("etcd did not answer for so long that it may take this server for dead");
+        _options.Logger.LogWarning("etcd did not respond in time; this server's session may have expired");
     }
 
     private async Task WatchAsync(CancellationToken cancellationToken)
@@ -184,7 +190,8 @@ internal sealed class Candidacy
     {
         var leader = _mirror.Roster.Value.Leader;
         var isSelf = leader is not null && leader.Lease == _session?.Lease;
-        // A key of ours under another session is what a former life of this server left behind; it leads nothing.
+        // A key with this server's name under another session is left over from an earlier run, and confers no
+        // leadership.
         var id = leader is null || (!isSelf && IdOf(leader.Text) == _self) || (isSelf && !IsCertain)
             ? (MemberId?)null
             : IdOf(leader.Text);

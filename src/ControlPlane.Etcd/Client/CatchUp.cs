@@ -4,19 +4,19 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>Waits until the mirror shows a revision that etcd is known to have reached.</summary>
+/// <summary>Waits until the mirror reaches a revision that etcd is known to have.</summary>
 /// <remarks>
-/// When all that changes etcd is ours, the watch delivers every revision and waiting is enough. A revision made by
-/// another user of etcd never shows: then the watch is asked to say how far it is, or, with an etcd whose answer to
-/// that comes too early (<see cref="EtcdVersion"/>), a key of ours is written, whose event comes in its turn.
+/// If only this control plane writes to etcd, the watch delivers every revision, and waiting suffices. A revision
+/// written by another etcd user produces no event. In that case this requests watch progress. If this etcd sends
+/// progress out of order (<see cref="EtcdVersion"/>), it instead writes a marker key, whose event arrives in order.
 /// </remarks>
 internal sealed class CatchUp(
     EtcdEndpoints endpoints, KeyLayout layout, Mirror mirror, MirrorFeed feed, EtcdStoreOptions options)
 {
-    // Ten times what an event usually takes, so that an etcd of our own is never written to for a read.
+    // Ten times the usual event latency, so that reads on a dedicated etcd never cause a write.
     private static readonly TimeSpan NudgeDelay = TimeSpan.FromMilliseconds(20);
 
-    // A watch that has not delivered our own write for this long will not; another member's may.
+    // If the watch has not delivered this server's own write by then, reopen it on another member.
     private static readonly TimeSpan WatchPatience = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
@@ -33,7 +33,7 @@ internal sealed class CatchUp(
         }
     }
 
-    /// <exception cref="OperationCanceledException">Cancelled first.</exception>
+    /// <exception cref="OperationCanceledException">The wait was canceled.</exception>
     public async Task ReachAsync(Revision revision, CancellationToken cancellationToken)
     {
         if (await TryReachAsync(revision, NudgeDelay, cancellationToken)) return;
@@ -48,21 +48,21 @@ internal sealed class CatchUp(
                 continue;
             }
 
-            // Without a watch there is no progress to ask for.
+            // Progress cannot be requested without an open watch.
             if (!feed.IsFollowing)
             {
                 if (await TryReachAsync(revision, RetryDelay, cancellationToken)) return;
                 continue;
             }
 
-            // Nothing is written while a revision at or above is known to be on its way here.
+            // Skip the marker write if an event at or above the revision is already expected.
             var isComing = Expected >= revision || await PulseAsync() is not null;
             if (await TryReachAsync(revision, isComing ? WatchPatience : RetryDelay, cancellationToken)) return;
             if (isComing) feed.Reopen();
         }
     }
 
-    /// <summary>Tells of a revision under the prefix, which the watch is going to deliver.</summary>
+    /// <summary>Records a revision under the prefix that the watch will deliver.</summary>
     public void Expect(Revision revision)
     {
         lock (_gate)
@@ -87,7 +87,7 @@ internal sealed class CatchUp(
         }
     }
 
-    /// <returns>The revision of the write; null when there was none.</returns>
+    /// <returns>The revision of the write, or null if it failed.</returns>
     private Task<Revision?> PulseAsync()
     {
         lock (_gate)

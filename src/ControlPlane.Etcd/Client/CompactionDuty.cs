@@ -8,12 +8,14 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>On the leader: lets etcd forget history that is old enough, and tells the other servers.</summary>
+/// <summary>
+/// Periodically compacts etcd on the leader, and publishes the compaction revision to the other servers.
+/// </summary>
 internal sealed class CompactionDuty(
     EtcdEndpoints endpoints, KeyLayout layout, EtcdStore store, EtcdStoreOptions options)
 {
-    /// <summary>Until cancelled.</summary>
-    /// <param name="history">The time that is kept at least; half as much again at most.</param>
+    /// <summary>Runs until canceled.</summary>
+    /// <param name="history">The minimum retention. History is kept at most 1.5 times as long.</param>
     public async Task RunAsync(TimeSpan history, CancellationToken cancellationToken)
     {
         using var timer = new PeriodicTimer(history / 2, options.TimeProvider);
@@ -54,7 +56,7 @@ internal sealed class CompactionDuty(
         catch (RpcException failed)
         {
             options.Logger.LogWarning(
-                "could not tell the other servers that history up to {Floor} is given up: {Problem}", floor,
+                "failed to publish compaction revision {Floor} to the other servers: {Problem}", floor,
                 failed.Status.Detail);
         }
     }

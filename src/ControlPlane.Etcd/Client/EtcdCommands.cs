@@ -8,12 +8,12 @@ using StoreLease = ControlPlane.Store.Leases.Lease;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>Carries commands out on etcd and waits until the mirror shows what they did.</summary>
+/// <summary>Executes commands on etcd and waits until the mirror reflects them.</summary>
 internal sealed class EtcdCommands(
     EtcdEndpoints endpoints, KeyLayout layout, Mirror mirror, CatchUp catchUp, LeaseClock leases,
     EtcdStoreOptions options)
 {
-    // Enough to share etcd's sync among many, few enough that other calls are not queued behind one batch.
+    // Large enough to amortize etcd's fsync, and small enough that one batch does not starve other calls.
     private const int BatchCallsMax = 64;
 
     public async Task<ProposalOutcome> ProposeAsync(Command command) => command switch
@@ -25,7 +25,7 @@ internal sealed class EtcdCommands(
         RevokeLease revoke => await RevokeAsync(revoke),
         Compact compact => await CompactAsync(compact),
         _ => new ProposalOutcome.Rejected(
-            $"etcd does this by itself: {command.GetType().Name} is for a store of our own"),
+            $"etcd handles this itself: {command.GetType().Name} applies only to the embedded store"),
     };
 
     private async Task<ProposalOutcome> ProposeAsync(Transaction transaction)
@@ -49,7 +49,7 @@ internal sealed class EtcdCommands(
             });
     }
 
-    /// <summary>Transactions that touch different keys travel together, others one after the other.</summary>
+    /// <summary>Runs transactions on disjoint keys concurrently, and the others in order.</summary>
     private async Task<ProposalOutcome> ProposeAsync(Batch batch)
     {
         var outcomes = new ProposalOutcome[batch.Transactions.Length];
@@ -66,8 +66,8 @@ internal sealed class EtcdCommands(
         return Joined(outcomes);
     }
 
-    // Each transaction has its own fate in etcd. One word for all of them is only true when they share it, or when each
-    // has a definite answer.
+    // Each transaction has its own outcome in etcd. A combined outcome is valid only if all share it or all are
+    // definite.
     private static ProposalOutcome Joined(ProposalOutcome[] outcomes)
     {
         if (outcomes.FirstOrDefault(outcome => outcome is ProposalOutcome.Unknown) is { } unknown) return unknown;
@@ -75,7 +75,7 @@ internal sealed class EtcdCommands(
         if (outcomes.Any(outcome => outcome is ProposalOutcome.NotLeader))
         {
             return new ProposalOutcome.Unknown(
-                "etcd became unreachable in the middle of a batch; part of it is carried out");
+                "etcd became unreachable in the middle of a batch; it was partially applied");
         }
 
         return new ProposalOutcome.Committed(new BatchResult([.. outcomes.Select(outcome => outcome switch
@@ -91,13 +91,14 @@ internal sealed class EtcdCommands(
         if (grant.Lease == LeaseId.None) return Refused("a lease id must not be 0");
         if (grant.TimeToLiveSeconds <= 0)
         {
-            return Refused($"a lease lives at least one second, not {grant.TimeToLiveSeconds}");
+            return Refused($"the lease TTL must be at least 1 second, not {grant.TimeToLiveSeconds}");
         }
 
         if (grant.TimeToLiveSeconds > StoreLease.TimeToLiveSecondsMax)
         {
             return Refused(
-                $"a lease lives at most {StoreLease.TimeToLiveSecondsMax} seconds, not {grant.TimeToLiveSeconds}");
+                $"the lease TTL must be at most {StoreLease.TimeToLiveSecondsMax} seconds, "
+                + $"not {grant.TimeToLiveSeconds}");
         }
 
         return await AskAsync(
@@ -118,7 +119,7 @@ internal sealed class EtcdCommands(
             granted =>
             {
                 if (granted is null) return Committed(new LeaseResult([grant.Lease], mirror.Revision));
-                // etcd may have raised it to its least.
+                // etcd may have raised the TTL to its minimum.
                 mirror.NoteLease(grant.Lease, granted.TTL);
                 leases.Renewed(grant.Lease, TimeSpan.FromSeconds(granted.TTL));
                 return Committed(new LeaseResult([], new Revision(granted.Header.Revision)));
@@ -136,7 +137,7 @@ internal sealed class EtcdCommands(
                 await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = lease.Value });
                 if (!await call.ResponseStream.MoveNext())
                 {
-                    throw new RpcException(new Status(StatusCode.Unavailable, "etcd ended the stream of renewals"));
+                    throw new RpcException(new Status(StatusCode.Unavailable, "etcd closed the keep-alive stream"));
                 }
 
                 var answer = call.ResponseStream.Current;
@@ -181,7 +182,7 @@ internal sealed class EtcdCommands(
     private Task<ProposalOutcome> CompactAsync(Compact compact) => AskAsync(
         async connection =>
         {
-            // The store's empty state is no revision of etcd's: there is nothing before it to forget.
+            // Revision 0 does not exist in etcd, so there is nothing to compact.
             if (compact.Floor <= Revision.Zero) return false;
             try
             {
@@ -233,7 +234,7 @@ internal sealed class EtcdCommands(
     private async Task<ProposalOutcome> WhenShownAsync(Result result, Revision revision) =>
         await NotShownAsync(revision) is { } unknown ? unknown : new ProposalOutcome.Committed(result);
 
-    /// <returns>Null when the mirror shows the revision.</returns>
+    /// <returns>Null once the mirror has reached the revision.</returns>
     private async Task<ProposalOutcome.Unknown?> NotShownAsync(Revision revision)
     {
         using var patience = new CancellationTokenSource(options.RequestTimeout);
@@ -245,7 +246,7 @@ internal sealed class EtcdCommands(
         catch (OperationCanceledException)
         {
             return new ProposalOutcome.Unknown(
-                $"etcd answered for revision {revision}, but its watch has not shown it in " +
+                $"etcd responded with revision {revision}, but its watch did not deliver it within " +
                 $"{options.RequestTimeout.TotalSeconds} s");
         }
     }

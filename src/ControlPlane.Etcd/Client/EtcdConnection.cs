@@ -8,10 +8,10 @@ using WatchService = ControlPlane.Etcd.Protocol.Watch;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>The services of one member of etcd. Connects when first used, and again after it broke.</summary>
+/// <summary>The gRPC clients for one etcd member. Connects on first use, and reconnects after a failure.</summary>
 internal sealed class EtcdConnection : IDisposable
 {
-    // A connection that black-holes is noticed in 15 s even without a request. etcd closes connections that ping more
+    // Detects a black-holed connection within 15 s, even without a request. etcd closes connections that ping more
     // often than every 5 s.
     private static readonly TimeSpan PingDelay = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan PingTimeout = TimeSpan.FromSeconds(5);
@@ -35,10 +35,10 @@ internal sealed class EtcdConnection : IDisposable
         {
             HttpHandler = handler,
             DisposeHttpClient = true,
-            // A page of records or the events of many revisions may be large; etcd bounds what it sends.
+            // A page of records or a batch of events can be large. etcd limits what it sends.
             MaxReceiveMessageSize = null,
             MaxSendMessageSize = null,
-            // The usual ones grow to two minutes, in which calls fail without a try.
+            // The default backoff grows to two minutes, during which calls fail without an attempt.
             InitialReconnectBackoff = TimeSpan.FromMilliseconds(50),
             MaxReconnectBackoff = TimeSpan.FromSeconds(1),
         });
@@ -58,7 +58,10 @@ internal sealed class EtcdConnection : IDisposable
 
     public Maintenance.MaintenanceClient Maintenance { get; }
 
-    /// <summary>Asks etcd to end a stream when its member has lost the leader, rather than stay silent.</summary>
+    /// <summary>
+    /// Returns the metadata that makes etcd close a stream when its member loses the leader, instead of leaving it
+    /// silent.
+    /// </summary>
     public static Metadata NeedsLeader() => new() { { "hasleader", "true" } };
 
     public void Dispose() => _channel.Dispose();

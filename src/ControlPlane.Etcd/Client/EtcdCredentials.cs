@@ -2,8 +2,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>The certificates by which an etcd with TLS is known, and knows this server.</summary>
-/// <param name="Authorities">The authorities that may have signed etcd's certificate; empty: those that this machine
-/// trusts.</param>
-/// <param name="Certificate">Shown to etcd, with its private key; null: none.</param>
+/// <summary>The TLS credentials for connecting to etcd.</summary>
+/// <param name="Authorities">The CAs trusted for etcd's certificate. If empty, the system roots are used.</param>
+/// <param name="Certificate">The client certificate with its private key, or null for none.</param>
 public sealed record EtcdCredentials(X509Certificate2Collection Authorities, X509Certificate2? Certificate);

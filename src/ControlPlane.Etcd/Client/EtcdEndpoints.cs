@@ -1,8 +1,10 @@
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>The members of etcd that were named, one of them in use. Any thread.</summary>
-/// <remarks>One at a time rather than spread: a watch and the writes of one server then tell one member's story, and a
-/// member that is cut off is left as a whole.</remarks>
+/// <summary>The configured etcd endpoints, of which one is in use. Thread-safe.</summary>
+/// <remarks>
+/// Calls are not load-balanced, so that a server's watch and writes see the same member, and all fail over together if
+/// it is partitioned.
+/// </remarks>
 internal sealed class EtcdEndpoints : IDisposable
 {
     private readonly EtcdConnection[] _connections;
@@ -10,14 +12,15 @@ internal sealed class EtcdEndpoints : IDisposable
 
     public EtcdEndpoints(IReadOnlyList<Uri> endpoints, EtcdCredentials? credentials)
     {
-        if (endpoints.Count == 0) throw new ArgumentException("no endpoint of etcd is named", nameof(endpoints));
+        if (endpoints.Count == 0) throw new ArgumentException("no etcd endpoint is specified", nameof(endpoints));
         _connections = [.. endpoints.Select(endpoint => new EtcdConnection(endpoint, credentials))];
     }
 
     public EtcdConnection Current => _connections[Volatile.Read(ref _current)];
 
-    /// <summary>Goes on with the next member, unless another caller has left <paramref name="failed"/>
-    /// already.</summary>
+    /// <summary>
+    /// Fails over to the next endpoint, unless another caller has already moved on from <paramref name="failed"/>.
+    /// </summary>
     public void Leave(EtcdConnection failed)
     {
         var index = Array.IndexOf(_connections, failed);

@@ -6,16 +6,19 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>The store's seam over an existing etcd cluster: etcd keeps and orders everything; this is a copy of it that
-/// follows, and the way in.</summary>
-/// <remarks>Revisions, versions and leases are etcd's own. All members may be called from any thread. Cancelling a call
-/// stops waiting; a proposal that was handed in may still be committed. docs/adr/0018 tells what differs from a group
-/// of our own.</remarks>
+/// <summary>
+/// A store backed by an external etcd cluster. etcd persists and orders all writes, and reads are served from a local
+/// mirror.
+/// </summary>
+/// <remarks>
+/// Revisions, versions and leases are etcd's. Thread-safe. Canceling a call only stops the wait: a submitted proposal
+/// may still be committed. See docs/adr/0018 for the differences from the embedded store.
+/// </remarks>
 public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
 
-    // A member that is silent for so long is left for the next one; etcd's own elections take about a second.
+    // Fail over if a member does not respond within this time. An etcd election takes about a second.
     private static readonly TimeSpan ReadTryTimeout = TimeSpan.FromSeconds(2);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -58,15 +61,16 @@ public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
 
     public IReadOnlyList<MemberStatus> Members => _candidacy.Members;
 
-    /// <summary>Completes when the state is copied; waits, and says so in a notice, while etcd does not
-    /// answer.</summary>
+    /// <summary>
+    /// Completes when the mirror is loaded. While etcd is unavailable, logs a warning and keeps waiting.
+    /// </summary>
     public static async Task<EtcdStore> OpenAsync(EtcdStoreOptions options, CancellationToken cancellationToken)
     {
         var store = new EtcdStore(options);
         try
         {
             await store._feed.Loaded.WaitAsync(cancellationToken);
-            // Not before: a leader must have the state.
+            // Campaign only after loading, because a leader needs the full state.
             store.Start(store._candidacy.RunAsync);
             return store;
         }
@@ -89,8 +93,8 @@ public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
             {
                 _options.Fatal(
                     new InvalidOperationException(
-                        $"etcd's majority is at revision {revision}, but revision {seen} was seen here: etcd has " +
-                        "lost what it had acknowledged"));
+                        $"etcd's quorum is at revision {revision}, but revision {seen} was seen here: etcd has " +
+                        "lost acknowledged writes"));
             }
 
             await _catchUp.ReachAsync(revision, patience.Token);
@@ -99,7 +103,7 @@ public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
             throw new StoreUnavailableException(
-                $"etcd at {_endpoints} did not show its newest state in {_options.RequestTimeout.TotalSeconds} s");
+                $"etcd at {_endpoints} did not return its latest state in {_options.RequestTimeout.TotalSeconds} s");
         }
         catch (ObjectDisposedException)
         {
@@ -121,7 +125,7 @@ public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
 
     public TimeSpan? LeaseRemaining(LeaseId lease) => _leases.Remaining(lease);
 
-    /// <summary>Gives leadership back first, so that another server leads at once.</summary>
+    /// <summary>Resigns leadership first, so that another server can take over immediately.</summary>
     public async ValueTask DisposeAsync()
     {
         if (_stopping.IsCancellationRequested) return;
@@ -132,7 +136,7 @@ public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
         _stopping.Dispose();
     }
 
-    /// <summary>The first answer of any member.</summary>
+    /// <summary>Returns the current revision from the first member that responds.</summary>
     private async Task<Revision> AskAsync(CancellationToken cancellationToken)
     {
         while (true)
@@ -145,7 +149,7 @@ public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
             {
                 if (!CallFailure.IsOfTheMember(failed))
                 {
-                    throw new StoreUnavailableException($"etcd refused a read: {failed.Status.Detail}");
+                    throw new StoreUnavailableException($"etcd rejected a read: {failed.Status.Detail}");
                 }
 
                 await Task.Delay(RetryDelay, _options.TimeProvider, cancellationToken);

@@ -3,49 +3,59 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>The settings of a store on an existing etcd cluster.</summary>
+/// <summary>Settings for a store on an external etcd cluster.</summary>
 public sealed record EtcdStoreOptions
 {
-    /// <summary>The client URLs of etcd's members, such as <c>http://10.0.0.1:2379</c>; the first that answers is used
-    /// until it fails.</summary>
+    /// <summary>
+    /// The client URLs of the etcd members, such as <c>http://10.0.0.1:2379</c>. The first that responds is used until
+    /// it fails.
+    /// </summary>
     public required IReadOnlyList<Uri> Endpoints { get; init; }
 
-    /// <summary>All keys begin with it; nothing else in etcd is read or written. Servers of one control plane share
-    /// it.</summary>
+    /// <summary>
+    /// The key prefix, shared by the servers of one control plane. No other etcd key is read or written.
+    /// </summary>
     public string Prefix { get; init; } = "/controlplane/";
 
-    /// <summary>This server's name among those that share the prefix. Null: it neither stands for election nor is
-    /// listed as a server.</summary>
+    /// <summary>
+    /// This server's name, unique among those that share the prefix. If null, it neither campaigns nor registers as a
+    /// server.
+    /// </summary>
     public string? Name { get; init; }
 
-    /// <summary>Shown beside the name in the list of servers: where this one serves its API.</summary>
+    /// <summary>This server's API address, shown in the server list.</summary>
     public string Address { get; init; } = "";
 
-    /// <summary>Null: for <c>http</c> URLs.</summary>
+    /// <summary>The TLS credentials. Null for <c>http</c> URLs.</summary>
     public EtcdCredentials? Credentials { get; init; }
 
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
-    /// <summary>Time after which a call is answered "unknown" or "unavailable". Longer than an election of etcd, or
-    /// each of them fails requests.</summary>
+    /// <summary>
+    /// The time after which a call fails as unknown or unavailable. Must exceed an etcd election, or every election
+    /// fails requests.
+    /// </summary>
     public TimeSpan RequestTimeout { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>Silence of a server after which etcd forgets it and another may lead. 5 s: longer than etcd's own
-    /// elections usually take, so that a change of etcd's leader does not change ours. Too large: controllers stand
-    /// still that long after the leading server died. etcd raises less than 2 s to that by itself.</summary>
+    /// <summary>
+    /// The session TTL, after which another server can become leader. 5 s exceeds a typical etcd election, so that one
+    /// does not change this control plane's leader. If too high, controllers stall that long after the leader fails.
+    /// etcd raises values below 2 s to 2 s.
+    /// </summary>
     public TimeSpan SessionTimeToLive { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>The leader lets etcd forget revisions that are older than this, and looks twice in that time. Too
-    /// short: clients whose watch was cut must list again. Null: another program compacts etcd, which itself keeps
-    /// everything.</summary>
+    /// <summary>
+    /// The leader compacts revisions older than this, and checks twice per period. If too short, clients must relist
+    /// after a watch is interrupted. If null, something else must compact etcd, which by default keeps all history.
+    /// </summary>
     public TimeSpan? HistoryDuration { get; init; } = TimeSpan.FromMinutes(10);
 
-    /// <summary>Gets a line for the operator now and then: an etcd that cannot be reached, a watch that was
-    /// cut.</summary>
+    /// <summary>
+    /// Receives occasional messages for the operator, such as an unreachable etcd or an interrupted watch.
+    /// </summary>
     public ILogger Logger { get; init; } = NullLogger.Instance;
 
-    /// <summary>Called when the store can not go on: another etcd cluster answers than before, or a bug was
-    /// found.</summary>
+    /// <summary>Called on an unrecoverable error: a changed etcd cluster ID or a bug.</summary>
     public Action<Exception> Fatal { get; init; } = static exception =>
         Environment.FailFast(exception.Message, exception);
 }

@@ -1,10 +1,12 @@
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>The differences between versions of etcd that matter here.</summary>
+/// <summary>Behavior that differs between etcd versions.</summary>
 internal static class EtcdVersion
 {
-    /// <summary>Older servers answer a progress request at once, past events that the watch has not delivered yet
-    /// (etcd-io/etcd#15220); corrected in 3.4.25 and 3.5.8.</summary>
+    /// <summary>
+    /// Returns true if progress responses are ordered after pending events. Older servers respond immediately, ahead of
+    /// undelivered events (etcd-io/etcd#15220, fixed in 3.4.25 and 3.5.8).
+    /// </summary>
     public static bool TellsProgressInOrder(string version)
     {
         var dash = version.IndexOf('-');

@@ -1,4 +1,4 @@
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>A watch delivered events that do not follow from what is known: the copy must be made anew.</summary>
+/// <summary>Thrown when watch events are inconsistent with the mirror, which must then be reloaded.</summary>
 internal sealed class EventsLostException(string message) : Exception(message);

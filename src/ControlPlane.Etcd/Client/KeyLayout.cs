@@ -6,12 +6,12 @@ using Record = ControlPlane.Store.Record;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>The keys under which everything lies in etcd.</summary>
+/// <summary>The layout of the keys in etcd.</summary>
 /// <remarks>
-/// Under the prefix <c>/controlplane/</c>: <c>/controlplane/data</c> followed by the store's key
-/// (<c>/controlplane/data/registry/pods/default/web</c>); <c>leader</c>, which holds the leader's name under its lease;
-/// <c>servers/NAME</c>, which holds a server's address under the server's lease; <c>compacted</c>, the revision up to
-/// which the leader let etcd forget, in decimal digits; <c>pulse</c>, written to learn how far a watch is.
+/// Under the prefix <c>/controlplane/</c>, <c>data</c> is followed by the store key
+/// (<c>/controlplane/data/registry/pods/default/web</c>). <c>leader</c> holds the leader's name, attached to its lease.
+/// <c>servers/NAME</c> holds a server's address, attached to its lease. <c>compacted</c> holds the compaction revision
+/// in decimal. <c>pulse</c> is a marker that is written to observe watch progress.
 /// </remarks>
 internal sealed class KeyLayout
 {
@@ -31,17 +31,17 @@ internal sealed class KeyLayout
         Pulse = ByteString.CopyFromUtf8(prefix + "pulse");
     }
 
-    /// <summary>The lowest key of all, and the first above all.</summary>
+    /// <summary>The start of the prefix's key range. <c>End</c> is its exclusive end.</summary>
     public ByteString First { get; }
 
     public ByteString End { get; }
 
-    /// <summary>The first key above the store's.</summary>
+    /// <summary>The exclusive end of the data keys.</summary>
     public ByteString DataEnd { get; }
 
     public ByteString Leader { get; }
 
-    /// <summary>A prefix; a name follows.</summary>
+    /// <summary>The prefix of the server keys.</summary>
     public ByteString Servers { get; }
 
     public ByteString Compacted { get; }
@@ -50,7 +50,7 @@ internal sealed class KeyLayout
 
     public ByteString Server(string name) => ByteString.CopyFrom([.. Servers.Span, .. Encoding.UTF8.GetBytes(name)]);
 
-    /// <summary>etcd's key for a key of the store.</summary>
+    /// <summary>Maps a store key to its etcd key.</summary>
     public ByteString InEtcd(ReadOnlySpan<byte> key)
     {
         var whole = new byte[_data.Length + key.Length];
@@ -59,7 +59,9 @@ internal sealed class KeyLayout
         return UnsafeByteOperations.UnsafeWrap(whole);
     }
 
-    /// <summary>etcd's <c>range_end</c> for an end of the store: null is "no range", empty "to the last key".</summary>
+    /// <summary>
+    /// Maps a store range end to etcd's <c>range_end</c>. Null means a single key, and empty means "to the last key".
+    /// </summary>
     public ByteString EndInEtcd(ReadOnlyMemory<byte>? end) => end switch
     {
         null => ByteString.Empty,
@@ -67,7 +69,7 @@ internal sealed class KeyLayout
         { } bound => InEtcd(bound.Span),
     };
 
-    /// <summary>The store's key; the bytes are shared with <paramref name="key"/>.</summary>
+    /// <summary>Maps an etcd key to its store key, which shares its bytes with <paramref name="key"/>.</summary>
     public bool TryFromEtcd(ByteString key, out ReadOnlyMemory<byte> inStore)
     {
         var isData = key.Span.StartsWith(_data);
@@ -75,8 +77,8 @@ internal sealed class KeyLayout
         return isData;
     }
 
-    /// <summary>The store's record; key and value are shared with the message.</summary>
-    /// <exception cref="InvariantViolationException">The key is none of the store's.</exception>
+    /// <summary>Converts to a store record that shares its key and value with the message.</summary>
+    /// <exception cref="InvariantViolationException">The key is not a data key.</exception>
     public Record ToRecord(KeyValue message)
     {
         Invariant.That(TryFromEtcd(message.Key, out var key));
@@ -85,8 +87,9 @@ internal sealed class KeyLayout
             message.Version, new LeaseId(message.Lease));
     }
 
-    /// <summary>The first key that does not begin with <paramref name="prefix"/>, whose last byte is below
-    /// 255.</summary>
+    /// <summary>
+    /// Returns the first key after all keys with <paramref name="prefix"/>, whose last byte must be below 255.
+    /// </summary>
     private static ByteString After(byte[] prefix)
     {
         byte[] end = [.. prefix];

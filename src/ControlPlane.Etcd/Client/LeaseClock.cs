@@ -5,20 +5,21 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>The time that leases have left, by this server's count: from the answer to a grant or a renewal made here,
-/// or from having asked etcd. etcd tells no client that a lease ended, so a lease whose time is over here is asked
-/// about before it is forgotten.</summary>
+/// <summary>
+/// Tracks the remaining TTL of leases locally, from grant, renewal and TTL responses. etcd does not notify clients of
+/// an expiry, so a lease that has expired locally is queried before it is removed.
+/// </summary>
 internal sealed class LeaseClock(EtcdEndpoints endpoints, Mirror mirror, EtcdStoreOptions options)
 {
     private static readonly TimeSpan SweepInterval = TimeSpan.FromMilliseconds(500);
 
-    // Where etcd does not answer, each lease waits this long before the next try.
+    // The delay before a lease is queried again if etcd does not respond.
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
-    /// <summary>By lease: the timestamp at which its time is over; 0 for one that etcd must be asked about.</summary>
+    /// <summary>The expiry timestamp of each lease, or 0 if etcd must be queried for it.</summary>
     private readonly ConcurrentDictionary<LeaseId, long> _ends = new();
 
-    /// <summary>Null when the lease is not known.</summary>
+    /// <summary>Returns the remaining TTL, or null if the lease is unknown.</summary>
     public TimeSpan? Remaining(LeaseId lease)
     {
         if (mirror.View.Value.GetLease(lease) is not { } found) return null;
@@ -27,8 +28,9 @@ internal sealed class LeaseClock(EtcdEndpoints endpoints, Mirror mirror, EtcdSto
         return left > TimeSpan.Zero ? left : TimeSpan.Zero;
     }
 
-    /// <summary>Counts from now, which is never earlier than etcd's own count: the answer has arrived after etcd
-    /// began.</summary>
+    /// <summary>
+    /// Restarts the countdown. It never expires earlier than etcd's, which started before the response arrived.
+    /// </summary>
     public void Renewed(LeaseId lease, TimeSpan timeToLive)
     {
         var ticks = Math.Min(timeToLive.TotalSeconds * options.TimeProvider.TimestampFrequency, long.MaxValue / 2);
@@ -37,10 +39,10 @@ internal sealed class LeaseClock(EtcdEndpoints endpoints, Mirror mirror, EtcdSto
 
     public void Ended(LeaseId lease) => _ends.TryRemove(lease, out _);
 
-    /// <summary>A record is under a lease that another client has granted.</summary>
+    /// <summary>Registers a lease that another client granted and that a record refers to.</summary>
     public void Seen(LeaseId lease) => _ends.TryAdd(lease, 0);
 
-    /// <summary>Until cancelled.</summary>
+    /// <summary>Runs until canceled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         using var timer = new PeriodicTimer(SweepInterval, options.TimeProvider);
@@ -71,13 +73,13 @@ internal sealed class LeaseClock(EtcdEndpoints endpoints, Mirror mirror, EtcdSto
             if (answer.TTL > 0)
             {
                 mirror.NoteLease(lease, answer.GrantedTTL);
-                // etcd cuts the seconds off below.
+                // etcd rounds the TTL down to whole seconds.
                 Renewed(lease, TimeSpan.FromSeconds(answer.TTL + 1));
                 return;
             }
 
-            // Its keys' deletion may still be on its way here; then it is asked about again. A renewal in between has
-            // the last word.
+            // If the deletion of its keys has not arrived yet, the lease is queried again later. A concurrent renewal
+            // takes precedence.
             if (answer.TTL == 0 || !mirror.TryForgetLease(lease)) return;
             _ends.TryRemove(new KeyValuePair<LeaseId, long>(lease, end));
         }

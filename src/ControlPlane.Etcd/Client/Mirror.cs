@@ -9,34 +9,39 @@ using EventType = ControlPlane.Etcd.Protocol.Event.Types.EventType;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>A copy of what etcd keeps under the prefix, at etcd's own revisions: what readers and followers of changes
-/// are served from.</summary>
-/// <remarks>The watch is the one writer of records; leases and the floor, which no watch tells, are noted by the part
-/// that learns of them. Any thread may read.</remarks>
+/// <summary>A local copy of the etcd keys under the prefix, at etcd's revisions. Serves reads and watches.</summary>
+/// <remarks>
+/// Only the watch writes records. Leases and the compaction revision are not reported by watches, so the component that
+/// learns of them records them. Any thread may read.
+/// </remarks>
 internal sealed class Mirror(KeyLayout layout)
 {
-    /// <summary>The time-to-live that is assumed of a lease until etcd was asked.</summary>
+    /// <summary>The TTL assumed for a lease until etcd is queried.</summary>
     public const long UnknownTimeToLiveSeconds = Store.Leases.Lease.TimeToLiveSecondsMax;
 
     private readonly Lock _writer = new();
     private StoreState _state = new();
 
-    /// <summary>Revision 0 until <see cref="Load"/>.</summary>
+    /// <summary>The mirrored state. At revision 0 until <see cref="Load"/>.</summary>
     public Published<StoreView> View { get; } = new(new StoreState().View);
 
-    /// <summary>Published after the view of the same revision, so that a server that learns from it that it leads sees
-    /// all that was written before.</summary>
+    /// <summary>
+    /// The server list. Published after the view of the same revision, so that a new leader sees all earlier writes.
+    /// </summary>
     public Published<Roster> Roster { get; } = new(Client.Roster.Empty);
 
     public Revision Revision => View.Value.Revision;
 
-    /// <summary>Told of every lease that a record names and that was not granted here. Called by the watch; must not
-    /// wait.</summary>
+    /// <summary>
+    /// Called for each lease that a record refers to and that was not granted here. Runs on the watch, and must not
+    /// block.
+    /// </summary>
     public Action<LeaseId> LeaseSeen { get; set; } = static _ => { };
 
-    /// <summary>Starts anew from everything there is at one revision. Followers of changes from before get
-    /// <c>Compacted</c>.</summary>
-    /// <param name="records">All under the prefix, in key order.</param>
+    /// <summary>
+    /// Replaces the mirror with the full state at one revision. Watchers at earlier revisions get <c>Compacted</c>.
+    /// </summary>
+    /// <param name="records">All records under the prefix, in key order.</param>
     public void Load(Revision revision, IReadOnlyList<KeyValue> records)
     {
         var data = new List<Store.Record>(records.Count);
@@ -50,7 +55,8 @@ internal sealed class Mirror(KeyLayout layout)
         var seen = new List<LeaseId>();
         lock (_writer)
         {
-            // Leases without keys are none of etcd's news; those known here go on until etcd says that they are gone.
+            // A range response does not list leases without keys. Keep the known ones until etcd reports that they are
+            // gone.
             var leases = _state.View.Leases.ToDictionary(lease => lease.Id);
             foreach (var record in data)
             {
@@ -78,9 +84,8 @@ internal sealed class Mirror(KeyLayout layout)
         foreach (var lease in seen) LeaseSeen(lease);
     }
 
-    /// <summary>Takes over what one revision changed under the prefix. A revision that is known already is passed
-    /// over.</summary>
-    /// <exception cref="EventsLostException">The events do not follow from the copy.</exception>
+    /// <summary>Applies the events of one revision. Ignores a revision that is already applied.</summary>
+    /// <exception cref="EventsLostException">The events are inconsistent with the mirror.</exception>
     public void Follow(Revision revision, IReadOnlyList<Event> events)
     {
         if (revision <= Revision) return;
@@ -122,10 +127,10 @@ internal sealed class Mirror(KeyLayout layout)
         foreach (var lease in seen) LeaseSeen(lease);
     }
 
-    /// <summary>Nothing under the prefix changed up to this revision.</summary>
+    /// <summary>Advances to a revision up to which nothing under the prefix changed.</summary>
     public void Advance(Revision revision) => Follow(revision, []);
 
-    /// <summary>A lease that etcd has, with its time to live.</summary>
+    /// <summary>Records a lease that exists in etcd, with its TTL.</summary>
     public void NoteLease(LeaseId lease, long timeToLiveSeconds)
     {
         lock (_writer)
@@ -139,8 +144,9 @@ internal sealed class Mirror(KeyLayout layout)
         }
     }
 
-    /// <summary>A lease that etcd no longer has; false while the copy still shows keys under it, whose deletion is on
-    /// its way.</summary>
+    /// <summary>
+    /// Removes a lease that no longer exists in etcd. Returns false while the deletion of its keys has not arrived.
+    /// </summary>
     public bool TryForgetLease(LeaseId lease)
     {
         lock (_writer)
@@ -152,7 +158,7 @@ internal sealed class Mirror(KeyLayout layout)
         }
     }
 
-    /// <summary>etcd gave up history; so does the copy, as far as it has come.</summary>
+    /// <summary>Applies an etcd compaction, if the mirror has reached that revision.</summary>
     public Revision NoteCompaction(Revision floor)
     {
         lock (_writer)
@@ -167,8 +173,8 @@ internal sealed class Mirror(KeyLayout layout)
         }
     }
 
-    // A key's versions count its changes since it was made: a gap shows that a watch has lost some, which etcd has been
-    // seen to do.
+    // A key's version counts its changes since creation. A gap means that the watch lost events, which is a known etcd
+    // failure.
     private void Verify(Revision revision, ReadOnlyMemory<byte> key, Store.Record? current)
     {
         var known = _state.View.Get(key.Span);
@@ -176,9 +182,9 @@ internal sealed class Mirror(KeyLayout layout)
             && known.Version == current.Version - 1;
         if (follows) return;
         throw new EventsLostException(
-            $"at revision {revision} key {Convert.ToHexString(key.Span)} (hex) is said to be " +
+            $"at revision {revision} key {Convert.ToHexString(key.Span)} (hex) is reported as " +
             $"{(current is null ? "deleted" : $"at version {current.Version}")}, but " +
-            $"{(known is null ? "it is not known" : $"version {known.Version} is known")}");
+            $"{(known is null ? "it is not in the mirror" : $"the mirror has version {known.Version}")}");
     }
 
     private Roster Changed(Roster roster, ByteString key, KeyValue? record)

@@ -6,12 +6,10 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>Keeps a <see cref="Mirror"/> current: loads everything once, then follows a watch, from member to member as
-/// they fail.</summary>
+/// <summary>Keeps a <see cref="Mirror"/> current by list and watch, failing over between etcd members.</summary>
 internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirror mirror, EtcdStoreOptions options)
 {
-    // A page of 1 KB objects is half a megabyte: large enough to be quick, small enough not to hold up the member's
-    // other answers.
+    // With 1 KB objects a page is 500 KB: efficient, but small enough not to delay the member's other responses.
     private const int PageRecords = 500;
 
     private static readonly TimeSpan BackoffBase = TimeSpan.FromMilliseconds(50);
@@ -21,18 +19,21 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
     private volatile OpenWatch? _watch;
     private ulong _clusterId;
 
-    /// <summary>Completes when the mirror holds a whole state.</summary>
+    /// <summary>Completes when the initial list is loaded.</summary>
     public Task Loaded => _loaded.Task;
 
-    /// <summary>Whether a watch is open.</summary>
+    /// <summary>True while a watch is open.</summary>
     public bool IsFollowing => _watch is not null;
 
-    /// <summary>Gives up the present watch and opens another with the next member: the caller knows of a revision that
-    /// this one does not deliver.</summary>
+    /// <summary>
+    /// Cancels the current watch and reopens it on the next member. Used when the watch fails to deliver a known
+    /// revision.
+    /// </summary>
     public void Reopen() => _watch?.GiveUp();
 
-    /// <summary>Asks the watch to tell how far it is; false when this etcd's answer can not be trusted to come after
-    /// all events, or there is no watch.</summary>
+    /// <summary>
+    /// Requests watch progress. Returns false if no watch is open, or if this etcd may send progress ahead of events.
+    /// </summary>
     public async Task<bool> TryAskProgressAsync()
     {
         if (_watch is not { TellsProgress: true } watch) return false;
@@ -40,7 +41,7 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
         return true;
     }
 
-    /// <summary>Until cancelled.</summary>
+    /// <summary>Runs until canceled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         var mustLoad = true;
@@ -71,7 +72,7 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
             }
             catch (EventsLostException lost)
             {
-                options.Logger.LogWarning("loading everything from etcd again: {Reason}", lost.Message);
+                options.Logger.LogWarning("reloading all keys from etcd: {Reason}", lost.Message);
                 mustLoad = true;
             }
             catch (Exception failed) when (failed is RpcException or OperationCanceledException or IOException)
@@ -80,13 +81,13 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
                 var reason = failed is RpcException rpc ? rpc.Status.Detail : failed.Message;
                 if (trouble is null)
                 {
-                    options.Logger.LogWarning("no watch on etcd at {Endpoint}: {Reason}", connection.Endpoint, reason);
+                    options.Logger.LogWarning("cannot watch etcd at {Endpoint}: {Reason}", connection.Endpoint, reason);
                 }
 
                 trouble = reason;
             }
 
-            // Up to half as long again, so that the servers of one control plane do not come all at once.
+            // Add up to 50% jitter, so that the servers do not all reconnect at once.
             await Task.Delay(backoff * (1 + Random.Shared.NextDouble() / 2), options.TimeProvider, cancellationToken)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             backoff = backoff * 2 < BackoffMax ? backoff * 2 : BackoffMax;
@@ -95,12 +96,12 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
         void Answered()
         {
             backoff = BackoffBase;
-            if (trouble is not null) options.Logger.LogInformation("following etcd again");
+            if (trouble is not null) options.Logger.LogInformation("resumed watching etcd");
             trouble = null;
         }
     }
 
-    /// <summary>Everything under the prefix at one revision, page by page.</summary>
+    /// <summary>Lists all keys under the prefix at one revision, with pagination.</summary>
     private async Task LoadAsync(EtcdConnection connection, CancellationToken cancellationToken)
     {
         var records = new List<KeyValue>();
@@ -126,7 +127,7 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
         }
 
         var revision = new Revision(request.Revision);
-        // Readers were promised that the store only ever grows newer.
+        // The store's revision must never decrease.
         if (revision < mirror.Revision)
         {
             throw new IOException(
@@ -150,9 +151,9 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
             {
                 Key = layout.First,
                 RangeEnd = layout.End,
-                // From the revision that is known already, not from the next: etcd takes a watch that starts where it
-                // was compacted, but keeps no deletions of that very revision (etcd-io/etcd#19179). Started here,
-                // everything that is news lies above the compaction, or etcd says that it is gone.
+                // Start at the known revision, not the next. etcd accepts a watch that starts at the compaction
+                // revision, but omits that revision's deletions (etcd-io/etcd#19179). This way, either all new events
+                // are above the compaction or etcd reports it.
                 StartRevision = Math.Max(1, mirror.Revision.Value),
                 ProgressNotify = true,
                 Fragment = true,
@@ -161,7 +162,7 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
         try
         {
             var batch = new WatchBatch(mirror);
-            // A member that takes the stream and says nothing is no better than one that is gone.
+            // Treat a member that accepts the stream but never responds as failed.
             ending.CancelAfter(options.RequestTimeout);
             while (await call.ResponseStream.MoveNext(ending.Token))
             {
@@ -188,8 +189,8 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
         if (_clusterId == 0) _clusterId = header.ClusterId;
         if (_clusterId == header.ClusterId) return;
         options.Fatal(new InvalidOperationException(
-            $"{connection.Endpoint} belongs to etcd cluster {header.ClusterId:x}, but this server follows cluster " +
-            $"{_clusterId:x}; name members of one cluster, or restart after etcd was restored from a snapshot"));
+            $"{connection.Endpoint} belongs to etcd cluster {header.ClusterId:x}, but this server uses cluster " +
+            $"{_clusterId:x}; specify members of one cluster, or restart after etcd was restored from a snapshot"));
         throw new IOException($"{connection.Endpoint} belongs to another etcd cluster");
     }
 

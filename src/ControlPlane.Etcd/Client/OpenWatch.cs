@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>The stream of one watch, for those who do not read it.</summary>
+/// <summary>A handle to an open watch stream, for callers other than its reader.</summary>
 internal sealed class OpenWatch(
     AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call, CancellationTokenSource ending,
     bool tellsProgress) : IDisposable
@@ -11,8 +11,9 @@ internal sealed class OpenWatch(
     private readonly SemaphoreSlim _writing = new(1);
     private volatile bool _isOver;
 
-    /// <summary>Whether an answer to <see cref="AskProgressAsync"/> can be trusted to come after every event up to its
-    /// revision.</summary>
+    /// <summary>
+    /// True if a response to <see cref="AskProgressAsync"/> is guaranteed to follow all events up to its revision.
+    /// </summary>
     public bool TellsProgress => tellsProgress;
 
     public async Task AskProgressAsync()
@@ -28,7 +29,7 @@ internal sealed class OpenWatch(
         catch (Exception broken) when (broken is RpcException or InvalidOperationException or OperationCanceledException
             or IOException)
         {
-            // The stream is over; its reader notices and opens another.
+            // The stream is closed. Its reader opens a new one.
             _isOver = true;
         }
         finally
@@ -45,7 +46,7 @@ internal sealed class OpenWatch(
         }
         catch (ObjectDisposedException)
         {
-            // It ended by itself at the same time.
+            // The stream closed concurrently.
             _isOver = true;
         }
     }

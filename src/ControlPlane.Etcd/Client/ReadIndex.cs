@@ -4,7 +4,7 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>Learns how far etcd is, confirmed by its majority; readers that come together share one question.</summary>
+/// <summary>Gets etcd's current revision with a linearizable read. Concurrent callers share one request.</summary>
 internal sealed class ReadIndex(EtcdEndpoints endpoints, KeyLayout layout, TimeSpan timeout)
 {
     private readonly Lock _gate = new();
@@ -12,13 +12,13 @@ internal sealed class ReadIndex(EtcdEndpoints endpoints, KeyLayout layout, TimeS
     private Task _asking = Task.CompletedTask;
     private bool _isAsking;
 
-    /// <summary>A revision at or above that of every write acknowledged before the call.</summary>
-    /// <exception cref="RpcException">No member of etcd answered.</exception>
+    /// <summary>Returns a revision at or above that of every write acknowledged before the call.</summary>
+    /// <exception cref="RpcException">No etcd member responded.</exception>
     public Task<Revision> AskAsync()
     {
         lock (_gate)
         {
-            // A question that is already on its way may have been answered before this call: only the next one will do.
+            // An in-flight request may have been served before this call, so join the next one.
             var batch = _waiting ??= new TaskCompletionSource<Revision>(
                 TaskCreationOptions.RunContinuationsAsynchronously);
             if (!_isAsking)
@@ -31,7 +31,7 @@ internal sealed class ReadIndex(EtcdEndpoints endpoints, KeyLayout layout, TimeS
         }
     }
 
-    /// <summary>Completes when no question is open.</summary>
+    /// <summary>Completes when no request is in flight.</summary>
     public Task IdleAsync()
     {
         lock (_gate) return _asking;
@@ -64,7 +64,7 @@ internal sealed class ReadIndex(EtcdEndpoints endpoints, KeyLayout layout, TimeS
             {
                 endpoints.Leave(connection);
                 batch.SetException(failed);
-                // Each caller gets the failure from the task that it awaits; all of them may have given up.
+                // Mark the exception as observed, because all callers may have stopped waiting.
                 _ = batch.Task.Exception;
             }
         }

@@ -3,10 +3,10 @@ using ControlPlane.Store;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>The facts that the servers on one etcd share, beside the store's data. Immutable.</summary>
-/// <param name="Leader">Null: there is no leader.</param>
-/// <param name="Servers">Those with a living session, by name.</param>
-/// <param name="Compacted">History up to here was given up by a leader.</param>
+/// <summary>The immutable coordination state that the servers on one etcd share.</summary>
+/// <param name="Leader">The leader, or null if there is none.</param>
+/// <param name="Servers">The servers with a live session, by name.</param>
+/// <param name="Compacted">The revision up to which a leader has compacted.</param>
 internal sealed record Roster(
     RosterEntry? Leader, ImmutableSortedDictionary<string, RosterEntry> Servers, Revision Compacted)
 {
@@ -15,7 +15,8 @@ internal sealed record Roster(
 }
 
 /// <param name="Text">The leader's name, or a server's address.</param>
-/// <param name="Created">The revision that made the entry; for a leader this is its term, since no two are made in one
-/// revision.</param>
-/// <param name="Lease">The session that keeps it.</param>
+/// <param name="Created">
+/// The key's create revision. For the leader this is the term, which is unique per revision.
+/// </param>
+/// <param name="Lease">The session that the key is attached to.</param>
 internal sealed record RosterEntry(string Text, Revision Created, LeaseId Lease);

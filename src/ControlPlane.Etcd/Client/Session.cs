@@ -5,11 +5,12 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>A lease of etcd that says "this server lives", with the time until which that is certain.</summary>
+/// <summary>
+/// An etcd lease that represents this server's liveness, with a local deadline until which it is certainly valid.
+/// </summary>
 /// <remarks>
-/// The end is counted from before each renewal was sent, less a fifth: etcd counts from when it arrived, so that this
-/// server knows that its session may be over well before etcd lets another one lead, even if one of both clocks runs
-/// ten per cent slow.
+/// The deadline is 80% of the TTL, counted from before each renewal was sent. etcd counts from its arrival, so this
+/// server gives up the session well before etcd lets another server lead, even with 10% clock drift.
 /// </remarks>
 internal sealed class Session
 {
@@ -26,12 +27,14 @@ internal sealed class Session
 
     public LeaseId Lease { get; }
 
-    /// <summary>The time that is left for certain; zero or less when the session must be taken for lost.</summary>
+    /// <summary>
+    /// The time for which the session is certainly valid. Zero or negative if it must be considered lost.
+    /// </summary>
     public TimeSpan Certain => _timeToLive * 0.8 - _time.GetElapsedTime(Interlocked.Read(ref _sentAt));
 
     public TimeSpan SinceRenewal => _time.GetElapsedTime(Interlocked.Read(ref _sentAt));
 
-    /// <exception cref="RpcException">etcd did not grant it.</exception>
+    /// <exception cref="RpcException">etcd did not grant the lease.</exception>
     public static async Task<Session> OpenAsync(
         EtcdEndpoints endpoints, TimeProvider time, TimeSpan timeToLive, CancellationToken cancellationToken)
     {
@@ -51,10 +54,9 @@ internal sealed class Session
         }
     }
 
-    /// <summary>Renews it with one try, which takes no longer than a third of the session's time, or than what is left
-    /// for certain.</summary>
-    /// <returns>False when etcd does not have it any more.</returns>
-    /// <exception cref="RpcException">etcd did not answer; there may be time for another try.</exception>
+    /// <summary>Makes one renewal attempt, limited to a third of the TTL or the remaining validity.</summary>
+    /// <returns>False if the lease no longer exists.</returns>
+    /// <exception cref="RpcException">etcd did not respond. There may be time to retry.</exception>
     public async Task<bool> TryRenewAsync(CancellationToken cancellationToken)
     {
         var connection = _endpoints.Current;
@@ -66,7 +68,7 @@ internal sealed class Session
             await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = Lease.Value }, cancellationToken);
             if (!await call.ResponseStream.MoveNext(cancellationToken))
             {
-                throw new RpcException(new Status(StatusCode.Unavailable, "etcd ended the stream of renewals"));
+                throw new RpcException(new Status(StatusCode.Unavailable, "etcd closed the keep-alive stream"));
             }
 
             var answer = call.ResponseStream.Current;
@@ -82,9 +84,9 @@ internal sealed class Session
         }
     }
 
-    /// <summary>Puts a key under the session if it does not exist.</summary>
-    /// <returns>Whether this call did it.</returns>
-    /// <exception cref="RpcException">etcd did not answer; the key may have been put.</exception>
+    /// <summary>Creates a key attached to the session, unless it exists.</summary>
+    /// <returns>True if this call created it.</returns>
+    /// <exception cref="RpcException">etcd did not respond. The key may have been created.</exception>
     public async Task<bool> TryClaimAsync(ByteString key, string text, CancellationToken cancellationToken)
     {
         var connection = _endpoints.Current;
@@ -127,8 +129,7 @@ internal sealed class Session
         }
     }
 
-    /// <summary>Ends it, and with it everything under it, so that other servers need not wait for its time to be
-    /// over.</summary>
+    /// <summary>Revokes the lease and its keys, so that other servers need not wait for it to expire.</summary>
     public async Task CloseAsync()
     {
         try
@@ -138,7 +139,7 @@ internal sealed class Session
         }
         catch (RpcException)
         {
-            // Then etcd ends it by itself when its time is over.
+            // The lease will expire on its own.
             return;
         }
     }

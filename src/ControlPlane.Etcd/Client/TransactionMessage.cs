@@ -8,18 +8,22 @@ using CompareMessage = ControlPlane.Etcd.Protocol.Compare;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>A transaction in etcd's words, and its answer in ours.</summary>
+/// <summary>Converts a store transaction to an etcd <c>TxnRequest</c>, and the response to a store result.</summary>
 internal sealed class TransactionMessage
 {
-    /// <summary>Each such comparison doubles the message; one transaction needs no more than a few.</summary>
+    /// <summary>
+    /// The maximum number of lenient comparisons. Each doubles the request size, and real transactions need only a few.
+    /// </summary>
     public const int LenientMax = 4;
 
     private readonly KeyLayout _layout;
     private readonly Transaction _transaction;
     private readonly ImmutableArray<Compare> _lenient;
 
-    /// <param name="transaction">Within <see cref="TransactionRules"/>, with at most <see cref="LenientMax"/> lenient
-    /// comparisons at each level.</param>
+    /// <param name="transaction">
+    /// A transaction that passes <see cref="TransactionRules"/>, with at most <see cref="LenientMax"/> lenient
+    /// comparisons per level.
+    /// </param>
     public TransactionMessage(KeyLayout layout, Transaction transaction)
     {
         _layout = layout;
@@ -30,7 +34,7 @@ internal sealed class TransactionMessage
 
     public TxnRequest Request { get; }
 
-    /// <summary>Whether etcd would be asked too much.</summary>
+    /// <summary>Returns true if the transaction has too many lenient comparisons.</summary>
     public static bool IsTooLenient(Transaction transaction) =>
         transaction.Compares.Count(IsLenient) > LenientMax
         || transaction.Success.Concat(transaction.Failure).OfType<Operation.Nested>()
@@ -44,18 +48,22 @@ internal sealed class TransactionMessage
 
     private (bool Succeeded, ImmutableArray<OperationResult> Operations) Answer(TxnResponse response)
     {
-        // Each lenient comparison has wrapped the transaction once.
+        // Each lenient comparison added one level of nesting.
         foreach (var _ in _lenient) response = response.Responses[0].ResponseTxn;
         var asked = response.Succeeded ? _transaction.Success : _transaction.Failure;
         return (
             response.Succeeded, [.. asked.Select((operation, index) => Answer(operation, response.Responses[index]))]);
     }
 
-    /// <summary>A comparison of a value that holds for a missing key, which etcd's never do.</summary>
+    /// <summary>
+    /// Returns true for a value comparison that succeeds on a missing key. In etcd, those always fail.
+    /// </summary>
     private static bool IsLenient(Compare compare) => compare is Compare.Value && TransactionRules.Holds(compare, null);
 
-    /// <summary>"The key is missing, or the comparison holds" as a choice between two transactions, since etcd's
-    /// comparisons are only ever ANDed.</summary>
+    /// <summary>
+    /// Expresses "the key is missing or the comparison succeeds" as two nested transactions, because etcd only ANDs
+    /// comparisons.
+    /// </summary>
     private TxnRequest Asked(ImmutableArray<CompareMessage> compares, int lenient)
     {
         if (lenient == _lenient.Length)
@@ -66,8 +74,7 @@ internal sealed class TransactionMessage
                 Success = { _transaction.Success.Select(Message) },
                 Failure = { _transaction.Failure.Select(Message) },
             };
-            // etcd does not ask its leader about a transaction without operations, and would compare with what an
-            // isolated member has.
+            // etcd serves a transaction without operations locally, so a partitioned member would compare stale data.
             if (request.Success.Count == 0) request.Success.Add(Nothing());
             if (request.Failure.Count == 0) request.Failure.Add(Nothing());
             return request;
@@ -147,8 +154,8 @@ internal sealed class TransactionMessage
                 IgnoreLease = put.KeepsLease,
             },
         },
-        // etcd takes an end at or below the key for a mistake here and for an empty range there; a read of nothing says
-        // it everywhere.
+        // etcd treats an end at or below the key as an error in some operations and as an empty range in others. A
+        // no-op read behaves consistently.
         Operation.Delete delete when IsEmptyRange(delete.Key, delete.End) => Nothing(),
         Operation.Read read when IsEmptyRange(read.Key, read.End) => Nothing(),
         Operation.Delete delete => new RequestOp
@@ -166,7 +173,7 @@ internal sealed class TransactionMessage
             {
                 Key = _layout.InEtcd(read.Key.Span),
                 RangeEnd = _layout.EndInEtcd(read.End),
-                // Limit 0 means "all" to etcd.
+                // In etcd, limit 0 means no limit.
                 Limit = read.Limit ?? 0,
                 CountOnly = read is { Limit: 0, End: not null },
             },

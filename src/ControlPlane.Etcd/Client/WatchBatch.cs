@@ -3,30 +3,30 @@ using ControlPlane.Store;
 
 namespace ControlPlane.Etcd.Client;
 
-/// <summary>Puts the responses of one watch together to whole revisions.</summary>
+/// <summary>Reassembles watch responses into complete revisions.</summary>
 internal sealed class WatchBatch(Mirror mirror)
 {
     private readonly List<Event> _events = [];
 
-    /// <exception cref="EventsLostException">History that is needed is gone, or the events do not follow from what is
-    /// known.</exception>
-    /// <exception cref="IOException">etcd ended the watch.</exception>
+    /// <exception cref="EventsLostException">
+    /// Required history is compacted, or the events are inconsistent with the mirror.
+    /// </exception>
+    /// <exception cref="IOException">etcd canceled the watch.</exception>
     public void Take(WatchResponse response)
     {
         if (response.CompactRevision > 0)
         {
             throw new EventsLostException(
-                $"etcd has forgotten the changes after revision {mirror.Revision}; its history begins at " +
+                $"etcd has compacted the changes after revision {mirror.Revision}; its history begins at " +
                 $"{response.CompactRevision}");
         }
 
-        if (response.Canceled) throw new IOException($"etcd ended the watch: {response.CancelReason}");
+        if (response.Canceled) throw new IOException($"etcd canceled the watch: {response.CancelReason}");
         _events.AddRange(response.Events);
-        // A revision may be cut anywhere between fragments.
+        // A fragment may end in the middle of a revision.
         if (response.Fragment) return;
         if (response.Events.Count > 0) Deliver();
-        // The header of events tells how far etcd is, not how far the watch: only a response that brings none says that
-        // there were none.
+        // With events, the header has etcd's revision, not the watch's. Only an empty response reports watch progress.
         else if (!response.Created && _events.Count == 0) mirror.Advance(new Revision(response.Header.Revision));
     }
 

@@ -4,8 +4,9 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Errors;
 
-/// <summary>Every refusal of the face. Clients compare code and text with those of etcd, so both are the
-/// protocol's.</summary>
+/// <summary>
+/// The errors of the etcd endpoint. Clients match on both the code and the message, so they must equal etcd's.
+/// </summary>
 internal static class EtcdErrors
 {
     public static readonly Status EmptyKey = new(StatusCode.InvalidArgument, "etcdserver: key is not provided");
@@ -55,22 +56,24 @@ internal static class EtcdErrors
     public static readonly Status Corrupt = new(StatusCode.DataLoss, "etcdserver: corrupt cluster");
     public static readonly Status NothingToOperate = new(
         StatusCode.FailedPrecondition,
-        "etcdserver: this store stands alone; it has no group to operate and no log to save");
+        "etcdserver: this store is standalone; it has no membership to manage and no snapshot to save");
 
     public static readonly Status AuthNotEnabled = new(
         StatusCode.FailedPrecondition, "etcdserver: authentication is not enabled");
     public static readonly Status NoUsers = new(
         StatusCode.Unimplemented,
-        "etcdserver: this store keeps no users and roles; restrict who may connect with client certificates");
+        "etcdserver: this store has no users or roles; restrict access with client certificates");
     public static readonly Status NoDowngrade = new(
         StatusCode.Unimplemented,
-        "etcdserver: this store is not downgraded by etcd's call; see its own documentation of upgrades");
+        "etcdserver: this store does not support the downgrade API; see the ControlPlane upgrade documentation");
 
-    /// <summary>The exception that ends a call with <paramref name="status"/>. The text stands in the status alone, as
-    /// clients expect it.</summary>
+    /// <summary>
+    /// Returns the exception that fails a call with <paramref name="status"/>. The message is passed unchanged, as
+    /// clients expect.
+    /// </summary>
     public static RpcException Of(Status status) => new(status, status.Detail);
 
-    /// <summary>Why the store refused a command.</summary>
+    /// <summary>Maps a rejected command to etcd's error.</summary>
     public static RpcException Of(RefusedResult refused) => Of(refused.Refusal switch
     {
         Refusal.ChangedTwice => DuplicateKey,
@@ -82,7 +85,7 @@ internal static class EtcdErrors
         _ => new Status(StatusCode.InvalidArgument, $"etcdserver: {refused.Reason}"),
     });
 
-    /// <summary>Why a change of the group was refused.</summary>
+    /// <summary>Maps a rejected membership change to etcd's error.</summary>
     public static RpcException Of(MembershipOutcome.Refused refused) => Of(refused.Problem switch
     {
         MembershipProblem.NoLeader => NoLeader,

@@ -4,21 +4,24 @@ using System.IO.Pipelines;
 
 namespace ControlPlane.Etcd.Hosting;
 
-/// <summary>Reads what an HTTP/2 client sends, and corrects an <c>:authority</c> that is a URL. etcdctl dials
-/// <c>http://127.0.0.1:2379</c> by that very name when it asks one member for its status, a snapshot or the like; Go's
-/// servers do not mind, Kestrel resets the stream.</summary>
-/// <remarks>A frame is length (3 bytes), kind (1), flags (1), stream (4), then its content. Only the first frame of
-/// headers is looked at, unless it had to be corrected.</remarks>
+/// <summary>
+/// Rewrites an HTTP/2 <c>:authority</c> header that contains a URL. etcdctl sends <c>http://127.0.0.1:2379</c> as the
+/// authority for per-member calls such as status and snapshot. Go servers accept that, but Kestrel resets the stream.
+/// </summary>
+/// <remarks>
+/// A frame is the length (3 bytes), type (1), flags (1), stream ID (4) and payload. Filtering stops at the first
+/// HEADERS frame that needs no correction.
+/// </remarks>
 internal sealed class AuthorityFilter(PipeReader source) : PipeReader
 {
     private const int PrefaceSize = 24;
     private const int FrameHeadSize = 9;
     private const byte Headers = 1;
 
-    // The largest frame that a client may send unless its server allows more (RFC 9113 §4.2), and this one does not.
+    // The default SETTINGS_MAX_FRAME_SIZE (RFC 9113 §4.2), which this server does not raise.
     private const int ContentSizeMax = 16384;
 
-    // END_HEADERS alone or with END_STREAM: neither padded nor with a priority nor continued, as Go writes them.
+    // Matches END_HEADERS with or without END_STREAM, and no padding, priority or continuation, as Go sends them.
     private const byte FlagsMask = 0b1111_1110;
     private const byte EndHeaders = 4;
 
@@ -77,8 +80,10 @@ internal sealed class AuthorityFilter(PipeReader source) : PipeReader
 
     public override ValueTask CompleteAsync(Exception? exception = null) => source.CompleteAsync(exception);
 
-    /// <summary>The part of what was read that may be passed on; null when more must be read first, or when corrected
-    /// headers come next.</summary>
+    /// <summary>
+    /// Returns the part of the input that can be passed on, or null if more input is needed or corrected headers come
+    /// next.
+    /// </summary>
     private ReadResult? Look(ReadResult read)
     {
         var buffer = read.Buffer;
@@ -88,7 +93,7 @@ internal sealed class AuthorityFilter(PipeReader source) : PipeReader
 
         if (SizeOfFrame(buffer) > FrameHeadSize + ContentSizeMax)
         {
-            // Never collected here: the server refuses it by its length.
+            // Do not buffer an oversized frame. Kestrel rejects it by its length.
             _isDone = true;
             return Expose(read, buffer.Length);
         }
@@ -122,7 +127,7 @@ internal sealed class AuthorityFilter(PipeReader source) : PipeReader
         return FrameHeadSize + (BinaryPrimitives.ReadUInt32BigEndian(head) >> 8);
     }
 
-    /// <summary>The size of a frame that is not one of headers.</summary>
+    /// <summary>Returns the size of a frame, or null for a HEADERS frame or an incomplete frame header.</summary>
     private static long? SizeOfOther(ReadOnlySequence<byte> frame)
     {
         if (SizeOfFrame(frame) is not { } size) return null;

@@ -19,17 +19,16 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Etcd.Hosting;
 
-/// <summary>The store served as etcd serves its own: the v3 protocol on one port, plain HTTP for probes on the
-/// same.</summary>
+/// <summary>Serves the store through the etcd v3 gRPC API, with the HTTP probe endpoints on the same port.</summary>
 public sealed class EtcdHost : IAsyncDisposable
 {
-    // Size of one message from a client: etcd's largest request and 512 KiB around it.
+    // The maximum message size from a client: etcd's request limit plus 512 KiB of overhead.
     private const int ReceivedBytesMax = (3 << 19) + (512 << 10);
 
-    // Go's clients put a whole program, watches included, on one connection.
+    // Go clients multiplex all calls and watches of a process on one connection.
     private const int StreamsPerConnection = 100_000;
 
-    // A put of a few kilobytes must never wait for a window update.
+    // Large enough that a put of a few kilobytes never waits for a flow-control window update.
     private const int WindowBytes = 1 << 20;
 
     private readonly WebApplication _app;
@@ -43,13 +42,13 @@ public sealed class EtcdHost : IAsyncDisposable
         (_app, _hub, _leader, Url, _publishing) = (app, hub, leader, url, publishing);
     }
 
-    /// <summary>The address it listens on, port filled in.</summary>
+    /// <summary>The listening URL, with the actual port.</summary>
     public Uri Url { get; }
 
-    /// <summary>Completes when the port is open. The store need not have a leader yet.</summary>
-    /// <param name="store">Outlives the host; not disposed by it.</param>
-    /// <param name="operations">The same member's; null where there is nothing to operate.</param>
-    /// <exception cref="IOException">The port is taken.</exception>
+    /// <summary>Starts the endpoint and completes when it is listening. The store need not have a leader yet.</summary>
+    /// <param name="store">The store. It must outlive the host, which does not dispose it.</param>
+    /// <param name="operations">The same member's operations, or null for a standalone store.</param>
+    /// <exception cref="IOException">The port is in use.</exception>
     public static async Task<EtcdHost> StartAsync(
         EtcdHostOptions options, IReplicatedStore store, IMemberOperations? operations,
         CancellationToken cancellationToken)
@@ -70,7 +69,7 @@ public sealed class EtcdHost : IAsyncDisposable
         }
         catch
         {
-            // The port is taken, say: leave nothing running behind.
+            // Clean up after a failed start, such as a port in use.
             await app.DisposeAsync();
             await hub.DisposeAsync();
             await leader.DisposeAsync();
@@ -78,7 +77,7 @@ public sealed class EtcdHost : IAsyncDisposable
         }
     }
 
-    /// <summary>Ends streams, lets other calls finish for a moment, and closes the port.</summary>
+    /// <summary>Closes streams, briefly drains other calls, and closes the port.</summary>
     public async ValueTask DisposeAsync()
     {
         if (_isDisposed) return;
@@ -98,7 +97,7 @@ public sealed class EtcdHost : IAsyncDisposable
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
         {
-            // Stopped before the group had a leader; the next start does it.
+            // Stopped before the cluster had a leader. The next start publishes the URLs.
             return;
         }
     }
@@ -106,12 +105,12 @@ public sealed class EtcdHost : IAsyncDisposable
     private static WebApplication Build(
         EtcdHostOptions options, ServedStore store, ClientUrls urls, WatchHub hub, LeaderPresence leader)
     {
-        // The empty builder: no configuration files, no environment, no console, so nothing outside the options decides
-        // anything.
+        // The empty builder reads no configuration files or environment variables and adds no console logging, so only
+        // the options apply.
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         var port = new SharedPort(options.TimeProvider);
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => Listen(kestrel, options, port));
-        // After Kestrel's own, which steps back for any other.
+        // Register this after Kestrel's socket transport, which is added only if no other factory exists.
         builder.Services.AddSingleton<IConnectionListenerFactory>(port);
         builder.Services.AddSingleton<IHostLifetime, NoSignals>();
         builder.Services.AddSingleton<ILoggerFactory>(NullLoggerFactory.Instance);
@@ -120,7 +119,7 @@ public sealed class EtcdHost : IAsyncDisposable
             grpc => (grpc.MaxReceiveMessageSize, grpc.MaxSendMessageSize) = (ReceivedBytesMax, null));
         builder.Services.AddSingleton<IServiceMethodProvider<KeyService>, KeyMethods>();
         builder.Services.AddSingleton<IServiceMethodProvider<WatchService>, WatchMethods>();
-        // One object each for all calls: none of them keeps anything of a call.
+        // The services are singletons, because none holds per-call state.
         builder.Services.AddSingleton(store).AddSingleton(urls).AddSingleton(hub).AddSingleton(leader);
         builder.Services.AddSingleton(_ => new ProgressClock(options.TimeProvider, options.ProgressInterval));
         builder.Services.AddSingleton<LeaseRenewals>().AddSingleton<SidePaths>();
@@ -145,8 +144,8 @@ public sealed class EtcdHost : IAsyncDisposable
     {
         kestrel.AddServerHeader = false;
         kestrel.Limits.MaxRequestBodySize = null;
-        // A watch says nothing for hours, and its client may be suspended for minutes; gRPC's own limits bound a
-        // message.
+        // A watch can be idle for hours, and its client can be suspended for minutes. gRPC's own limits bound the
+        // message size.
         kestrel.Limits.MinRequestBodyDataRate = null;
         kestrel.Limits.MinResponseDataRate = null;
         kestrel.Limits.Http2.MaxStreamsPerConnection = StreamsPerConnection;

@@ -4,38 +4,41 @@ using ControlPlane.Replica;
 
 namespace ControlPlane.Etcd.Hosting;
 
-/// <summary>The settings of the port that speaks etcd's protocol.</summary>
+/// <summary>Settings for the etcd endpoint.</summary>
 public sealed record EtcdHostOptions
 {
-    /// <summary>The address to listen on; port 0 is any free port.</summary>
+    /// <summary>The address to listen on. Port 0 selects a free port.</summary>
     public required IPEndPoint Listen { get; init; }
 
-    /// <summary>Null: every client that reaches the port reads and writes everything.</summary>
+    /// <summary>The TLS settings. If null, any client that can reach the port has full read and write access.</summary>
     public EtcdTls? Tls { get; init; }
 
-    /// <summary>URLs that clients are told for this member; null: the address it listens on.</summary>
+    /// <summary>The client URLs advertised for this member. Defaults to the listening address.</summary>
     public IReadOnlyList<string>? AdvertisedUrls { get; init; }
 
-    /// <summary>Tells the other members' clients of this one through the store (one small key a member), so that
-    /// <c>etcdctl --cluster</c> finds them all.</summary>
+    /// <summary>
+    /// True to publish this member's client URLs in the store (one small key per member), so that <c>etcdctl
+    /// --cluster</c> finds all members.
+    /// </summary>
     public bool PublishesUrls { get; init; }
 
-    /// <summary>Whether the members speak TLS among each other; only told to clients.</summary>
+    /// <summary>True if members use TLS between each other. Affects only the peer URLs reported to clients.</summary>
     public bool HasSecurePeers { get; init; }
 
-    /// <summary>Time between two progress notices to a watch that asked for them; etcd's default. Too long: a client
-    /// that was cut off must list again, when the revision that it knows was compacted meanwhile.</summary>
+    /// <summary>
+    /// The interval between watch progress notifications, with etcd's default. If too long, a disconnected client must
+    /// relist because its last known revision was compacted.
+    /// </summary>
     public TimeSpan ProgressInterval { get; init; } = TimeSpan.FromMinutes(10);
 
-    /// <summary>Time that open calls may go on after a stop.</summary>
+    /// <summary>The time that in-flight calls may continue during shutdown.</summary>
     public TimeSpan DrainPatience { get; init; } = TimeSpan.FromSeconds(2);
 
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 }
 
-/// <param name="Certificate">The server's.</param>
-/// <param name="Authority">Must have issued the certificate of each client.</param>
-/// <param name="MayConnect">Decides whether a client with such a certificate may connect; it may do everything then.
-/// </param>
+/// <param name="Certificate">The server certificate.</param>
+/// <param name="Authority">The CA that must have issued each client certificate.</param>
+/// <param name="MayConnect">Authorizes a client certificate. An authorized client has full access.</param>
 public sealed record EtcdTls(
     RenewableCertificate Certificate, X509Certificate2 Authority, Func<X509Certificate2, bool> MayConnect);

@@ -3,30 +3,33 @@ using System.Text;
 
 namespace ControlPlane.Etcd.Hosting;
 
-/// <summary>As much of HPACK (RFC 7541) as it takes to find a literal <c>:authority</c> among compressed headers and to
-/// take the scheme off it.</summary>
+/// <summary>
+/// The subset of HPACK (RFC 7541) needed to find a literal <c>:authority</c> in a header block and strip its scheme.
+/// </summary>
 /// <remarks>
-/// The receiver's table gets the shorter value. An entry that is smaller than its sender thinks never makes an index
-/// point elsewhere: it can only stay longer than the sender counts on. Example: <c>41 8C 9D 29 AE E3 …</c> (literal,
-/// name 1, twelve bytes in Huffman's code that spell <c>http://…</c>) becomes <c>41 09 …</c> (nine plain bytes).
+/// The receiver's dynamic table gets the shorter value. That never changes what an index refers to: the entry can only
+/// be evicted later than the sender expects. For example, <c>41 8C 9D 29 AE E3 …</c> (a literal with name index 1 and
+/// twelve Huffman-coded bytes for <c>http://…</c>) becomes <c>41 09 …</c> (nine plain bytes).
 /// </remarks>
 internal static class HeaderBlock
 {
-    // Size of the static table.
+    // The index of ":authority" in the static table.
     private const int AuthorityName = 1;
 
     private static readonly string[] Schemes = ["http://", "https://"];
 
     private static readonly Dictionary<(int Bits, int Code), char> Symbols = MakeSymbols();
 
-    /// <summary>False when there is nothing to correct, or nothing that this can read.</summary>
+    /// <summary>
+    /// Strips the scheme from the authority. Returns false if it has none or the block cannot be parsed.
+    /// </summary>
     public static bool TryCorrectAuthority(ReadOnlySpan<byte> block, [NotNullWhen(true)] out byte[]? corrected)
     {
         corrected = null;
         for (var at = 0; at < block.Length;)
         {
             var first = block[at];
-            // Indexed, a literal to remember, a new table size, or a literal not to remember.
+            // An indexed field, a literal with indexing, a table size update, or a literal without indexing.
             var prefixBits = first >= 0x80 ? 7 : first >= 0x40 ? 6 : first >= 0x20 ? 5 : 4;
             if (!TryReadInteger(block, prefixBits, ref at, out var name)) return false;
             if (prefixBits is 7 or 5) continue;
@@ -40,7 +43,7 @@ internal static class HeaderBlock
                 scheme => authority is not null && authority.StartsWith(scheme, StringComparison.Ordinal));
             if (scheme is null) return false;
             var plain = Encoding.ASCII.GetBytes(authority![scheme.Length..]);
-            // Longer lengths take more than one byte; no host and port has them.
+            // Longer values need a multi-byte length. No realistic host and port is that long.
             if (plain.Length >= 127) return false;
             corrected = [.. block[..start], (byte)plain.Length, .. plain, .. block[at..]];
             return true;
@@ -77,7 +80,9 @@ internal static class HeaderBlock
         return true;
     }
 
-    /// <summary>Null when it holds characters that no host, port or scheme has.</summary>
+    /// <summary>
+    /// Decodes a Huffman string. Returns null if it has a character that cannot occur in a scheme, host or port.
+    /// </summary>
     private static string? Decode(ReadOnlySpan<byte> coded)
     {
         var text = new StringBuilder();
@@ -100,12 +105,14 @@ internal static class HeaderBlock
             }
         }
 
-        // The rest of the last byte is filled with ones.
+        // The last byte is padded with ones.
         return bits < 8 && code == (1 << bits) - 1 ? text.ToString() : null;
     }
 
-    /// <summary>The code of RFC 7541, appendix B, for characters of hosts and ports: codes of one length count up from
-    /// the first.</summary>
+    /// <summary>
+    /// Builds the Huffman table of RFC 7541, appendix B, for the characters of hosts and ports. Codes of equal length
+    /// are consecutive.
+    /// </summary>
     private static Dictionary<(int Bits, int Code), char> MakeSymbols()
     {
         var symbols = new Dictionary<(int, int), char>();

@@ -2,7 +2,9 @@ using Microsoft.Extensions.Hosting;
 
 namespace ControlPlane.Etcd.Hosting;
 
-/// <summary>The face stops when its owner says so; Ctrl-C is the program's business.</summary>
+/// <summary>
+/// A host lifetime that ignores signals. The owner stops the endpoint, and the executable handles Ctrl-C.
+/// </summary>
 internal sealed class NoSignals : IHostLifetime
 {
     public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;

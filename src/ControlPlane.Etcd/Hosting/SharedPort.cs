@@ -8,23 +8,24 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
 namespace ControlPlane.Etcd.Hosting;
 
-/// <summary>One port for gRPC and for HTTP/1.1 without TLS. Kestrel chooses the protocol of such a port before the
-/// first byte, so a connection that opens as HTTP/2 is handed on to an endpoint of its own that has no port; the others
-/// stay.</summary>
-/// <remarks>The connection itself moves, not its bytes: nothing is copied after the first look.</remarks>
-/// <param name="time">Ends connections that say nothing.</param>
+/// <summary>
+/// Serves gRPC and HTTP/1.1 on one plaintext port. Kestrel fixes such a port's protocol before the first byte, so
+/// connections that start with the HTTP/2 preface are handed off to an internal HTTP/2 endpoint.
+/// </summary>
+/// <remarks>The connection itself is handed off, so no bytes are copied after the preface check.</remarks>
+/// <param name="time">Used to time out connections that send nothing.</param>
 internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
-    // A client speaks first and at once, over however slow a line.
+    // Clients send first and immediately, so this allows for a very slow link.
     private static readonly TimeSpan OpeningPatience = TimeSpan.FromSeconds(10);
 
-    /// <summary>The endpoint that gets what opens as HTTP/2.</summary>
+    /// <summary>The internal endpoint that receives HTTP/2 connections.</summary>
     public static readonly EndPoint Http2 = new HandedOnEndPoint();
 
-    // More than ever wait between an accept and the next turn of the listener.
+    // More than can accumulate between an accept and the listener's next read.
     private readonly Channel<HandedOn> _handedOn = Channel.CreateBounded<HandedOn>(1024);
 
-    // The first bytes of every HTTP/2 connection, when the client knows that the server speaks it (RFC 9113 §3.4).
+    // The connection preface of HTTP/2 with prior knowledge (RFC 9113 §3.4).
     private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
 
     public bool CanBind(EndPoint endpoint) => ReferenceEquals(endpoint, Http2);
@@ -32,7 +33,7 @@ internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory
     public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default) =>
         new(new Listener(endpoint, _handedOn));
 
-    /// <summary>Middleware for the endpoint that has the port.</summary>
+    /// <summary>The connection middleware for the public port, which dispatches by protocol.</summary>
     public ConnectionDelegate Sort(ConnectionDelegate next) => async connection =>
     {
         bool isHttp2;
@@ -48,7 +49,7 @@ internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory
             {
                 connection.Abort(
                     new ConnectionAbortedException(
-                        $"the client did not say within {OpeningPatience.TotalSeconds} s what it speaks"));
+                        $"the client sent no request within {OpeningPatience.TotalSeconds} s"));
                 return;
             }
         }
@@ -63,8 +64,10 @@ internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory
         if (_handedOn.Writer.TryWrite(handedOn)) await handedOn.Ended;
     };
 
-    /// <summary>Middleware for an endpoint with TLS, where the protocol is known already: only the filter is put
-    /// in.</summary>
+    /// <summary>
+    /// The connection middleware for a TLS endpoint. ALPN has selected the protocol, so it only adds the authority
+    /// filter.
+    /// </summary>
     public static ConnectionDelegate Filter(ConnectionDelegate next) => connection =>
     {
         var protocol = connection.Features.Get<ITlsApplicationProtocolFeature>()?.ApplicationProtocol ?? default;
@@ -87,7 +90,7 @@ internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory
             var seen = read.Buffer.Length >= Preface.Length ? Preface.Length : (int)read.Buffer.Length;
             var isAlike = IsAlike(read.Buffer.Slice(0, seen));
             var isDecided = !isAlike || seen == Preface.Length || read.IsCompleted;
-            // Looked at, not taken: the server of the connection reads it again.
+            // Peek without consuming, because Kestrel reads these bytes again.
             input.AdvanceTo(read.Buffer.Start, isDecided ? read.Buffer.Start : read.Buffer.End);
             if (isDecided) return isAlike && seen == Preface.Length;
         }
@@ -132,7 +135,9 @@ internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory
         public ValueTask DisposeAsync() => UnbindAsync();
     }
 
-    /// <summary>A connection in its second hands; its first owner closes it when it has ended here.</summary>
+    /// <summary>
+    /// A connection handed off to the HTTP/2 endpoint. The original endpoint closes it after it is disposed here.
+    /// </summary>
     private sealed class HandedOn(ConnectionContext connection) : ConnectionContext
     {
         private readonly DuplexPipe _transport = new(

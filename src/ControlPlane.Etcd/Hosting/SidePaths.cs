@@ -6,8 +6,7 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.Etcd.Hosting;
 
-/// <summary>The paths that clients and probes ask beside gRPC, over plain HTTP: health, version, and a few
-/// figures.</summary>
+/// <summary>The plain HTTP endpoints next to gRPC: health probes, version and metrics.</summary>
 internal sealed class SidePaths(ServedStore store)
 {
     public async Task ServeAsync(HttpContext http, Func<Task> next)

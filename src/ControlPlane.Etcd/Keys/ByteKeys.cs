@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace ControlPlane.Etcd.Keys;
 
-/// <summary>Keys compared by their bytes, also by bytes that lie elsewhere.</summary>
+/// <summary>Compares keys by content, and supports lookups by span.</summary>
 internal sealed class ByteKeys : IEqualityComparer<ReadOnlyMemory<byte>>,
 IAlternateEqualityComparer<ReadOnlySpan<byte>, ReadOnlyMemory<byte>>
 {

@@ -4,10 +4,13 @@ using Record = ControlPlane.Store.Record;
 
 namespace ControlPlane.Etcd.Keys;
 
-/// <summary>The keys that <c>key</c> and <c>range_end</c> of a message mean.</summary>
-/// <param name="Key">The first key, or the only one.</param>
-/// <param name="End">Null: only <paramref name="Key"/>. Empty: to the last key. Otherwise the first key that is not
-/// meant any more. The form that the store's operations take.</param>
+/// <summary>
+/// The keys selected by a request's <c>key</c> and <c>range_end</c>, in the form that store operations use.
+/// </summary>
+/// <param name="Key">The first or only key.</param>
+/// <param name="End">
+/// The exclusive end. Null selects only <paramref name="Key"/>, and empty means "to the last key".
+/// </param>
 internal readonly record struct KeyRange(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>? End)
 {
     public static KeyRange Of(ByteString key, ByteString rangeEnd)
@@ -16,7 +19,7 @@ internal readonly record struct KeyRange(ReadOnlyMemory<byte> Key, ReadOnlyMemor
         return new(key.Memory, rangeEnd.Length == 1 && rangeEnd[0] == 0 ? ReadOnlyMemory<byte>.Empty : rangeEnd.Memory);
     }
 
-    /// <summary>A range that no key can lie in; a single key is never one.</summary>
+    /// <summary>True if the range can contain no key. Always false for a single key.</summary>
     public bool IsEmpty => End is { IsEmpty: false } end && Key.Span.SequenceCompareTo(end.Span) >= 0;
 
     public bool Contains(ReadOnlySpan<byte> key) => End is { } end
@@ -35,6 +38,6 @@ internal readonly record struct KeyRange(ReadOnlyMemory<byte> Key, ReadOnlyMemor
         return view.Get(Key.Span) is { } record ? [record] : [];
     }
 
-    // A view says "to the last key" with null.
+    // A view uses null for "to the last key".
     private ReadOnlyMemory<byte>? EndInView => End is { IsEmpty: true } ? null : End;
 }

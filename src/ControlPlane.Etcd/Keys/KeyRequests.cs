@@ -8,16 +8,16 @@ using StoreCompare = ControlPlane.Store.Commands.Compare;
 
 namespace ControlPlane.Etcd.Keys;
 
-/// <summary>Checks requests as etcd checks them, and says them in the store's words.</summary>
+/// <summary>Validates KV requests as etcd does, and converts them to store operations.</summary>
 internal static class KeyRequests
 {
-    /// <summary>etcd's default of <c>--max-txn-ops</c>, which clients count on.</summary>
+    /// <summary>etcd's default for <c>--max-txn-ops</c>, on which clients rely.</summary>
     private const int OperationsMax = 128;
 
-    /// <summary>etcd's default of <c>--max-request-bytes</c>, 1.5 MiB.</summary>
+    /// <summary>etcd's default for <c>--max-request-bytes</c>, 1.5 MiB.</summary>
     private const int RequestBytesMax = 3 << 19;
 
-    // Size of a put beside key and value.
+    // The size of a put request, excluding its key and value.
     private const int PutOverheadBytes = 32;
 
     public static Operation.Put ToOperation(PutRequest request)
@@ -50,7 +50,7 @@ internal static class KeyRequests
         return ToTransaction(request, OperationsMax);
     }
 
-    /// <summary>The reads of a transaction, nested ones included, that name a revision.</summary>
+    /// <summary>Returns the transaction's reads, including nested ones, that specify a revision.</summary>
     public static IEnumerable<RangeRequest> ReadsOfThePast(TxnRequest request)
     {
         foreach (var operation in request.Success.Concat(request.Failure))
@@ -85,7 +85,7 @@ internal static class KeyRequests
     {
         RangeSelection.Check(request);
         var range = KeyRange.Of(request.Key, request.RangeEnd);
-        // A read of the past is answered from history; here it only keeps its place.
+        // A historical read is served from history. This operation is only its placeholder.
         return new Operation.Read(range.Key, range.End, request.Revision > 0 ? 0 : RangeSelection.LimitOf(request));
     }
 
@@ -119,7 +119,7 @@ internal static class KeyRequests
                 };
                 break;
             case Compare.Types.CompareTarget.Value:
-                // A missing key has no value for etcd, not even an empty one: whatever it is compared with, it fails.
+                // In etcd, a value comparison on a missing key always fails, even against an empty value.
                 yield return new StoreCompare.Version(range.Key, Comparison.Greater, 0) { End = range.End };
                 yield return new StoreCompare.Value(range.Key, comparison, compare.Value.Memory) { End = range.End };
                 break;

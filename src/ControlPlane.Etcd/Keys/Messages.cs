@@ -4,10 +4,10 @@ using Record = ControlPlane.Store.Record;
 
 namespace ControlPlane.Etcd.Keys;
 
-/// <summary>The store's words as the protocol's messages.</summary>
+/// <summary>Converts store types to protobuf messages.</summary>
 internal static class Messages
 {
-    /// <summary>The bytes are shared with the record, not copied.</summary>
+    /// <summary>Converts a record. The message shares its bytes.</summary>
     public static KeyValue Of(Record record, bool keysOnly = false)
     {
         var message = new KeyValue
@@ -22,7 +22,7 @@ internal static class Messages
         return message;
     }
 
-    /// <summary>Without a header.</summary>
+    /// <summary>Converts a range result. The header is left unset.</summary>
     public static RangeResponse Of(RangeSelection selection, bool keysOnly)
     {
         var message = new RangeResponse { Count = selection.Count, More = selection.HasMore };

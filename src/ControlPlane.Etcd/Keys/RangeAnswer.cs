@@ -6,11 +6,13 @@ using Record = ControlPlane.Store.Record;
 
 namespace ControlPlane.Etcd.Keys;
 
-/// <summary>A <c>RangeResponse</c> that is written straight from the records: a list of 200,000 keys makes no message
-/// object for each.</summary>
-/// <param name="Header">As in every response.</param>
-/// <param name="Selection">The records that were found.</param>
-/// <param name="KeysOnly">Leaves the values out.</param>
+/// <summary>
+/// A <c>RangeResponse</c> that is serialized directly from the records, so that a list of 200,000 keys allocates no
+/// message per key.
+/// </summary>
+/// <param name="Header">The response header.</param>
+/// <param name="Selection">The matching records.</param>
+/// <param name="KeysOnly">True to omit the values.</param>
 internal sealed record RangeAnswer(ResponseHeader Header, RangeSelection Selection, bool KeysOnly)
 {
     private const byte HeaderTag = 1 << 3 | 2;
@@ -18,11 +20,12 @@ internal sealed record RangeAnswer(ResponseHeader Header, RangeSelection Selecti
     private const byte MoreTag = 3 << 3;
     private const byte CountTag = 4 << 3;
 
-    // A tag and the longest length.
+    // A tag plus the longest length varint.
     private const int HeadSizeMax = 6;
 
-    /// <summary>Above this a record gets no span of its own any more: it is written in the pieces that the buffer
-    /// has.</summary>
+    /// <summary>
+    /// The largest record that is written into one contiguous span. Larger ones are split across the writer's buffers.
+    /// </summary>
     private const int WholeRecordBytesMax = 2048;
 
     public static readonly Marshaller<RangeAnswer> Marshaller = new(
@@ -32,7 +35,7 @@ internal sealed record RangeAnswer(ResponseHeader Header, RangeSelection Selecti
             answer.Write(context.GetBufferWriter());
             context.Complete();
         },
-        static _ => throw new NotSupportedException("only answered, never asked"));
+        static _ => throw new NotSupportedException("this marshaller only serializes"));
 
     private int Size()
     {

@@ -6,13 +6,13 @@ using Record = ControlPlane.Store.Record;
 
 namespace ControlPlane.Etcd.Keys;
 
-/// <summary>The records that answer a <see cref="RangeRequest"/>.</summary>
-/// <param name="Records">In the order asked for.</param>
-/// <param name="Count">Keys in the range, whatever limit and revision bounds say.</param>
-/// <param name="HasMore">The limit cut the list.</param>
+/// <summary>The records selected by a <see cref="RangeRequest"/>.</summary>
+/// <param name="Records">The records in the requested order.</param>
+/// <param name="Count">The number of keys in the range, ignoring the limit and revision filters.</param>
+/// <param name="HasMore">True if the limit truncated the result.</param>
 internal readonly record struct RangeSelection(ReadOnlyMemory<Record> Records, long Count, bool HasMore)
 {
-    /// <exception cref="RpcException">The request makes no sense.</exception>
+    /// <exception cref="RpcException">The request is invalid.</exception>
     public static void Check(RangeRequest request)
     {
         if (request.Key.IsEmpty) throw EtcdErrors.Of(EtcdErrors.EmptyKey);
@@ -22,7 +22,7 @@ internal readonly record struct RangeSelection(ReadOnlyMemory<Record> Records, l
         }
     }
 
-    /// <summary>The number of records that the store must read to answer the request; null for all of them.</summary>
+    /// <summary>Returns the number of records that the store must read for the request, or null for all.</summary>
     public static int? LimitOf(RangeRequest request)
     {
         if (request.CountOnly) return 0;
@@ -40,14 +40,16 @@ internal readonly record struct RangeSelection(ReadOnlyMemory<Record> Records, l
         foreach (var record in range.In(view))
         {
             records[slot++] = record;
-            // Not one record further: the next may be in a leaf that is cold.
+            // Stop without advancing the enumerator, which could touch a cold leaf.
             if (slot == records.Length) break;
         }
 
         return From(records, count, request);
     }
 
-    /// <param name="records">In key order, as many as <see cref="LimitOf"/> says; the array is used up.</param>
+    /// <param name="records">
+    /// The records in key order, up to <see cref="LimitOf"/>. The array is modified in place.
+    /// </param>
     public static RangeSelection From(Record[] records, long count, RangeRequest request)
     {
         if (request.CountOnly) return new(ReadOnlyMemory<Record>.Empty, count, HasMore: false);
@@ -59,7 +61,7 @@ internal readonly record struct RangeSelection(ReadOnlyMemory<Record> Records, l
         return new(chosen.Length > request.Limit ? chosen[..(int)request.Limit] : chosen, count, hasMore);
     }
 
-    // By key and upwards is the order that records come in.
+    // Records are already in ascending key order.
     private static bool IsSorted(RangeRequest request) =>
         request.SortTarget != RangeRequest.Types.SortTarget.Key
             || request.SortOrder == RangeRequest.Types.SortOrder.Descend;
@@ -96,7 +98,7 @@ internal readonly record struct RangeSelection(ReadOnlyMemory<Record> Records, l
             _ => ByKey,
         };
         var sign = request.SortOrder == RangeRequest.Types.SortOrder.Descend ? -1 : 1;
-        // Equal ones stay in key order, so that the answer does not depend on the sort's whims.
+        // Break ties by key, because the sort is not stable.
         return (left, right) => byTarget(left, right) is var order && order != 0 ? sign * order : ByKey(left, right);
     }
 

@@ -7,14 +7,14 @@ using Record = ControlPlane.Store.Record;
 
 namespace ControlPlane.Etcd.Keys;
 
-/// <summary>Turns what a transaction did into the response that its request asked for.</summary>
+/// <summary>Builds the response to a KV request from a transaction's result.</summary>
 /// <param name="before">The store's revision before the transaction.</param>
-/// <param name="past">For each read of the past in the request, the view that answers it.</param>
+/// <param name="past">The view for each historical read in the request.</param>
 internal sealed class TransactionAnswer(Revision before, IReadOnlyDictionary<RangeRequest, StoreView> past)
 {
     private bool _hasChanged;
 
-    /// <summary>The revision to which an operation belongs: the transaction's own from its first change on.</summary>
+    /// <summary>The revision reported for the current operation: the new revision from the first change on.</summary>
     private long Reached => _hasChanged ? before.Next.Value : before.Value;
 
     public static TxnResponse Of(
@@ -91,6 +91,6 @@ internal sealed class TransactionAnswer(Revision before, IReadOnlyDictionary<Ran
         }
     }
 
-    // Inside a transaction etcd fills in the revision only.
+    // Within a transaction, etcd sets only the revision.
     private static ResponseHeader Header(long revision) => new() { Revision = revision };
 }

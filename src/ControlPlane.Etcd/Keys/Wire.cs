@@ -3,12 +3,14 @@ using Record = ControlPlane.Store.Record;
 
 namespace ControlPlane.Etcd.Keys;
 
-/// <summary>Protocol-buffer bytes of what is sent most: records and events, written from the store's own memory,
-/// without a message object in between.</summary>
+/// <summary>
+/// Encodes the most frequent messages, records and events, as protobuf directly from the store's memory, without
+/// message objects.
+/// </summary>
 /// <remarks>
-/// A field is its number and kind in one varint, then a varint (kind 0) or a length and that many bytes (kind 2);
-/// fields that are 0 or empty are left out. Record <c>a</c> = <c>1</c>, created at 2, modified at 3, version 2: <c>0A
-/// 01 61 10 02 18 03 20 02 2A 01 31</c>.
+/// A field is a varint with its number and wire type, followed by a varint (type 0) or a length and bytes (type 2).
+/// Zero and empty fields are omitted. For example, the record <c>a</c> = <c>1</c> with create revision 2, mod revision
+/// 3 and version 2 is <c>0A 01 61 10 02 18 03 20 02 2A 01 31</c>.
 /// </remarks>
 internal static class Wire
 {
@@ -21,10 +23,10 @@ internal static class Wire
 
     public static int VarintSize(ulong value) => (Math.Max(1, 64 - BitOperations.LeadingZeroCount(value)) + 6) / 7;
 
-    /// <summary>Size of a varint field with a one-byte tag; 0 when the value is 0 and left out.</summary>
+    /// <summary>Returns the size of a varint field with a one-byte tag, or 0 if the value is 0 and omitted.</summary>
     public static int FieldSize(ulong value) => value == 0 ? 0 : 1 + VarintSize(value);
 
-    /// <summary>Size of a bytes field with a one-byte tag; 0 when there are none.</summary>
+    /// <summary>Returns the size of a bytes field with a one-byte tag, or 0 if it is empty.</summary>
     public static int BytesSize(int length) => length == 0 ? 0 : 1 + VarintSize((uint)length) + length;
 
     public static int WriteVarint(Span<byte> target, ulong value)
@@ -55,14 +57,14 @@ internal static class Wire
         return size + bytes.Length;
     }
 
-    /// <summary>Tag and length of a message field, which is written even when empty.</summary>
+    /// <summary>Writes the tag and length of a message field, even if it is empty.</summary>
     public static int WriteHead(Span<byte> target, byte tag, int length)
     {
         target[0] = tag;
         return 1 + WriteVarint(target[1..], (uint)length);
     }
 
-    /// <summary>Size of a <c>mvccpb.KeyValue</c>.</summary>
+    /// <summary>Returns the size of a <c>mvccpb.KeyValue</c>.</summary>
     public static int SizeOf(Record record, bool withValue = true) =>
         BytesSize(record.Key.Length) + FieldSize((ulong)record.Created.Value) + FieldSize(
             (ulong)record.Modified.Value) + FieldSize((ulong)record.Version)
@@ -78,7 +80,9 @@ internal static class Wire
         return size + WriteField(target[size..], Lease, (ulong)record.Lease.Value);
     }
 
-    /// <summary>Size of a <c>mvccpb.KeyValue</c> that tells only which key was deleted and when.</summary>
+    /// <summary>
+    /// Returns the size of a <c>mvccpb.KeyValue</c> for a deletion, which has only the key and revision.
+    /// </summary>
     public static int TombstoneSize(ReadOnlySpan<byte> key, long revision) =>
         BytesSize(key.Length) + FieldSize((ulong)revision);
 

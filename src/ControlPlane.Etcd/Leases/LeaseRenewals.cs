@@ -4,16 +4,18 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Etcd.Leases;
 
-/// <summary>Renewals that come while one command is on its way share the next one: ten thousand clients that keep their
-/// leases alive cost a few log entries a second.</summary>
+/// <summary>
+/// Batches the renewals that arrive while a command is in flight into the next command. Keep-alives from 10,000 clients
+/// then cost only a few log entries per second.
+/// </summary>
 internal sealed class LeaseRenewals(ServedStore store)
 {
     private readonly Lock _gate = new();
     private Round? _next;
     private Task _current = Task.CompletedTask;
 
-    /// <summary>Completes when the lease is renewed; false when it does not exist.</summary>
-    /// <exception cref="Grpc.Core.RpcException">The end is not known.</exception>
+    /// <summary>Renews a lease. Returns false if it does not exist.</summary>
+    /// <exception cref="Grpc.Core.RpcException">The outcome is unknown.</exception>
     public async Task<bool> RenewAsync(LeaseId lease)
     {
         Round round;
@@ -35,7 +37,7 @@ internal sealed class LeaseRenewals(ServedStore store)
 
     private async Task<IReadOnlySet<LeaseId>> CarryOutAsync(Round round, Task before)
     {
-        // Off the caller's lock first.
+        // Leave the caller's lock first.
         await Task.Yield();
         await before.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         lock (_gate) _next = null;

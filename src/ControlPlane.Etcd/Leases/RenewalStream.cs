@@ -5,26 +5,29 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Leases;
 
-/// <summary>Renews the leases that a client names on one stream, many at a time, and answers in the client's
-/// order.</summary>
-/// <remarks>etcd's clients keep all of their leases alive on one stream. A renewal is a write of the group; one after
-/// the other, a client with more than some hundred leases would lose them all.</remarks>
+/// <summary>Serves a keep-alive stream. Renews leases concurrently and responds in request order.</summary>
+/// <remarks>
+/// etcd clients renew all their leases on one stream, and each renewal is a Raft write. If they ran sequentially, a
+/// client with more than a few hundred leases would lose them all.
+/// </remarks>
 internal static class RenewalStream
 {
-    /// <summary>Renewals of one stream that are read and not answered yet. At 10 ms a write of the group 1,000 allow
-    /// 100,000 renewals a second; a client that sends more is read more slowly.</summary>
+    /// <summary>
+    /// The maximum number of in-flight renewals per stream. At 10 ms per write, 1,000 allow 100,000 renewals per
+    /// second. A faster client gets backpressure.
+    /// </summary>
     public const int OpenMax = 1000;
 
-    /// <summary>Runs until the client has nothing more to renew and has all answers.</summary>
-    /// <param name="requests">The client's requests.</param>
-    /// <param name="responses">To the client.</param>
-    /// <param name="renew">Called in the order of the requests, without waiting for the renewals before.</param>
-    /// <param name="ending">Ends the stream; cancelled here when an answer cannot be given.</param>
+    /// <summary>Runs until the client completes its stream and all responses are sent.</summary>
+    /// <param name="requests">The request stream.</param>
+    /// <param name="responses">The response stream.</param>
+    /// <param name="renew">Called in request order, without waiting for earlier renewals.</param>
+    /// <param name="ending">Cancels the stream. Canceled here if a response cannot be produced.</param>
     public static async Task RunAsync(
         IAsyncStreamReader<LeaseKeepAliveRequest> requests, IServerStreamWriter<LeaseKeepAliveResponse> responses,
         Func<LeaseId, Task<LeaseKeepAliveResponse>> renew, CancellationTokenSource ending)
     {
-        // One more is in the hands of the loop that answers, and one in the hands of the loop that reads.
+        // The reading loop and the responding loop each hold one more renewal.
         var open = Channel.CreateBounded<Task<LeaseKeepAliveResponse>>(
             new BoundedChannelOptions(OpenMax - 2) { SingleReader = true, SingleWriter = true });
         var answering = AnswerAsync();
@@ -38,7 +41,7 @@ internal static class RenewalStream
         finally
         {
             open.Writer.Complete();
-            // When both loops fail, the client must hear why no answer could be given; reading only ended with it.
+            // If both loops fail, report the responding loop's error, which is the cause.
             await answering;
         }
 

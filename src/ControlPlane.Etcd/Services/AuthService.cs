@@ -5,11 +5,13 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Services;
 
-/// <summary>etcd's <c>Auth</c>: always off, and it says so. Who may connect is a matter of client
-/// certificates.</summary>
+/// <summary>
+/// etcd's <c>Auth</c> service, which always reports that authentication is disabled. Client certificates control access
+/// instead.
+/// </summary>
 internal sealed class AuthService(ServedStore store) : Auth.AuthBase
 {
-    // etcd's answers while it has no users.
+    // The auth revision that etcd reports when it has no users.
     private const ulong FirstAuthRevision = 1;
 
     public override Task<AuthStatusResponse> AuthStatus(AuthStatusRequest request, ServerCallContext context) =>

@@ -5,16 +5,17 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Etcd.Services;
 
-/// <summary>The URLs at which clients reach the members. Each member tells its own to the others through the store, one
-/// key a member, one URL a line.</summary>
+/// <summary>
+/// The members' client URLs. Each member publishes its own in the store, in one key with one URL per line.
+/// </summary>
 internal sealed class ClientUrls(IReplicatedStore store, string peerScheme, TimeProvider time)
 {
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
-    /// <summary>The scheme by which etcd's clients learn whether members speak TLS among each other.</summary>
+    /// <summary>The scheme of the peer URLs, which shows etcd clients whether members use TLS.</summary>
     public string PeerScheme => peerScheme;
 
-    /// <summary>Set once the face listens.</summary>
+    /// <summary>This member's URLs. Set once the endpoint is listening.</summary>
     public IReadOnlyList<string> Own { get; set; } = [];
 
     public IReadOnlyList<string> Of(MemberId member)
@@ -25,7 +26,7 @@ internal sealed class ClientUrls(IReplicatedStore store, string peerScheme, Time
             : [];
     }
 
-    /// <summary>Completes when the store holds this member's URLs. Waits for a leader as long as it takes.</summary>
+    /// <summary>Completes when the store has this member's URLs. Waits indefinitely for a leader.</summary>
     public async Task PublishAsync(CancellationToken cancellationToken)
     {
         var key = KeyOf(store.Leadership.Self);
@@ -51,7 +52,7 @@ internal sealed class ClientUrls(IReplicatedStore store, string peerScheme, Time
         }
     }
 
-    // Beside the cluster's objects, and none of them: the API serves no resource of this name.
+    // Stored next to the API objects, but the API serves no resource with this name.
     private static ReadOnlyMemory<byte> KeyOf(MemberId member) =>
         Encoding.UTF8.GetBytes($"/registry/controlplane.dev/etcdmembers/{member}");
 }

@@ -7,9 +7,11 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Services;
 
-/// <summary>etcd's <c>Cluster</c>: the members of the group, and changes of it.</summary>
-/// <remarks>A member joins as a learner whatever the client asks: a voter that has not started yet would weaken the
-/// group. It is promoted when its log has caught up, by <c>MemberPromote</c> or by an operator of the group.</remarks>
+/// <summary>etcd's <c>Cluster</c> service, which lists and changes members.</summary>
+/// <remarks>
+/// A member is always added as a learner, because a voter that has not started would reduce fault tolerance. Once it
+/// has caught up, <c>MemberPromote</c> or an operator promotes it.
+/// </remarks>
 internal sealed class ClusterService(ServedStore store, ClientUrls clientUrls) : Cluster.ClusterBase
 {
     public override async Task<MemberListResponse> MemberList(MemberListRequest request, ServerCallContext context)
@@ -58,13 +60,13 @@ internal sealed class ClusterService(ServedStore store, ClientUrls clientUrls) :
         return response;
     }
 
-    /// <exception cref="RpcException">It was refused, or its end is not known.</exception>
+    /// <exception cref="RpcException">The change was rejected, or its outcome is unknown.</exception>
     public static async Task<MemberStatus> DoneAsync(Task<MembershipOutcome> changing) => await changing switch
     {
         MembershipOutcome.Done done => done.Member,
         MembershipOutcome.Refused refused => throw EtcdErrors.Of(refused),
         MembershipOutcome.Unknown => throw EtcdErrors.Of(EtcdErrors.TimedOut),
-        var other => throw new InvariantViolationException($"a change of the group ended as {other}"),
+        var other => throw new InvariantViolationException($"unexpected membership outcome: {other}"),
     };
 
     private IEnumerable<Member> Members() => store.Store.Members.Select(Of);
@@ -82,8 +84,7 @@ internal sealed class ClusterService(ServedStore store, ClientUrls clientUrls) :
         return member;
     }
 
-    /// <summary>The members' own protocol is not HTTP, but etcd's clients insist on a URL: its host and port are what
-    /// counts.</summary>
+    /// <summary>Extracts the host and port. The peer protocol is not HTTP, but etcd clients require a URL.</summary>
     private static string PeerAddress(RepeatedField<string> urls)
     {
         if (urls.Count == 1 && Uri.TryCreate(urls[0], UriKind.Absolute, out var url)

@@ -6,8 +6,10 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Services;
 
-/// <summary>The methods of etcd's <c>KV</c>, bound by hand: <c>Range</c> is answered with a <see cref="RangeAnswer"/>,
-/// which generated code does not know.</summary>
+/// <summary>
+/// Binds the methods of etcd's <c>KV</c> service manually, because generated code cannot return a
+/// <see cref="RangeAnswer"/> from <c>Range</c>.
+/// </summary>
 internal sealed class KeyMethods : IServiceMethodProvider<KeyService>
 {
     public void OnServiceMethodDiscovery(ServiceMethodProviderContext<KeyService> context)

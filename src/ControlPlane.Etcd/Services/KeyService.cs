@@ -9,10 +9,10 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Services;
 
-/// <summary>etcd's <c>KV</c>: reads are the store's views, writes its transactions.</summary>
+/// <summary>etcd's <c>KV</c> service. Reads use store views, and writes use store transactions.</summary>
 internal sealed class KeyService(ServedStore store)
 {
-    // At 1 KB a record, a part is about as large as the largest write.
+    // At 1 KB per record, a part is about the size of the largest write.
     private const int RecordsPerPart = 1000;
 
     private static readonly Dictionary<RangeRequest, StoreView> NoPast = [];
@@ -58,8 +58,9 @@ internal sealed class KeyService(ServedStore store)
             : throw EtcdErrors.Of(EtcdErrors.Compacted);
     }
 
-    /// <summary>The parts put together are the answer of <see cref="RangeAsync"/>: the first has the header, the last
-    /// the count.</summary>
+    /// <summary>
+    /// Streams the result of <see cref="RangeAsync"/> in parts. The first has the header, and the last has the count.
+    /// </summary>
     public async Task RangeStreamAsync(RangeRequest request, IServerStreamWriter<RangeStreamResponse> parts)
     {
         var answer = await RangeAsync(request);
@@ -81,14 +82,15 @@ internal sealed class KeyService(ServedStore store)
         while (start < records.Length);
     }
 
-    /// <summary>The views that reads of the past will be answered from, taken before the transaction so that it can
-    /// still be refused.</summary>
+    /// <summary>
+    /// Resolves the views for historical reads before proposing, while the transaction can still be rejected.
+    /// </summary>
     private async ValueTask<IReadOnlyDictionary<RangeRequest, StoreView>> PastAsync(TxnRequest request)
     {
         var reads = KeyRequests.ReadsOfThePast(request).ToList();
         if (reads.Count == 0) return NoPast;
         var newest = await store.ReadAsync(isSerializable: false);
-        // By identity: equal requests may stand in both branches.
+        // Compare by reference, because both branches may contain equal requests.
         var past = new Dictionary<RangeRequest, StoreView>(ReferenceEqualityComparer.Instance);
         foreach (var read in reads) past.Add(read, ServedStore.At(newest, read.Revision));
         return past;

@@ -4,11 +4,13 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Services;
 
-/// <summary>Ends the streams of clients that want a leader (metadata <c>hasleader: true</c>) once there has been none
-/// for a while, so that they try another member.</summary>
+/// <summary>
+/// Closes streams that require a leader (metadata <c>hasleader: true</c>) after there has been none for a while, so
+/// that their clients fail over.
+/// </summary>
 internal sealed class LeaderPresence : IAsyncDisposable
 {
-    // An election takes up to a second; a client that left for each of them would make it worse.
+    // An election takes up to a second. Disconnecting clients on every election would make it more disruptive.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(3);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -23,9 +25,11 @@ internal sealed class LeaderPresence : IAsyncDisposable
         _following = FollowAsync(_stopping.Token);
     }
 
-    /// <summary>Cancelled when the call is, when <paramref name="stopping"/> is, and, if the client wants a leader,
-    /// when there is none.</summary>
-    /// <exception cref="RpcException">The client wants a leader and there is none.</exception>
+    /// <summary>
+    /// Returns a source that is canceled with the call, with <paramref name="stopping"/>, or when a required leader is
+    /// lost.
+    /// </summary>
+    /// <exception cref="RpcException">The client requires a leader and there is none.</exception>
     public CancellationTokenSource LinkTo(ServerCallContext call, CancellationToken stopping)
     {
         ThrowIfAbsent(call);
@@ -33,7 +37,7 @@ internal sealed class LeaderPresence : IAsyncDisposable
             call.CancellationToken, stopping, WantsLeader(call) ? _absence.Token : CancellationToken.None);
     }
 
-    /// <exception cref="RpcException">The client wants a leader and there has been none for a while.</exception>
+    /// <exception cref="RpcException">The client requires a leader and there has been none for a while.</exception>
     public void ThrowIfAbsent(ServerCallContext call)
     {
         if (_absence.IsCancellationRequested && WantsLeader(call)) throw EtcdErrors.Of(EtcdErrors.NoLeader);

@@ -12,12 +12,11 @@ using StoreLease = ControlPlane.Store.Leases.Lease;
 
 namespace ControlPlane.Etcd.Services;
 
-/// <summary>etcd's <c>Lease</c>.</summary>
+/// <summary>etcd's <c>Lease</c> service.</summary>
 internal sealed class LeaseService(
     ServedStore store, LeaseRenewals renewals, LeaderPresence leader, WatchHub hub) : Protocol.Lease.LeaseBase
 {
-    // A lease shorter than an election could end while its holder cannot renew it; etcd raises shorter ones to the
-    // same.
+    // A lease shorter than an election could expire while it cannot be renewed. etcd has the same minimum.
     private const long TimeToLiveSecondsMin = 2;
 
     public override async Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
@@ -90,7 +89,7 @@ internal sealed class LeaseService(
         return response;
     }
 
-    // Positive, as etcd's are; 63 bits of chance do not meet.
+    // Positive, like etcd's IDs. Collisions are negligible with this many random bits.
     private static long FreshId() =>
         BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue | 1;
 }

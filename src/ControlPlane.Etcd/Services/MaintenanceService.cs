@@ -9,7 +9,7 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Services;
 
-/// <summary>etcd's <c>Maintenance</c>: how this member stands, and what its operator asks of it.</summary>
+/// <summary>etcd's <c>Maintenance</c> service: status, alarms, hashes, snapshots and leadership transfer.</summary>
 internal sealed class MaintenanceService(ServedStore store) : Maintenance.MaintenanceBase
 {
     public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context)
@@ -43,8 +43,10 @@ internal sealed class MaintenanceService(ServedStore store) : Maintenance.Mainte
         return Task.FromResult(response);
     }
 
-    /// <remarks>An alarm that the group raised ends by itself when its cause is gone; ending it here before that lets
-    /// it be raised again.</remarks>
+    /// <remarks>
+    /// An alarm that the cluster raised clears automatically once its cause is gone. If it is disarmed earlier, it can
+    /// be raised again.
+    /// </remarks>
     public override async Task<AlarmResponse> Alarm(AlarmRequest request, ServerCallContext context)
     {
         var response = new AlarmResponse();
@@ -73,7 +75,7 @@ internal sealed class MaintenanceService(ServedStore store) : Maintenance.Mainte
         return response;
     }
 
-    /// <summary>Nothing is ever fragmented here: the state lies in memory, and a snapshot holds what lives.</summary>
+    /// <summary>Does nothing, because the state is in memory and snapshots contain only live data.</summary>
     public override Task<DefragmentResponse> Defragment(DefragmentRequest request, ServerCallContext context) =>
         Task.FromResult(new DefragmentResponse { Header = store.Header() });
 

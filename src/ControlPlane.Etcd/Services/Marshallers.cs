@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Services;
 
-/// <summary>Reads and writes messages without a copy in between, as generated code does.</summary>
+/// <summary>Creates gRPC marshallers that avoid intermediate copies, as generated code does.</summary>
 internal static class Marshallers
 {
     public static Marshaller<T> Of<T>(MessageParser<T> parser)

@@ -1,7 +1,9 @@
 namespace ControlPlane.Etcd.Services;
 
-/// <summary>The version of etcd that this server reports. Clients decide by it which requests they make: 3.5.13 is the
-/// first whose progress answers kube-apiserver trusts, and everything of its protocol is here.</summary>
+/// <summary>
+/// The etcd version that this server reports, which clients use for feature detection. 3.5.13 is the first whose
+/// progress notifications kube-apiserver trusts, and its whole protocol is implemented here.
+/// </summary>
 internal static class ServedVersion
 {
     public const string Server = "3.5.13";

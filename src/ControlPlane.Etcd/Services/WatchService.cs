@@ -7,10 +7,12 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Services;
 
-/// <summary>etcd's <c>Watch</c>: reads what the client asks for, while the stream's loop writes.</summary>
+/// <summary>
+/// etcd's <c>Watch</c> service. Reads the client's requests while the stream's loop writes responses.
+/// </summary>
 internal sealed class WatchService(ServedStore store, WatchHub hub, LeaderPresence leader, ProgressClock clock)
 {
-    // etcd's largest request, 1.5 MiB: what a client takes without being asked.
+    // etcd's request limit, 1.5 MiB, which clients accept by default.
     private const int ResponseBytesMax = 3 << 19;
 
     public async Task WatchAsync(IAsyncStreamReader<WatchRequest> requests, ServerCallContext context)
@@ -18,8 +20,8 @@ internal sealed class WatchService(ServedStore store, WatchHub hub, LeaderPresen
         using var ending = leader.LinkTo(context, hub.Stopping);
         var stream = new WatchStream(hub, store, ResponseBytesMax);
         using var ticking = clock.Follow(stream);
-        // The client learns at once that it is heard, whenever it means to send its first request; and the body can be
-        // written to.
+        // Send the headers now, so that the client sees an open stream before its first request and the body is
+        // writable.
         await context.WriteResponseHeadersAsync([]);
         var writing = WriteAsync();
         try
@@ -29,8 +31,8 @@ internal sealed class WatchService(ServedStore store, WatchHub hub, LeaderPresen
         catch (Exception ended) when (ended is OperationCanceledException or IOException or RpcException
             or InvalidOperationException)
         {
-            // The client went away or the face stops; the call ends below, with the reason if the client is still
-            // there.
+            // The client disconnected or the endpoint is stopping. The call ends below, with a status if the client is
+            // still connected.
             ending.Cancel();
         }
 
@@ -54,15 +56,16 @@ internal sealed class WatchService(ServedStore store, WatchHub hub, LeaderPresen
             }
             finally
             {
-                // Whatever ended it, a client that is told nothing more must not go on waiting.
+                // However the writer exits, end the call so that the client does not wait indefinitely.
                 await ending.CancelAsync();
             }
         }
     }
 }
 
-/// <summary>The one method of etcd's <c>Watch</c>, bound by hand: its responses are written into the body past the
-/// framework.</summary>
+/// <summary>
+/// Binds etcd's <c>Watch</c> method manually, because its responses are written directly to the HTTP body.
+/// </summary>
 internal sealed class WatchMethods : IServiceMethodProvider<WatchService>
 {
     public void OnServiceMethodDiscovery(

@@ -5,13 +5,14 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Snapshots;
 
-/// <summary>Sends a snapshot as etcd's clients expect one: pieces of 32 KiB, filled up to a multiple of 512 bytes, and
-/// the SHA-256 of all that as the last 32 bytes. <c>etcdctl snapshot save</c> checks the length and nothing else;
-/// <c>controlplane snapshot restore</c> checks everything.</summary>
-/// <param name="pieces">Takes the pieces.</param>
-/// <param name="header">The header of the first piece.</param>
-/// <param name="sizeBytesEstimate">About how large it will be; what is told to remain while it is not known
-/// better.</param>
+/// <summary>
+/// Streams a snapshot as etcd clients expect: in 32 KiB chunks, padded to a multiple of 512 bytes, and followed by a
+/// 32-byte SHA-256. <c>etcdctl snapshot save</c> checks only the length. <c>controlplane snapshot restore</c> verifies
+/// the content.
+/// </summary>
+/// <param name="pieces">Receives the chunks.</param>
+/// <param name="header">The header of the first chunk.</param>
+/// <param name="sizeBytesEstimate">The estimated total size, used to report the remaining bytes.</param>
 internal sealed class SnapshotStream(
     IServerStreamWriter<SnapshotResponse> pieces, ResponseHeader header, long sizeBytesEstimate) : Stream
 {
@@ -45,7 +46,7 @@ internal sealed class SnapshotStream(
         await AddAsync(buffer);
     }
 
-    /// <summary>Fills up, adds the hash, and sends what is left.</summary>
+    /// <summary>Appends the padding and the hash, and sends the last chunk.</summary>
     public async Task CompleteAsync()
     {
         var padding = new byte[(int)((PaddingBytes - _sizeBytes % PaddingBytes) % PaddingBytes)];
@@ -58,7 +59,7 @@ internal sealed class SnapshotStream(
     public override Task WriteAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
         WriteAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
 
-    // For writers that know no other way; the thread waits for the client.
+    // For synchronous writers. Blocks the thread until the client accepts the data.
     public override void Write(byte[] buffer, int offset, int count) =>
         WriteAsync(buffer.AsMemory(offset, count)).AsTask().GetAwaiter().GetResult();
 
@@ -105,7 +106,7 @@ internal sealed class SnapshotStream(
         };
         if (_header is not null) (piece.Header, _header) = (_header, null);
         await pieces.WriteAsync(piece);
-        // The message keeps the array it was sent with.
+        // The sent message owns its array.
         (_piece, _filled) = (new byte[PieceSizeBytes], 0);
     }
 }

@@ -8,23 +8,22 @@ using Grpc.Core;
 
 namespace ControlPlane.Etcd.Stores;
 
-/// <summary>The store as the services use it: what it cannot do becomes an error that etcd's clients
-/// understand.</summary>
-/// <param name="store">Answers and takes everything.</param>
-/// <param name="operations">Null where a store stands alone and has nothing to operate.</param>
+/// <summary>Wraps the store for the gRPC services, and converts its failures to etcd errors.</summary>
+/// <param name="store">The underlying store.</param>
+/// <param name="operations">The member's operations, or null for a standalone store.</param>
 internal sealed class ServedStore(IReplicatedStore store, IMemberOperations? operations)
 {
     private readonly ulong _clusterId = operations?.State.ClusterId ?? 1;
 
     public IReplicatedStore Store => store;
 
-    /// <exception cref="RpcException">There is nothing to operate.</exception>
+    /// <exception cref="RpcException">The store is standalone.</exception>
     public IMemberOperations Operations => operations ?? throw EtcdErrors.Of(EtcdErrors.NothingToOperate);
 
-    /// <summary>Null where there is nothing to operate.</summary>
+    /// <summary>The member's state, or null for a standalone store.</summary>
     public MemberState? State => operations?.State;
 
-    /// <summary>The header of every response.</summary>
+    /// <summary>Returns the response header for a revision.</summary>
     public ResponseHeader Header(Revision revision)
     {
         var leadership = store.Leadership;
@@ -37,11 +36,11 @@ internal sealed class ServedStore(IReplicatedStore store, IMemberOperations? ope
         };
     }
 
-    /// <summary>A header for what reads nothing: it tells the revision that this member has.</summary>
+    /// <summary>Returns a response header with this member's latest revision.</summary>
     public ResponseHeader Header() => Header(store.Latest.Revision);
 
-    /// <param name="isSerializable">True: this member's state, without asking the others.</param>
-    /// <exception cref="RpcException">No quorum confirmed who leads.</exception>
+    /// <param name="isSerializable">True to read the local state without contacting the quorum.</param>
+    /// <exception cref="RpcException">No quorum confirmed the leader.</exception>
     public async ValueTask<StoreView> ReadAsync(bool isSerializable)
     {
         if (isSerializable) return store.Latest;
@@ -55,10 +54,9 @@ internal sealed class ServedStore(IReplicatedStore store, IMemberOperations? ope
         }
     }
 
-    /// <summary>Completes when the command is durable on a majority and applied here.</summary>
-    /// <remarks>A client that goes away does not stop it: by then it may be in the log, and what is in the log is
-    /// carried out.</remarks>
-    /// <exception cref="RpcException">It was refused, or its end is not known.</exception>
+    /// <summary>Completes when the command is committed and applied locally.</summary>
+    /// <remarks>A client disconnect does not cancel it, because the command may already be in the log.</remarks>
+    /// <exception cref="RpcException">The command was rejected, or its outcome is unknown.</exception>
     public async ValueTask<T> ProposeAsync<T>(Command command)
         where T : Result => await store.ProposeAsync(command, CancellationToken.None) switch
         {
@@ -70,8 +68,8 @@ internal sealed class ServedStore(IReplicatedStore store, IMemberOperations? ope
             var other => throw new InvariantViolationException($"a {command.GetType().Name} ended as {other}"),
         };
 
-    /// <summary>The view that shows <paramref name="revision"/>; 0 and below mean the newest.</summary>
-    /// <exception cref="RpcException">It is compacted, or not reached yet.</exception>
+    /// <summary>Returns the view at <paramref name="revision"/>, or the latest view if it is 0 or negative.</summary>
+    /// <exception cref="RpcException">The revision is compacted or in the future.</exception>
     public static StoreView At(StoreView newest, long revision)
     {
         if (revision <= 0) return newest;

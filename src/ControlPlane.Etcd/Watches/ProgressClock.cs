@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 
 namespace ControlPlane.Etcd.Watches;
 
-/// <summary>Reminds streams now and then to tell watches that nothing happened to.</summary>
+/// <summary>Periodically triggers progress notifications on watch streams.</summary>
 internal sealed class ProgressClock : IDisposable
 {
     private readonly ConcurrentDictionary<WatchStream, bool> _streams = [];
@@ -11,7 +11,7 @@ internal sealed class ProgressClock : IDisposable
     public ProgressClock(TimeProvider time, TimeSpan interval) =>
         _timer = time.CreateTimer(_ => Tick(), null, interval, interval);
 
-    /// <summary>Until disposed, the stream is reminded.</summary>
+    /// <summary>Registers a stream until the result is disposed.</summary>
     public IDisposable Follow(WatchStream stream)
     {
         _streams.TryAdd(stream, true);

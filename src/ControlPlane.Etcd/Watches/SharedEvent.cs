@@ -3,8 +3,8 @@ using ControlPlane.Store.Watches;
 
 namespace ControlPlane.Etcd.Watches;
 
-/// <summary>One change as the event of a watch response, encoded at most once for all who watch it.</summary>
-/// <remarks>Any thread; two that encode at the same time write the same bytes, and one array wins.</remarks>
+/// <summary>A change as a watch event, encoded once and shared by all watchers.</summary>
+/// <remarks>Thread-safe. Concurrent encoders produce identical bytes, and one array is kept.</remarks>
 internal sealed class SharedEvent(Change change)
 {
     // Field 11 of WatchResponse; fields 1 to 3 of Event.
@@ -19,8 +19,8 @@ internal sealed class SharedEvent(Change change)
 
     public Change Change => change;
 
-    /// <summary>The whole field, ready to stand in a <c>WatchResponse</c>.</summary>
-    /// <param name="withPrevious">With the record that was there before.</param>
+    /// <summary>Returns the complete <c>events</c> field of a <c>WatchResponse</c>.</summary>
+    /// <param name="withPrevious">True to include the previous record.</param>
     public byte[] Encoded(bool withPrevious) => withPrevious && change.Previous is not null
         ? _withPrevious ??= Encode(isWithPrevious: true)
         : _plain ??= Encode(isWithPrevious: false);

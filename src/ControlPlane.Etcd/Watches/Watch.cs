@@ -5,9 +5,11 @@ using ControlPlane.Store.Watches;
 
 namespace ControlPlane.Etcd.Watches;
 
-/// <summary>One watch of a stream: what it wants to see, and how far it has seen. While it keeps up it holds a few
-/// shared events; when it does not, it holds a cursor and reads history by itself.</summary>
-/// <remarks>Its state belongs to its stream's lock.</remarks>
+/// <summary>
+/// One watch on a stream, with its filter and position. A synced watch buffers a few shared events. An unsynced watch
+/// holds only a cursor and reads from history.
+/// </summary>
+/// <remarks>Guarded by its stream's lock.</remarks>
 internal sealed class Watch(WatchStream stream, long id, WatchCreateRequest request, KeyRange range, Revision start)
 {
     private readonly bool _ignoresPuts = request.Filters.Contains(WatchCreateRequest.Types.FilterType.Noput);
@@ -25,29 +27,31 @@ internal sealed class Watch(WatchStream stream, long id, WatchCreateRequest requ
 
     public bool TakesFragments => request.Fragment;
 
-    /// <summary>Everything up to here was queued or sent, or is not wanted. A watch of the future begins ahead of the
-    /// store.</summary>
+    /// <summary>
+    /// The revision up to which all events were queued, sent or filtered out. Ahead of the store for a watch on a
+    /// future revision.
+    /// </summary>
     public Revision Cursor { get; set; } = new(start.Value - 1);
 
-    /// <summary>True while the hub hands over what happens; false while it reads history to catch up.</summary>
+    /// <summary>True while the hub pushes events to the watch, and false while it catches up from history.</summary>
     public bool IsFollowing { get; set; }
 
-    /// <summary>Handed over and not sent yet; of whole revisions.</summary>
+    /// <summary>The unsent events, in complete revisions.</summary>
     public List<SharedEvent> Pending { get; private set; } = [];
 
-    /// <summary>It waits in its stream's queue of watches with something to send.</summary>
+    /// <summary>True while the watch is in its stream's send queue.</summary>
     public bool IsQueued { get; set; }
 
     public bool IsCancelled { get; set; }
 
-    /// <summary>Something was sent since progress was last told of.</summary>
+    /// <summary>True if events were sent since the last progress notification.</summary>
     public bool HasSent { get; set; }
 
     public bool Wants(Change change) =>
         change.Revision > Cursor && range.Contains(change.Key.Span)
             && !(change.Current is null ? _ignoresDeletes : _ignoresPuts);
 
-    /// <summary>Nothing up to <paramref name="revision"/> is still to be sent.</summary>
+    /// <summary>Returns true if no event up to <paramref name="revision"/> remains to be sent.</summary>
     public bool HasSeen(Revision revision) =>
         IsFollowing && (Pending.Count == 0 || Pending[0].Change.Revision > revision);
 

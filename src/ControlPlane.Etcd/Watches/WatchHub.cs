@@ -6,11 +6,12 @@ using ControlPlane.Store.Watches;
 
 namespace ControlPlane.Etcd.Watches;
 
-/// <summary>Reads every change once and hands it to the watches that want it. What a watch gets is a reference to an
-/// event whose bytes all share.</summary>
+/// <summary>
+/// Reads each change once and dispatches it to the matching watches, which share the event's encoded bytes.
+/// </summary>
 internal sealed class WatchHub : IAsyncDisposable
 {
-    // A turn's worth; a larger step keeps new watches waiting for the lock.
+    // The maximum number of changes per dispatch. A larger batch would make new watches wait longer for the lock.
     private const int ChangesPerStep = 1000;
 
     private readonly CancellationTokenSource _stopping = new();
@@ -34,10 +35,10 @@ internal sealed class WatchHub : IAsyncDisposable
 
     public IReplicatedStore Store => _store;
 
-    /// <summary>Ends when the face stops; streams end with it.</summary>
+    /// <summary>Canceled when the endpoint stops, which closes all streams.</summary>
     public CancellationToken Stopping { get; }
 
-    /// <summary>Everything up to here was handed to the watches that follow.</summary>
+    /// <summary>The revision up to which changes were dispatched to synced watches.</summary>
     public Revision Through
     {
         get
@@ -46,8 +47,10 @@ internal sealed class WatchHub : IAsyncDisposable
         }
     }
 
-    /// <summary>Lets a watch follow from its cursor on; false when the hub is further already, so that the watch must
-    /// read on by itself.</summary>
+    /// <summary>
+    /// Registers a watch as synced from its cursor. Returns false if the hub is already past the cursor, so that the
+    /// watch must keep reading history.
+    /// </summary>
     public bool TryFollow(Watch watch)
     {
         lock (_gate)
@@ -56,8 +59,7 @@ internal sealed class WatchHub : IAsyncDisposable
             if (_index.Count == 0) _through = StartFor(watch, view);
             if (watch.Cursor < _through || !watch.Stream.TryBeginFollowing(watch)) return false;
             _index.Add(watch);
-            // The loop below may be waiting for the next write, and that may never come: what happened already is
-            // handed out here.
+            // Dispatch existing changes here, because the loop may be waiting for a write that never comes.
             while (_through < view.Revision && _index.Count > 0) HandOut(view);
         }
 
@@ -94,14 +96,17 @@ internal sealed class WatchHub : IAsyncDisposable
         }
         catch
         {
-            // A bug. Streams that would hear nothing more end; the owner hears of it when it disposes the hub.
+            // A bug. Close the streams, which would get no more events. The owner sees the exception when it disposes
+            // the hub.
             await _stopping.CancelAsync();
             throw;
         }
     }
 
-    /// <summary>True while there is no watch. The hub then begins where the first watch needs it, if that is
-    /// near.</summary>
+    /// <summary>
+    /// Returns the hub's starting revision for its first watch: the watch's cursor if that is recent, and otherwise the
+    /// latest revision.
+    /// </summary>
     private static Revision StartFor(Watch watch, StoreView view)
     {
         if (watch.Cursor >= view.Revision) return view.Revision;
@@ -115,7 +120,7 @@ internal sealed class WatchHub : IAsyncDisposable
         lock (_gate) return _index.Count == 0;
     }
 
-    /// <summary>One step, under the lock.</summary>
+    /// <summary>Dispatches one batch of changes. The caller must hold the lock.</summary>
     private void HandOut(StoreView view)
     {
         if (_index.Count == 0) return;
@@ -132,7 +137,8 @@ internal sealed class WatchHub : IAsyncDisposable
                 _through = through;
                 break;
             case ChangesOutcome.Compacted:
-                // This member got a snapshot from another, with a gap. Each watch learns of it when it reads by itself.
+                // A snapshot from the leader left a gap in history. Each watch detects the compaction when it reads
+                // history.
                 foreach (var watch in _index.All)
                 {
                     watch.Stream.FallBehind(watch, _through);
@@ -148,8 +154,10 @@ internal sealed class WatchHub : IAsyncDisposable
         _touched.Clear();
     }
 
-    /// <summary>Gives each watch all that it wants of one revision at once. Its stream takes what waits at any time,
-    /// and takes the last revision for whole.</summary>
+    /// <summary>
+    /// Offers each watch all its events of one revision atomically. A stream can drain pending events at any time, and
+    /// assumes that the last revision is complete.
+    /// </summary>
     private void HandOutRevision(IReadOnlyList<Change> changes, int start, int end)
     {
         if (end - start == 1)
@@ -201,6 +209,6 @@ internal enum Offered
     NotWanted,
     Taken,
 
-    /// <summary>The watch has too much waiting; it goes on by reading history.</summary>
+    /// <summary>The watch has too many pending events, and falls back to reading history.</summary>
     Overflown,
 }

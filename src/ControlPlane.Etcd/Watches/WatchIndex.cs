@@ -2,10 +2,14 @@ using ControlPlane.Etcd.Keys;
 
 namespace ControlPlane.Etcd.Watches;
 
-/// <summary>Finds the watches of a key. Watches of one key are looked up; watches of equal ranges are tried once for
-/// all of them.</summary>
-/// <remarks>Not thread-safe. A change costs a lookup and a comparison for each different range that is watched, however
-/// many watches it has.</remarks>
+/// <summary>
+/// Finds the watches that match a key. Single-key watches are hashed, and watches on the same range are tested
+/// together.
+/// </summary>
+/// <remarks>
+/// Not thread-safe. A change costs one lookup plus one comparison per distinct range, regardless of the number of
+/// watches.
+/// </remarks>
 internal sealed class WatchIndex
 {
     private readonly Dictionary<ReadOnlyMemory<byte>, HashSet<Watch>> _ofKeys = new(ByteKeys.Comparer);
@@ -41,7 +45,7 @@ internal sealed class WatchIndex
         Count = 0;
     }
 
-    /// <summary>Adds every watch whose range holds <paramref name="key"/> to <paramref name="found"/>.</summary>
+    /// <summary>Adds every watch whose range contains <paramref name="key"/> to <paramref name="found"/>.</summary>
     public void Find(ReadOnlySpan<byte> key, List<Watch> found)
     {
         if (_ofKey.TryGetValue(key, out var ofKey)) found.AddRange(ofKey);

@@ -6,10 +6,13 @@ using Google.Protobuf;
 
 namespace ControlPlane.Etcd.Watches;
 
-/// <summary>Writes watch responses as gRPC frames straight into the body of the call: events are bytes already, and
-/// going through message objects and one asynchronous write each would cost more than all the rest.</summary>
-/// <remarks>A frame is 0 (not compressed), the length (4 bytes, big-endian), and the message. One writer; not
-/// thread-safe.</remarks>
+/// <summary>
+/// Writes watch responses as gRPC frames directly to the response body. Events are already encoded, and a message
+/// object and an asynchronous write per response would dominate the cost.
+/// </summary>
+/// <remarks>
+/// A frame is a zero byte (uncompressed), the length (4 bytes, big-endian) and the message. Not thread-safe.
+/// </remarks>
 internal sealed class WatchResponseFrames(IBufferWriter<byte> body)
 {
     private const int FrameHeadSize = 5;
@@ -19,13 +22,13 @@ internal sealed class WatchResponseFrames(IBufferWriter<byte> body)
     private const byte WatchIdTag = 2 << 3;
     private const byte FragmentTag = 7 << 3;
 
-    // Tag and length of the header, the watch's id, the fragment's flag.
+    // The header's tag and length, the watch ID and the fragment flag.
     private const int HeadSizeMax = 2 + 11 + 2;
 
     private byte[] _header = [];
     private ResponseHeader? _headerOf;
 
-    /// <summary>Written since this was last set to 0.</summary>
+    /// <summary>The bytes written since this was last reset to 0.</summary>
     public long WrittenBytes { get; set; }
 
     public void Write(WatchResponse response)
@@ -36,8 +39,8 @@ internal sealed class WatchResponseFrames(IBufferWriter<byte> body)
         WrittenBytes += FrameHeadSize + size;
     }
 
-    /// <param name="events">Whole fields of the response, in order.</param>
-    /// <param name="eventBytes">Their length together.</param>
+    /// <param name="events">The encoded <c>events</c> fields, in order.</param>
+    /// <param name="eventBytes">Their total length.</param>
     public void Write(ResponseHeader header, long watchId, bool isFragment, ReadOnlySpan<byte[]> events, int eventBytes)
     {
         if (!header.Equals(_headerOf)) (_headerOf, _header) = (header, header.ToByteArray());

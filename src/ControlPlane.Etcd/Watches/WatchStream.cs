@@ -9,24 +9,24 @@ using Google.Protobuf;
 
 namespace ControlPlane.Etcd.Watches;
 
-/// <summary>The watches of one client's stream. One loop writes; the client's requests and the hub only leave something
-/// to be written.</summary>
-/// <param name="hub">Hands over the changes of the store.</param>
-/// <param name="store">Tells what stands in headers.</param>
-/// <param name="responseBytesMax">Size of responses that are made of several revisions, and of fragments where a watch
-/// takes them.</param>
-/// <remarks>Lock order: the hub's before this one's.</remarks>
+/// <summary>
+/// The watches of one client stream. A single loop writes responses. Client requests and the hub only enqueue work for
+/// it.
+/// </summary>
+/// <param name="hub">Dispatches the store's changes.</param>
+/// <param name="store">Provides the response headers.</param>
+/// <param name="responseBytesMax">The size limit for responses that span several revisions, and for fragments.</param>
+/// <remarks>Lock order: the hub's lock, then this one.</remarks>
 internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseBytesMax)
 {
-    // More waiting than this, and a watch goes on by cursor: at 1 KB an event, a thousand slow watches share at most
-    // what history holds anyway.
+    // A watch with more pending events falls back to its cursor. At 1 KB per event, a thousand slow watches share no
+    // more than history already holds.
     private const int PendingEventsMax = 1000;
 
-    // Of a watch that catches up: enough to share a flush, few enough that other watches of the stream have their turn.
+    // The batch size of an unsynced watch: enough to amortize a flush without starving the stream's other watches.
     private const int ChangesPerRead = 500;
 
-    // Of a stream, before the client must have made room for them: what several connections of a slow client can hold
-    // here.
+    // The bytes written per stream before waiting for a flush. Bounds the memory that a slow client can hold.
     private const int UnsentBytesMax = 64 << 10;
 
     private static readonly ByteString FirstKey = ByteString.CopyFrom(0);
@@ -42,8 +42,7 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
 
     public void Wake() => _work.Set();
 
-    /// <summary>Takes a request of the client. The answer is written by the loop, before anything that the watch
-    /// sees.</summary>
+    /// <summary>Handles a client request. The loop writes the response before any of the watch's events.</summary>
     public void Take(WatchRequest request)
     {
         switch (request.RequestUnionCase)
@@ -61,16 +60,15 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
         }
     }
 
-    /// <summary>Tells watches that asked for it, and had nothing to see for a while, how far the store has
-    /// come.</summary>
+    /// <summary>Schedules a progress notification for idle watches that requested them.</summary>
     public void TellProgress()
     {
         lock (_gate) _isProgressDue = _watches.Values.Any(watch => watch.WantsProgress);
         Wake();
     }
 
-    /// <summary>Writes until cancelled, or until the client reads no more.</summary>
-    /// <param name="body">The call's response, begun already.</param>
+    /// <summary>Writes responses until canceled or until the client stops reading.</summary>
+    /// <param name="body">The response body, whose headers are already sent.</param>
     public async Task WriteAsync(PipeWriter body, CancellationToken cancellationToken)
     {
         var frames = new WatchResponseFrames(body);
@@ -81,8 +79,8 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
             do
             {
                 hasWritten = false;
-                // Looked up first: whatever is queued up to here is written below, and only then is it true that the
-                // client has seen it.
+                // Read this first. All events up to this revision are written below, so the progress reported afterward
+                // is accurate.
                 var through = hub.Through;
                 for (var left = QueuedCount(); left > 0 && TryTake(out var item); left--)
                 {
@@ -113,7 +111,7 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
         return !(await body.FlushAsync(cancellationToken)).IsCompleted;
     }
 
-    /// <summary>For the hub: lets the watch follow, unless it was cancelled meanwhile.</summary>
+    /// <summary>Marks the watch as synced, unless it was canceled. Called by the hub.</summary>
     public bool TryBeginFollowing(Watch watch)
     {
         lock (_gate)
@@ -123,10 +121,11 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
         }
     }
 
-    /// <summary>For the hub: takes what one of its watches wants of a revision.</summary>
-    /// <param name="watch">Which one.</param>
-    /// <param name="revision">Every event of one revision that is in the watch's range: there is no second offer of
-    /// that revision.</param>
+    /// <summary>Queues the matching events of one revision. Called by the hub.</summary>
+    /// <param name="watch">The watch.</param>
+    /// <param name="revision">
+    /// All events of the revision in the watch's range. Each revision is offered only once.
+    /// </param>
     public Offered Offer(Watch watch, ReadOnlySpan<SharedEvent> revision)
     {
         lock (_gate)
@@ -152,8 +151,10 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
         }
     }
 
-    /// <summary>For the hub: the watch was offered everything up to <paramref name="offered"/>; what comes after, it
-    /// reads from history.</summary>
+    /// <summary>
+    /// Marks the watch as unsynced, so that it reads the changes after <paramref name="offered"/> from history. Called
+    /// by the hub.
+    /// </summary>
     public void FallBehind(Watch watch, Revision offered)
     {
         lock (_gate)
@@ -164,7 +165,7 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
         }
     }
 
-    /// <summary>The client is gone.</summary>
+    /// <summary>Cancels all watches after the client has disconnected.</summary>
     public void End()
     {
         List<Watch> watches;
@@ -181,7 +182,7 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
     private void Create(WatchCreateRequest request)
     {
         var newest = hub.Store.Latest.Revision;
-        // An empty key is the first of all keys.
+        // An empty key means the lowest possible key.
         var range = KeyRange.Of(request.Key.IsEmpty ? FirstKey : request.Key, request.RangeEnd);
         var created = new WatchResponse { Header = store.Header(newest), Created = true };
         lock (_gate)
@@ -273,7 +274,7 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
         if (!item.IsFollowing) CatchUp(item.Watch, frames);
     }
 
-    /// <summary>One step through history; the watch is queued again, or follows.</summary>
+    /// <summary>Reads one batch from history and requeues the watch, or marks it as synced.</summary>
     private void CatchUp(Watch watch, WatchResponseFrames frames)
     {
         if (hub.TryFollow(watch)) return;
@@ -281,8 +282,8 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
         var outcome = view.ReadChanges(watch.Cursor, ChangesPerRead);
         if (outcome is ChangesOutcome.Compacted)
         {
-            // Told where changes begin, not where states do: at the floor of a snapshot the state is there, and what
-            // led to it is not.
+            // Report the oldest available change, not the oldest state. At a snapshot's floor the state exists, but its
+            // changes do not.
             CancelCompacted(watch, view.OldestChange, frames);
             return;
         }
@@ -316,8 +317,10 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
             });
     }
 
-    /// <summary>Sends events in responses of whole revisions, of about <c>responseBytesMax</c> where there are
-    /// several.</summary>
+    /// <summary>
+    /// Sends events in responses of complete revisions. A response with several revisions is limited to about
+    /// <c>responseBytesMax</c>.
+    /// </summary>
     private void Send(Watch watch, List<SharedEvent> events, Revision through, WatchResponseFrames frames)
     {
         watch.HasSent = true;
@@ -363,8 +366,10 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
         frames.Write(header, watch.Id, isFragment: false, events, size);
     }
 
-    /// <summary>Progress that can be told truthfully now: of all watches only when none has anything to catch up
-    /// with.</summary>
+    /// <summary>
+    /// Returns the progress notifications that are accurate now. Stream-wide progress requires all watches to be
+    /// synced.
+    /// </summary>
     private List<WatchResponse> Progress(Revision through)
     {
         var messages = new List<WatchResponse>();
@@ -392,6 +397,6 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
         WatchResponse Of(long id) => new() { Header = store.Header(through), WatchId = id };
     }
 
-    /// <summary>One thing to write: a reply, or what a watch has waiting.</summary>
+    /// <summary>One item to write: a reply, or a watch's pending events.</summary>
     private readonly record struct Item(WatchResponse? Reply, Watch Watch, List<SharedEvent> Events, bool IsFollowing);
 }

@@ -66,7 +66,7 @@ public sealed class EtcdStoreTests
         await ReachAsync(store, etcd);
         Assert.Equal("3", Text(store.Latest.Get("a"u8)!.Value));
         Assert.Equal(3, store.Latest.Get("a"u8)!.Version);
-        lock (notices) Assert.Contains(notices, notice => notice.StartsWith("loading everything from etcd again"));
+        lock (notices) Assert.Contains(notices, notice => notice.StartsWith("reloading all keys from etcd"));
     }
 
     [Fact]

@@ -81,7 +81,7 @@ public sealed class RealEtcdTests : IAsyncLifetime
             new Transaction([], [new Operation.Put("k"u8.ToArray(), default, LeaseId.None)], []),
             CancellationToken.None);
         Assert.Equal(2, (await store.ReadAsync(CancellationToken.None)).Get("k"u8)!.Version);
-        lock (notices) Assert.Single(notices, notice => notice == "following etcd again");
+        lock (notices) Assert.Single(notices, notice => notice == "resumed watching etcd");
     }
 
     [Fact]
