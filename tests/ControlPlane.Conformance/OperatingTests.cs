@@ -48,7 +48,7 @@ public sealed class OperatingTests
 
         await group.OkAsync("s2", "member", "remove", "s1");
         Assert.Equal(1, await group.ExitAsync("s1"));
-        Assert.Contains("was removed from the group", group.Server("s1").Output);
+        Assert.Contains("was removed from the cluster", group.Server("s1").Output);
         Assert.Equal(2, (await group.RolesAsync("s3")).Count);
     }
 
