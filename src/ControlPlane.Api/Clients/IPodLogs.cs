@@ -2,16 +2,19 @@ using ControlPlane.Api.Errors;
 
 namespace ControlPlane.Api.Clients;
 
-/// <summary>Everything that the programs of pods have written, as their agents hold it.</summary>
+/// <summary>Reads container logs from the node agents that store them.</summary>
 public interface IPodLogs
 {
-    /// <summary>The bytes as they come, until the log ends or, when it is followed, the container does.</summary>
-    /// <exception cref="ApiException">The pod or its log does not exist, or its agent is away.</exception>
+    /// <summary>
+    /// Streams the log's bytes until the end of the log or, when following, until the container exits.
+    /// </summary>
+    /// <exception cref="ApiException">The pod or its log does not exist, or its agent is not connected.</exception>
     IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(PodLogQuery query, CancellationToken cancellationToken);
 }
 
-/// <param name="Previous">The run before the present one.</param>
-/// <param name="Follow">Goes on with what is written from now.</param>
-/// <param name="TailLines">At most so many lines of what is there; null: all.</param>
+/// <summary>Selects the log to read.</summary>
+/// <param name="Previous">Whether to read the log of the container's previous run.</param>
+/// <param name="Follow">Whether to keep streaming new output.</param>
+/// <param name="TailLines">The maximum number of existing lines to return, or null for all.</param>
 public sealed record PodLogQuery(
     string Namespace, string Pod, string Container, bool Previous = false, bool Follow = false, long? TailLines = null);

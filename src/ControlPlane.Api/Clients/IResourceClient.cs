@@ -4,64 +4,90 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Clients;
 
-/// <summary>The API as controllers, agents and tools use it. Two implementations: straight into the server's pipeline,
-/// and over HTTP; a caller cannot tell which. Every member throws <see cref="ApiException"/> for a refusal; a write's
-/// task completes when it is durable on a majority.</summary>
+/// <summary>
+/// The API client used by controllers, agents and tools. The in-process and HTTP implementations behave alike. Every
+/// member throws <see cref="ApiException"/> if the server rejects the request. A write completes once it is durable on
+/// a quorum.
+/// </summary>
 public interface IResourceClient
 {
     Task<ResourceObject> GetAsync(ResourceKey key, CancellationToken cancellationToken);
 
-    /// <summary>A Secret or ConfigMap that a pod in the same namespace uses. Agents read these only so: a server gives
-    /// them nothing that no pod of theirs uses.</summary>
-    Task<ResourceObject> GetForPodAsync(ResourceKey key, string podName, CancellationToken cancellationToken) => GetAsync(key, cancellationToken);
+    /// <summary>
+    /// Gets a Secret or ConfigMap on behalf of a pod in the same namespace. Agents must use this method, because the
+    /// server only lets them read objects that their own pods reference.
+    /// </summary>
+    Task<ResourceObject> GetForPodAsync(ResourceKey key, string podName, CancellationToken cancellationToken) =>
+        GetAsync(key, cancellationToken);
 
-    /// <summary>All matching objects at one revision.</summary>
+    /// <summary>Lists all matching objects at a single revision.</summary>
     Task<ResourceList> ListAsync(ResourceDescriptor resource, ListQuery query, CancellationToken cancellationToken);
 
-    /// <summary>Changes after <paramref name="afterRevision"/> in order, without gap or repeat, until cancelled or the
-    /// connection ends. A bookmark carries a revision and no object.</summary>
-    /// <exception cref="ApiException">410 Expired: list again.</exception>
-    IAsyncEnumerable<WatchEvent> WatchAsync(ResourceDescriptor resource, ListQuery query, long afterRevision, CancellationToken cancellationToken);
+    /// <summary>
+    /// Streams the changes after <paramref name="afterRevision"/> in order, without gaps or duplicates, until canceled
+    /// or disconnected. A bookmark event carries a revision and no object.
+    /// </summary>
+    /// <exception cref="ApiException">410 Expired: the caller must list again.</exception>
+    IAsyncEnumerable<WatchEvent> WatchAsync(
+        ResourceDescriptor resource, ListQuery query, long afterRevision, CancellationToken cancellationToken);
 
-    /// <summary>Asks this client's watches of a kind how far they have read: each answers with a bookmark, unless it
-    /// has given that revision already.</summary>
-    /// <returns>Whether an answer will come. A client over HTTP cannot ask; its bookmarks come once a minute.</returns>
+    /// <summary>
+    /// Requests a progress notification from this client's watches of a kind. Each watch emits a bookmark unless it has
+    /// already delivered that revision.
+    /// </summary>
+    /// <returns>
+    /// False if the client does not support this. An HTTP client does not, and receives bookmarks once a minute.
+    /// </returns>
     bool AskForBookmark(ResourceDescriptor resource) => false;
 
-    Task<ResourceObject> CreateAsync(ResourceDescriptor resource, string? @namespace, ReadOnlyMemory<byte> json, WriteQuery query, CancellationToken cancellationToken);
+    Task<ResourceObject> CreateAsync(ResourceDescriptor resource, string? @namespace, ReadOnlyMemory<byte> json,
+        WriteQuery query, CancellationToken cancellationToken);
 
-    /// <summary>Replaces the object; the document's resourceVersion, if any, is the precondition.</summary>
-    Task<ResourceObject> UpdateAsync(ResourceKey key, string? subresource, ReadOnlyMemory<byte> json, WriteQuery query, CancellationToken cancellationToken);
+    /// <summary>
+    /// Replaces the object. If the document has a <c>resourceVersion</c>, it is used as a precondition.
+    /// </summary>
+    Task<ResourceObject> UpdateAsync(ResourceKey key, string? subresource, ReadOnlyMemory<byte> json, WriteQuery query,
+        CancellationToken cancellationToken);
 
-    Task<ResourceObject> PatchAsync(ResourceKey key, string? subresource, PatchKind kind, ReadOnlyMemory<byte> patch, WriteQuery query, CancellationToken cancellationToken);
+    Task<ResourceObject> PatchAsync(ResourceKey key, string? subresource, PatchKind kind, ReadOnlyMemory<byte> patch,
+        WriteQuery query, CancellationToken cancellationToken);
 
-    /// <summary>A strategic merge patch of a pod's status whose answer the caller does not need. Over HTTP, reports
-    /// that are made at the same time share a request (<see cref="PodReports"/>).</summary>
+    /// <summary>
+    /// Applies a strategic merge patch to a pod's status without returning the result. Over HTTP, concurrent reports
+    /// are batched into one request (see <see cref="PodReports"/>).
+    /// </summary>
     Task ReportAsync(ResourceKey pod, ReadOnlyMemory<byte> patch, CancellationToken cancellationToken) =>
         PatchAsync(pod, "status", PatchKind.StrategicMerge, patch, WriteQuery.Default, cancellationToken);
 
-    /// <summary>The object as it was deleted, or as it waits for its finalizers.</summary>
+    /// <summary>
+    /// Deletes an object and returns its last state, or its current state if finalizers delay the deletion.
+    /// </summary>
     Task<ResourceObject> DeleteAsync(ResourceKey key, DeleteQuery query, CancellationToken cancellationToken);
 
-    /// <summary>Binds pods to nodes. In process the whole list travels in one log entry; over HTTP it is one request a
-    /// pod.</summary>
-    /// <returns>One element a binding, in order: null when bound, else why not.</returns>
+    /// <summary>
+    /// Binds pods to nodes. In process, all bindings share one log entry. Over HTTP, each pod takes one request.
+    /// </summary>
+    /// <returns>One element per binding, in order: null on success, otherwise the error.</returns>
     Task<IReadOnlyList<ApiStatus?>> BindAsync(IReadOnlyList<PodBinding> bindings, CancellationToken cancellationToken);
 }
 
-/// <param name="Namespace">Null: all namespaces.</param>
-/// <param name="LabelSelector">Null: everything.</param>
-/// <param name="FieldSelector">Null: everything.</param>
+/// <summary>Options for list and watch requests.</summary>
+/// <param name="Namespace">The namespace, or null for all namespaces.</param>
+/// <param name="LabelSelector">A label selector, or null to match everything.</param>
+/// <param name="FieldSelector">A field selector, or null to match everything.</param>
 public sealed record ListQuery(string? Namespace = null, string? LabelSelector = null, string? FieldSelector = null)
 {
-    /// <summary>For lists: the revision to read at; about ten minutes of them are kept. Null: now. A watch leaves it
-    /// out.</summary>
+    /// <summary>
+    /// The revision to list at, or null for the latest. About ten minutes of history are retained. Watches ignore this
+    /// property.
+    /// </summary>
     public long? AtRevision { get; init; }
 
     public static readonly ListQuery All = new();
 }
 
-/// <param name="Revision">The revision all items were read at; watch from here.</param>
+/// <summary>The result of a list request.</summary>
+/// <param name="Revision">The revision at which all items were read. Start a watch from this revision.</param>
 public sealed record ResourceList(IReadOnlyList<ResourceObject> Items, long Revision);
 
 public enum WatchEventType
@@ -72,27 +98,31 @@ public enum WatchEventType
     Bookmark,
 }
 
-/// <param name="Object">Null for a bookmark; for Deleted the last state.</param>
-/// <param name="Revision">Resume after this.</param>
+/// <summary>A change delivered by a watch.</summary>
+/// <param name="Object">The object, its last state for a deletion, or null for a bookmark.</param>
+/// <param name="Revision">The revision after which to resume the watch.</param>
 public readonly record struct WatchEvent(WatchEventType Type, ResourceObject? Object, long Revision);
 
-/// <param name="FieldManager">Who writes; null is the client's default.</param>
-/// <param name="DryRun">Checked and answered, not stored.</param>
-/// <param name="OwnerVersion">Precondition of a create, or null: the resourceVersion of the object's controller, as its
-/// ownerReferences name it. Refused as a conflict when the controller has changed since, or is gone.</param>
+/// <summary>Options for create, update and patch requests.</summary>
+/// <param name="FieldManager">The field manager's name, or null for the client's default.</param>
+/// <param name="DryRun">Whether to validate and return the result without persisting it.</param>
+/// <param name="OwnerVersion">
+/// An optional precondition for a create: the <c>resourceVersion</c> of the controller named in the object's
+/// <c>ownerReferences</c>. The request fails with a conflict if the controller has since changed or been deleted.
+/// </param>
 public sealed record WriteQuery(string? FieldManager = null, bool DryRun = false, long? OwnerVersion = null)
 {
-    /// <summary>Whether a field that the kind does not have is refused; otherwise it is left out. Over HTTP it always
-    /// is.</summary>
+    /// <summary>Whether unknown fields are rejected instead of dropped. The HTTP client is always strict.</summary>
     public bool IsStrict { get; init; }
 
     public static readonly WriteQuery Default = new();
 }
 
-/// <param name="Propagation">What happens to what the object owns; null is the kind's default.</param>
-/// <param name="GracePeriodSeconds">Null: the object's own; 0: at once.</param>
-/// <param name="Uid">Precondition, or null.</param>
-/// <param name="ResourceVersion">Precondition, or null.</param>
+/// <summary>Options for delete requests.</summary>
+/// <param name="Propagation">The deletion policy for dependents, or null for the kind's default.</param>
+/// <param name="GracePeriodSeconds">The grace period. Null uses the object's own, and 0 deletes immediately.</param>
+/// <param name="Uid">An optional UID precondition.</param>
+/// <param name="ResourceVersion">An optional <c>resourceVersion</c> precondition.</param>
 public sealed record DeleteQuery(
     DeletePropagation? Propagation = null,
     long? GracePeriodSeconds = null,
@@ -109,7 +139,8 @@ public enum DeletePropagation
     Orphan,
 }
 
-/// <param name="Uid">The pod's uid, so that a namesake is never bound by mistake.</param>
-/// <param name="Annotations">Added to those of the pod. Null: none.</param>
+/// <summary>The assignment of a pod to a node.</summary>
+/// <param name="Uid">The pod's UID, which prevents binding a different pod with the same name.</param>
+/// <param name="Annotations">Optional annotations to add to the pod.</param>
 public readonly record struct PodBinding(string Namespace, string Name, string Uid, string NodeName,
     IReadOnlyDictionary<string, string>? Annotations = null);

@@ -2,17 +2,17 @@ using System.Text;
 
 namespace ControlPlane.Api.Clients;
 
-/// <summary>Cuts the bytes of a log into lines of text. One use a log.</summary>
+/// <summary>Splits a log's byte stream into lines. Use one instance per log.</summary>
 public sealed class LogLines
 {
-    // A line without an end would fill the memory.
+    // Bounds memory use when a line has no terminator.
     private const int LineCharsMax = 16 * 1024;
 
     private readonly Decoder _decoder = Encoding.UTF8.GetDecoder();
     private readonly StringBuilder _rest = new();
 
-    /// <summary>Takes the next bytes, which may end within a letter.</summary>
-    /// <returns>The lines that end with them; a very long one comes in parts.</returns>
+    /// <summary>Appends the next chunk, which may end in the middle of a UTF-8 sequence.</summary>
+    /// <returns>The lines that the chunk completes. A very long line is split into several.</returns>
     public IReadOnlyList<string> Add(ReadOnlySpan<byte> bytes)
     {
         var text = new char[_decoder.GetCharCount(bytes, flush: false)];
@@ -27,7 +27,9 @@ public sealed class LogLines
         return lines;
     }
 
-    /// <summary>The last line, when nothing follows and it has no end. Empty: there is none.</summary>
+    /// <summary>
+    /// Returns the unterminated last line at the end of the stream, or an empty list if there is none.
+    /// </summary>
     public IReadOnlyList<string> End() => _rest.Length == 0 ? [] : [Take()];
 
     private string Take()

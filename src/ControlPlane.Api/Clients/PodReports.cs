@@ -1,13 +1,17 @@
 namespace ControlPlane.Api.Clients;
 
-/// <summary>Several patches of <c>pods/status</c> in one request and one log entry (ADR 54).</summary>
-/// <remarks>The client posts <c>[{"namespace":"shop","name":"web","patch":{…}}, …]</c>. The answer is
-/// <c>{"stored":[true, …]}</c>. A patch that was not stored is sent again as a request of its own, which then says
-/// what is wrong with it.</remarks>
+/// <summary>
+/// The endpoint that batches several <c>pods/status</c> patches into one request and one log entry (ADR 54).
+/// </summary>
+/// <remarks>
+/// The client posts <c>[{"namespace":"shop","name":"web","patch":{…}}, …]</c> and the server responds with
+/// <c>{"stored":[true, …]}</c>. The client resends each patch that was not stored as a separate request to get its
+/// error.
+/// </remarks>
 public static class PodReports
 {
     public const string Path = "/controlplane/v1/pod-reports";
 
-    /// <summary>The log entry of so many usual pods stays below the size that .NET frees only rarely.</summary>
+    /// <summary>The maximum batch size. With typical pods, it keeps the log entry off the large object heap.</summary>
     public const int CountMax = 32;
 }

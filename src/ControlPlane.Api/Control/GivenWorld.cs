@@ -8,7 +8,7 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Control;
 
-/// <summary>A world that a test describes; see <see cref="World.Of"/>. Immutable.</summary>
+/// <summary>An immutable in-memory world for unit tests. Create one with <see cref="World.Of"/>.</summary>
 public sealed class GivenWorld : World, IKnownObjects
 {
     private readonly ImmutableSortedDictionary<string, ResourceObject> _objects;
@@ -29,24 +29,24 @@ public sealed class GivenWorld : World, IKnownObjects
         ImmutableSortedDictionary.Create<string, ResourceObject>(StringComparer.Ordinal), 0,
         new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero), ImmutableDictionary<(string, string), string>.Empty);
 
-    /// <summary>1 January 2026 until <see cref="At"/> says otherwise.</summary>
+    /// <summary>The current time: January 1, 2026, unless set with <see cref="At"/>.</summary>
     public override DateTimeOffset Now { get; }
 
-    /// <summary>The same objects at another time.</summary>
+    /// <summary>Returns a copy of this world at another time.</summary>
     public GivenWorld At(DateTimeOffset now) => new(_objects, _revision, now, _answers);
 
-    /// <summary>This world with the answer to a question that a plan asks with <see cref="Plan.Call"/>.</summary>
+    /// <summary>Returns a copy of this world with a stubbed result for a <see cref="Plan.Call"/>.</summary>
     public GivenWorld Answering(string key, string input, string answer) =>
         new(_objects, _revision, Now, _answers.SetItem((key, input), answer));
 
-    /// <summary>This world with an object more, or with another state of one that is there.</summary>
+    /// <summary>Returns a copy of this world with the object added or replaced.</summary>
     public GivenWorld With(IResource item)
     {
         var manifest = item.ToManifest();
         return With(manifest.Resource, (JsonObject)manifest.Document.DeepClone());
     }
 
-    /// <summary>The world in which a plan has been carried out.</summary>
+    /// <summary>Returns the world that results from applying a plan.</summary>
     public GivenWorld After(Plan plan)
     {
         var settled = plan.Settle(this);
@@ -87,7 +87,7 @@ public sealed class GivenWorld : World, IKnownObjects
     public IEnumerable<ResourceObject> ControlledBy(OwnerReference controller) =>
         ControlledBy(controller.Kind, controller.Name, controller.Uid);
 
-    // Objects of a test have a uid only when the test gives them one, so the name counts as well.
+    // Test objects have a UID only if the test sets one, so match on the name too.
     private IEnumerable<ResourceObject> ControlledBy(string kind, string name, string uid) =>
         _objects.Values.Where(item => item.ToDocument().Items("metadata", "ownerReferences").Any(owner =>
             owner.Flag("controller") == true && owner.Text("kind") == kind && owner.Text("name") == name

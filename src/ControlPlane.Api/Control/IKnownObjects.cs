@@ -2,16 +2,17 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Control;
 
-/// <summary>Whole objects as a runtime knows them, by which <see cref="Plan.Settle"/> decides what to write.</summary>
+/// <summary>The cached objects against which <see cref="Plan.Settle"/> computes its writes.</summary>
 public interface IKnownObjects
 {
-    /// <summary>Whether the reconciler's interest names a kind with <c>AndOwned</c>: only such objects are
-    /// known.</summary>
+    /// <summary>
+    /// Returns whether the reconciler's interest declares the kind with <c>AndOwned</c>. Only such kinds are available.
+    /// </summary>
     bool IsOwnedKind(ResourceDescriptor resource);
 
-    /// <summary>The object, or null.</summary>
+    /// <summary>Returns the object, or null if it does not exist.</summary>
     ResourceObject? Find(ResourceKey key);
 
-    /// <summary>The objects of all owned kinds that a controller has.</summary>
+    /// <summary>Returns the objects of all owned kinds that have the given controller reference.</summary>
     IEnumerable<ResourceObject> ControlledBy(OwnerReference controller);
 }

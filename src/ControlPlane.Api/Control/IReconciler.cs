@@ -2,18 +2,21 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Control;
 
-/// <summary>A controller as a pure function of what exists: read everything, decide everything, return a
-/// <see cref="Plan"/>. Level, never event. The runtime carries the plan out with revision preconditions, retries with
-/// back-off, and calls again after every change. Deletion is not a second method: it is a world with a
-/// <c>deletionTimestamp</c> in it.</summary>
+/// <summary>
+/// A level-triggered controller, written as a pure function from cluster state to a <see cref="Plan"/>. The runtime
+/// executes the plan with <c>resourceVersion</c> preconditions, retries with backoff, and reconciles again after every
+/// change. There is no separate method for deletion: check the object's <c>deletionTimestamp</c>.
+/// </summary>
 public interface IReconciler<T> where T : class, IResource<T>
 {
-    /// <summary>The controller's name in events and logs: <c>job-controller</c>.</summary>
+    /// <summary>The controller's name in events and logs, such as <c>job-controller</c>.</summary>
     static virtual string Name => $"{T.Resource.Singular}-controller";
 
-    /// <summary>The kinds that the reconciler reads, and the changes that wake it.</summary>
+    /// <summary>The kinds that the reconciler reads and the changes that trigger it.</summary>
     static abstract Interest Interest { get; }
 
-    /// <summary>Decides. Must not keep state, wait, or look anywhere but at its arguments.</summary>
+    /// <summary>
+    /// Computes the plan for one object. Must not keep state, block, or read anything but its arguments.
+    /// </summary>
     Plan Reconcile(T resource, World world);
 }

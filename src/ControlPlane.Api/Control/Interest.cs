@@ -3,30 +3,41 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Control;
 
-/// <summary>The kinds that a reconciler reads. The first kind is the one it reconciles; a change of an owned object
-/// wakes its owner; a change of a read kind wakes the objects that <c>wakes</c> names (none: it is only
-/// read).</summary>
+/// <summary>
+/// Declares the kinds that a reconciler watches. The primary kind is the one that it reconciles. A change to an owned
+/// object enqueues its owner. A change to any other watched object enqueues the primary objects that the <c>wakes</c>
+/// function returns, if there is one.
+/// </summary>
 public sealed record Interest(ResourceDescriptor Primary, ImmutableArray<Interest.Source> Sources)
 {
     public static Interest In<T>() where T : class, IResource<T> => new(T.Resource, []);
 
-    /// <summary>The same for a reconciler that has work with few objects of its kind.</summary>
-    /// <param name="concerns">A change wakes an object only if this holds for it, before or after.</param>
+    /// <summary>
+    /// Declares the primary kind with a filter, for a reconciler that handles only a few objects of that kind.
+    /// </summary>
+    /// <param name="concerns">
+    /// A change enqueues the object only if this predicate is true for its old or new state.
+    /// </param>
     public static Interest In<T>(Func<T, bool> concerns) where T : class, IResource<T> =>
         In<T>() with { Concerns = item => concerns(item.As<T>()) };
 
-    /// <summary>Whether a primary in this state is woken by its own changes. Null: all are.</summary>
+    /// <summary>The predicate that filters changes to primary objects, or null to reconcile on every change.</summary>
     public Func<ResourceObject, bool>? Concerns { get; private init; }
 
-    /// <summary>Objects with a controller owner reference to a primary.</summary>
-    /// <param name="gatherTime">How long the owner sleeps on after a change, so that a wave of changes is one
-    /// reconcile; null: not at all.</param>
+    /// <summary>Watches objects whose controller owner reference points to a primary object.</summary>
+    /// <param name="gatherTime">
+    /// The delay between a change and the owner's reconcile, which coalesces a burst of changes. Null means no delay.
+    /// </param>
     public Interest AndOwned<T>(TimeSpan? gatherTime = null) where T : class, IResource<T> =>
         this with { Sources = Sources.Add(new(T.Resource, true, null, null, gatherTime ?? TimeSpan.Zero)) };
 
-    /// <summary>Objects that are read.</summary>
-    /// <param name="wakes">From a changed object to the primaries to reconcile again; null: none.</param>
-    /// <param name="isCurrent">Whether they must be known up to the version of the primary.</param>
+    /// <summary>Watches a kind that the reconciler reads.</summary>
+    /// <param name="wakes">
+    /// Maps a changed object to the primary objects to reconcile. If null, changes trigger nothing.
+    /// </param>
+    /// <param name="isCurrent">
+    /// Whether this kind's cache must catch up to the primary object's <c>resourceVersion</c> before a reconcile.
+    /// </param>
     public Interest AndReads<T>(
         Func<T, IEnumerable<ObjectName>>? wakes = null, bool isCurrent = false) where T : class, IResource<T>
     {
@@ -34,10 +45,12 @@ public sealed record Interest(ResourceDescriptor Primary, ImmutableArray<Interes
         return this with { Sources = Sources.Add(source with { IsCurrent = isCurrent }) };
     }
 
-    /// <summary>Objects that are read.</summary>
-    /// <param name="wakes">From a changed object and the world to the primaries that must look again. Asked for every
-    /// change, and for the object as it was before: be quick.</param>
-    /// <param name="gatherTime">As in <see cref="AndOwned"/>.</param>
+    /// <summary>Watches a kind that the reconciler reads, with a mapping function that can query the world.</summary>
+    /// <param name="wakes">
+    /// Maps a changed object to the primary objects to reconcile. It is called on every change, for the old state as
+    /// well as the new, so it must be fast.
+    /// </param>
+    /// <param name="gatherTime">See <see cref="AndOwned"/>.</param>
     public Interest AndReads<T>(
         Func<T, World, IEnumerable<ObjectName>> wakes, TimeSpan? gatherTime = null) where T : class, IResource<T>
     {
@@ -48,27 +61,34 @@ public sealed record Interest(ResourceDescriptor Primary, ImmutableArray<Interes
         return this with { Sources = Sources.Add(source) };
     }
 
-    /// <summary>Objects that are read, of which only those with one name wake others. The rest are not parsed when they
-    /// change.</summary>
+    /// <summary>
+    /// Watches a kind that the reconciler reads. Only objects with the given name trigger a reconcile, and changes to
+    /// the others are not deserialized.
+    /// </summary>
     public Interest AndReads<T>(string name, Func<T, IEnumerable<ObjectName>> wakes) where T : class, IResource<T> =>
         this with
         {
             Sources = Sources.Add(new(T.Resource, false, item => item.Name == name ? wakes(item.As<T>()) : [])),
         };
 
-    /// <summary>Objects that are read, and whose disappearance wakes others. Only the disappearance does: where
-    /// thousands of primaries look at one object, each of its changes would wake them all.</summary>
-    /// <param name="wakes">From the last state of the object that is gone, and the world without it, to the primaries
-    /// that must look again.</param>
+    /// <summary>
+    /// Watches a kind that the reconciler reads, and triggers a reconcile only on deletion. Use this if thousands of
+    /// primary objects depend on one object and must not all be enqueued each time that it changes.
+    /// </summary>
+    /// <param name="wakes">
+    /// Maps the deleted object's last state, and the world without it, to the primary objects to reconcile.
+    /// </param>
     public Interest WhenGone<T>(Func<T, World, IEnumerable<ObjectName>> wakes) where T : class, IResource<T> =>
         this with { Sources = Sources.Add(new(T.Resource, false, null, (gone, world) => wakes(gone.As<T>(), world))) };
 
-    /// <param name="IsOwned">Whether its controller owner is woken.</param>
-    /// <param name="Wakes">Keys to enqueue after a change. Null: none.</param>
-    /// <param name="WakesWhenGone">Keys to enqueue after a deletion. Null: none.</param>
-    /// <param name="GatherTime">Delay of waking the owner.</param>
-    /// <param name="WakesInWorld">Keys to enqueue after a change, chosen with the world as it is then. Null:
-    /// none.</param>
+    /// <summary>A watched kind and its event handlers.</summary>
+    /// <param name="IsOwned">Whether a change enqueues the object's controller.</param>
+    /// <param name="Wakes">Returns the keys to enqueue after a change. Optional.</param>
+    /// <param name="WakesWhenGone">Returns the keys to enqueue after a deletion. Optional.</param>
+    /// <param name="GatherTime">The delay before the keys are reconciled.</param>
+    /// <param name="WakesInWorld">
+    /// Returns the keys to enqueue after a change, given the current world. Optional.
+    /// </param>
     public sealed record Source(
         ResourceDescriptor Resource,
         bool IsOwned,
@@ -77,12 +97,14 @@ public sealed record Interest(ResourceDescriptor Primary, ImmutableArray<Interes
         TimeSpan GatherTime = default,
         Func<ResourceObject, World, IEnumerable<ObjectName>>? WakesInWorld = null)
     {
-        /// <summary>Whether a reconciler waits until these objects are known up to the version of its own.</summary>
+        /// <summary>
+        /// Whether a reconcile waits for this kind's cache to reach the primary object's <c>resourceVersion</c>.
+        /// </summary>
         public bool IsCurrent { get; init; } = IsOwned;
     }
 }
 
-/// <summary>A primary object by name; <paramref name="Namespace"/> is null for cluster-scoped kinds.</summary>
+/// <summary>The name of a primary object. <paramref name="Namespace"/> is null for cluster-scoped kinds.</summary>
 public readonly record struct ObjectName(string? Namespace, string Name)
 {
     public override string ToString() => Namespace is null ? Name : $"{Namespace}/{Name}";

@@ -13,15 +13,17 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Control;
 
-/// <summary>Finds the writes after which an owner has exactly the children that its plan names.</summary>
+/// <summary>Computes the writes that give an owner exactly the children that its plan declares.</summary>
 internal static class OwnedChildren
 {
-    /// <summary>Holds the names of the fields that the owner set last time, without their values: a field that is named
-    /// no more is removed, and those of others stay.</summary>
+    /// <summary>
+    /// Records the names, but not the values, of the fields that the owner last applied. A field that the owner stops
+    /// setting is removed, and fields set by other writers are preserved.
+    /// </summary>
     public const string FieldsAnnotation = "controlplane.dev/owned-fields";
 
-    /// <param name="owns">All of one plan.</param>
-    /// <param name="plan">Gets the writes.</param>
+    /// <param name="owns">All <c>Own</c> steps of one plan.</param>
+    /// <param name="plan">Receives the writes.</param>
     public static void Settle(IReadOnlyList<PlanStep.Own> owns, IKnownObjects known, Plan plan)
     {
         foreach (var children in owns.GroupBy(own => own.Owner))
@@ -46,7 +48,7 @@ internal static class OwnedChildren
                 }
             }
 
-            // A child that could not be understood may be one of those that exist.
+            // Skip pruning after an error: the invalid child may correspond to an existing object.
             if (isWhole) DeleteOthers(owner, known, named, plan);
         }
     }
@@ -58,7 +60,7 @@ internal static class OwnedChildren
         if (!known.IsOwnedKind(child.Resource))
         {
             throw new InvalidOperationException(
-                $"{owner.Owner.Resource.Kind.Kind} owns a {kind}, but its Interest does not say so: add"
+                $"{owner.Owner.Resource.Kind.Kind} owns a {kind}, but its Interest does not declare it: add"
                     + $" .AndOwned<{kind}>()");
         }
 
@@ -69,7 +71,7 @@ internal static class OwnedChildren
         if (!named.Add(key))
         {
             throw new InvalidOperationException(
-                $"two objects of the kind {kind} are named \"{key.Name}\": give each metadata.name");
+                $"two objects of kind {kind} are named \"{key.Name}\": give each a distinct metadata.name");
         }
 
         if (known.Find(key) is not { } existing) return new PlanStep.Create(child.Resource, wanted);
@@ -77,11 +79,11 @@ internal static class OwnedChildren
         if (current.Items("metadata", "ownerReferences").All(one => one.Text("uid") != owner.Reference.Uid))
         {
             throw new InvalidOperationException(
-                $"{kind} \"{key.Name}\" exists and does not belong to {owner.Owner.Resource.Kind.Kind}"
+                $"{kind} \"{key.Name}\" exists and is not owned by {owner.Owner.Resource.Kind.Kind}"
                     + $" \"{owner.Owner.Name}\": delete it, or give the child another name");
         }
 
-        // Its end wakes the owner, which then creates it anew.
+        // The completed deletion enqueues the owner, which then recreates the child.
         if (current.At("metadata", "deletionTimestamp") is not null) return null;
         var last = EmbeddedJson.Read(current.Text("metadata", "annotations", FieldsAnnotation)) as JsonObject;
         var merged = ThreeWayMerge.Merge(last, wanted, current, child.Resource);
@@ -110,7 +112,7 @@ internal static class OwnedChildren
         }
     }
 
-    // Only what this method made: a plan may also create objects one by one, such as the runs of a schedule.
+    // Prune only children created through Own. A plan may also create objects directly, such as a CronJob's jobs.
     private static void DeleteOthers(
         PlanStep.Own owner, IKnownObjects known, HashSet<ResourceKey> named, Plan plan)
     {
@@ -124,7 +126,7 @@ internal static class OwnedChildren
         }
     }
 
-    // The child's document with its name, its owner and the record of its fields.
+    // Returns the child's document with its name, owner reference and owned-fields annotation filled in.
     private static JsonObject Complete(PlanStep.Own owner, Manifest child)
     {
         var document = (JsonObject)child.Document.DeepClone();
@@ -149,15 +151,15 @@ internal static class OwnedChildren
                 throw new InvalidOperationException(
                     home.Length == 0
                         ? $"{child.Resource.Kind.Kind} \"{metadata.Text("name")}\" needs metadata.namespace: its owner"
-                            + " has none"
-                        : $"{child.Resource.Kind.Kind} \"{metadata.Text("name")}\" is in the namespace \"{home}\", its"
-                            + $" owner in \"{owner.Owner.Namespace}\": an owner and its children share one");
+                            + " is cluster-scoped"
+                        : $"{child.Resource.Kind.Kind} \"{metadata.Text("name")}\" is in namespace \"{home}\", but its"
+                            + $" owner is in \"{owner.Owner.Namespace}\": they must be in the same namespace");
             }
         }
         else if (owner.Owner.Namespace is not null)
         {
             throw new InvalidOperationException(
-                $"{child.Resource.Kind.Kind} \"{metadata.Text("name")}\" belongs to no namespace, so an object in"
+                $"{child.Resource.Kind.Kind} \"{metadata.Text("name")}\" is cluster-scoped, so an object in"
                     + $" \"{owner.Owner.Namespace}\" cannot own it");
         }
 
@@ -169,7 +171,7 @@ internal static class OwnedChildren
         return ordered;
     }
 
-    // Lists keep their values: elements are told apart by them.
+    // Lists keep their values, which identify the elements.
     private static JsonNode? Outline(JsonNode? node) => node switch
     {
         JsonObject fields => new JsonObject(

@@ -7,8 +7,10 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Control;
 
-/// <summary>What a reconciler wants done, in order. Carried out by the runtime; a step that is refused ends the plan
-/// and the object is reconciled again.</summary>
+/// <summary>
+/// The ordered actions that a reconciler returns for the runtime to execute. If the server rejects a step, the
+/// remaining steps are skipped and the object is reconciled again.
+/// </summary>
 public sealed class Plan
 {
     private readonly List<PlanStep> _steps = [];
@@ -16,35 +18,45 @@ public sealed class Plan
 
     public IReadOnlyList<PlanStep> Steps => _steps;
 
-    /// <summary>The objects that <see cref="Consider"/> could not decide about. The runtime tells of them in the
-    /// log.</summary>
+    /// <summary>The objects for which <see cref="Consider"/> caught an exception. The runtime logs them.</summary>
     public IReadOnlyList<PlanFailure> Failures => _failures;
 
-    /// <summary>When to look again even if nothing changes; null: only on change.</summary>
+    /// <summary>
+    /// The delay after which to reconcile again even if nothing changes, or null to wait for a change.
+    /// </summary>
     public TimeSpan? ReconcileAfter { get; private set; }
 
-    /// <summary>Creates an object; "already exists" counts as done, since names are deterministic.</summary>
-    /// <param name="announcement">Recorded when this call made the object, not when it was there already; see
-    /// <see cref="Announcement"/>.</param>
+    /// <summary>Creates an object. <c>AlreadyExists</c> counts as success, because names are deterministic.</summary>
+    /// <param name="announcement">
+    /// An event to record only if this step actually creates the object. See <see cref="Announcement"/>.
+    /// </param>
     public Plan Create(ResourceDescriptor resource, JsonObject document, PlanStep.Event? announcement = null) =>
         Add(new PlanStep.Create(resource, document, announcement));
 
-    /// <summary>Creates an object only while its controller is as the reconciler saw it: for controllers whose status
-    /// remembers what has been done, such as how many pods of a Job succeeded. A reconciler with an older copy, beside
-    /// another leader, would do it again.</summary>
-    /// <param name="owner">The controller that the document's ownerReferences name.</param>
+    /// <summary>
+    /// Creates an object only if its controller is unchanged since the reconciler read it. Use this if the controller's
+    /// status records completed work, such as a Job's count of succeeded pods. Otherwise a reconciler with a stale
+    /// cache, running next to a new leader, could repeat that work.
+    /// </summary>
+    /// <param name="owner">The controller named in the document's <c>ownerReferences</c>.</param>
     public Plan CreateFor<T>(
         T owner, ResourceDescriptor resource, JsonObject document, PlanStep.Event? announcement = null)
         where T : class, IResource<T> =>
         Add(new PlanStep.Create(resource, document, announcement, owner.Metadata.ResourceVersion));
 
-    /// <summary>Says which objects belong to an owner: those named are created, or corrected where they differ; those
-    /// that an earlier plan named and this one does not are deleted. All calls of a plan count together. The interest
-    /// names their kinds with <c>AndOwned</c>.</summary>
-    /// <param name="children">Typed views or manifests. One without a name gets that of the owner, one without a
-    /// namespace the owner's. Fields that others set in them are left alone.</param>
-    /// <remarks>While the owner is being deleted nothing is done: garbage collection deletes what it owns. A Pod or a
-    /// Job whose new form the server cannot take over is replaced.</remarks>
+    /// <summary>
+    /// Declares an owner's children. Missing children are created and drifted ones are patched. Children that an
+    /// earlier plan declared and this one omits are deleted. Multiple calls in one plan are combined. The interest must
+    /// declare each child kind with <c>AndOwned</c>.
+    /// </summary>
+    /// <param name="children">
+    /// Typed views or manifests. The name and namespace default to the owner's. Fields set by other writers are
+    /// preserved.
+    /// </param>
+    /// <remarks>
+    /// Does nothing while the owner is being deleted, because the garbage collector deletes its children. A Pod or Job
+    /// is deleted and recreated if the change affects immutable fields.
+    /// </remarks>
     public Plan Own<T>(T owner, params ReadOnlySpan<IResource> children) where T : class, IResource<T>
     {
         var manifests = ImmutableArray.CreateBuilder<Manifest>(children.Length);
@@ -53,17 +65,22 @@ public sealed class Plan
             KeyOf(owner), OwnerReference.To(owner), owner.Metadata.IsBeingDeleted, manifests.MoveToImmutable()));
     }
 
-    /// <summary>Asks the world outside: DNS, a cloud, a database. The question is asked once for each input; then the
-    /// object is reconciled again, and <see cref="World.Answer"/> has the result. May be called each time.</summary>
-    /// <param name="key">Names the question among those of the object.</param>
-    /// <param name="input">All that the answer depends on. A date in it makes the question a daily one.</param>
-    /// <param name="ask">Cancelled after a minute. When it throws, the object is tried again with growing pauses. After
-    /// a restart it may be asked again.</param>
+    /// <summary>
+    /// Calls an external system, such as DNS, a cloud API or a database. The runtime makes the call once per input and
+    /// then reconciles the object again, with the result available from <see cref="World.Answer"/>. It is safe to add
+    /// the same call on every reconcile.
+    /// </summary>
+    /// <param name="key">Identifies the call among this object's calls.</param>
+    /// <param name="input">Everything that the result depends on. Include the date to repeat the call daily.</param>
+    /// <param name="ask">
+    /// The call, which is canceled after one minute. If it throws, the object is retried with backoff. It may run again
+    /// after a restart.
+    /// </param>
     public Plan Call(string key, string input, Func<CancellationToken, Task<string>> ask) =>
         Add(new PlanStep.Call(key, input, ask));
 
-    /// <summary>The plan with each <see cref="Own"/> replaced by the writes that make it true.</summary>
-    /// <param name="known">The objects that exist.</param>
+    /// <summary>Returns the plan with each <see cref="Own"/> step expanded into creates, patches and deletes.</summary>
+    /// <param name="known">The existing objects.</param>
     public Plan Settle(IKnownObjects known)
     {
         var owns = _steps.OfType<PlanStep.Own>().ToList();
@@ -79,35 +96,51 @@ public sealed class Plan
         return settled;
     }
 
-    /// <summary>Deletes an object only as it was seen: for decisions that rest on what the object itself says, such as
-    /// whose it is.</summary>
+    /// <summary>
+    /// Deletes an object only if its <c>resourceVersion</c> is unchanged. Use this if the decision depends on the
+    /// object's content, such as its owner references.
+    /// </summary>
     public Plan DeleteUnchanged(ResourceObject resource, DeletePropagation? propagation = null) =>
         Add(new PlanStep.Delete(resource.Key, resource.Uid, propagation, null, resource.ResourceVersion));
 
-    /// <summary>Deletes an object if it still has this uid, whatever its kind; "not found" counts as done.</summary>
-    public Plan Delete(ResourceObject resource, DeletePropagation? propagation = null, long? gracePeriodSeconds = null) =>
+    /// <summary>
+    /// Deletes an object of any kind, with its UID as a precondition. <c>NotFound</c> counts as success.
+    /// </summary>
+    public Plan Delete(
+        ResourceObject resource, DeletePropagation? propagation = null, long? gracePeriodSeconds = null) =>
         Add(new PlanStep.Delete(resource.Key, resource.Uid, propagation, gracePeriodSeconds));
 
-    /// <summary>Deletes an object if it still has this uid; "not found" counts as done.</summary>
-    public Plan Delete<T>(T resource, DeletePropagation? propagation = null, long? gracePeriodSeconds = null) where T : class, IResource<T> =>
+    /// <summary>Deletes an object, with its UID as a precondition. <c>NotFound</c> counts as success.</summary>
+    public Plan Delete<T>(T resource, DeletePropagation? propagation = null, long? gracePeriodSeconds = null)
+        where T : class, IResource<T> =>
         Add(new PlanStep.Delete(KeyOf(resource), resource.Metadata.Uid, propagation, gracePeriodSeconds));
 
-    /// <summary>Merge-patches an object, or a subresource of it.</summary>
-    /// <param name="patch">RFC 7386; the runtime adds the resourceVersion the reconciler saw, unless
-    /// <paramref name="unconditional"/>.</param>
-    public Plan Patch<T>(T resource, JsonObject patch, string? subresource = null, bool unconditional = false) where T : class, IResource<T> =>
-        Add(new PlanStep.Patch(KeyOf(resource), subresource, PatchKind.Merge, patch, unconditional ? null : resource.Metadata.ResourceVersion));
+    /// <summary>Applies a JSON merge patch to an object or one of its subresources.</summary>
+    /// <param name="patch">
+    /// An RFC 7386 patch. The runtime adds the observed <c>resourceVersion</c> as a precondition unless
+    /// <paramref name="unconditional"/> is true.
+    /// </param>
+    public Plan Patch<T>(T resource, JsonObject patch, string? subresource = null, bool unconditional = false)
+        where T : class, IResource<T> =>
+        Add(new PlanStep.Patch(KeyOf(resource), subresource, PatchKind.Merge, patch,
+            unconditional ? null : resource.Metadata.ResourceVersion));
 
-    /// <summary>Merge-patches an object of any kind, or a subresource of it.</summary>
-    public Plan Patch(ResourceObject resource, JsonObject patch, string? subresource = null, bool unconditional = false) =>
-        Add(new PlanStep.Patch(resource.Key, subresource, PatchKind.Merge, patch, unconditional ? null : resource.ResourceVersion.ToString(System.Globalization.CultureInfo.InvariantCulture)));
+    /// <summary>Applies a JSON merge patch to an object of any kind or one of its subresources.</summary>
+    public Plan Patch(
+        ResourceObject resource, JsonObject patch, string? subresource = null, bool unconditional = false) =>
+        Add(new PlanStep.Patch(resource.Key, subresource, PatchKind.Merge, patch, unconditional
+            ? null
+            : resource.ResourceVersion.ToString(System.Globalization.CultureInfo.InvariantCulture)));
 
-    /// <summary>Sets status to what <c>desired</c> says, keeping fields the view does not know; nothing is written when
-    /// nothing changed.</summary>
-    /// <param name="current">The reconciled object.</param>
+    /// <summary>
+    /// Patches the status to match <c>desired</c>, preserving fields that the typed view does not model. Writes nothing
+    /// if nothing changed.
+    /// </summary>
+    /// <param name="current">The object being reconciled.</param>
     /// <param name="desired">The same object with its new status.</param>
-    /// <param name="annotations">Annotations that tell of the status, set by the same write; a null value removes one.
-    /// Null: none.</param>
+    /// <param name="annotations">
+    /// Optional status-related annotations to set in the same write. A null value removes the annotation.
+    /// </param>
     public Plan SetStatus<T>(T current, T desired, IReadOnlyDictionary<string, string?>? annotations = null)
         where T : class, IResource<T>
     {
@@ -125,18 +158,23 @@ public sealed class Plan
         return body.Count == 0 ? this : Patch(current, body, "status");
     }
 
-    /// <summary>Records a Kubernetes Event about an object; repeats are counted, not multiplied.</summary>
+    /// <summary>Records a Kubernetes Event for an object. Repeating an event increments its count.</summary>
     /// <param name="type"><c>Normal</c> or <c>Warning</c>.</param>
     public Plan Event<T>(T about, string type, string reason, string message) where T : class, IResource<T> =>
         Add(Announcement(about, type, reason, message));
 
-    /// <summary>An event to be recorded only when the create it travels with took place.</summary>
-    public static PlanStep.Event Announcement<T>(T about, string type, string reason, string message) where T : class, IResource<T> =>
+    /// <summary>
+    /// Builds an event to pass to <c>Create</c>, which records it only if the object is actually created.
+    /// </summary>
+    public static PlanStep.Event Announcement<T>(T about, string type, string reason, string message)
+        where T : class, IResource<T> =>
         new(KeyOf(about), about.Metadata.Uid, about.Metadata.ResourceVersion, type, reason, message);
 
-    /// <summary>Decides about one object of many. When that throws, the steps it had added are taken back, the object
-    /// is kept in <see cref="Failures"/>, and the caller goes on with the next.</summary>
-    /// <param name="decide">Adds steps to this plan.</param>
+    /// <summary>
+    /// Isolates errors when a plan covers many objects. If the callback throws, its steps are rolled back and the
+    /// object is added to <see cref="Failures"/>, so that the caller can continue with the next object.
+    /// </summary>
+    /// <param name="decide">Adds the steps for this object to the plan.</param>
     public Plan Consider<T>(T resource, Action decide) where T : class, IResource<T>
     {
         var before = _steps.Count;
@@ -153,7 +191,9 @@ public sealed class Plan
         return this;
     }
 
-    /// <summary>Looks again after <paramref name="after"/>, the shortest of all calls.</summary>
+    /// <summary>
+    /// Requeues the object after <paramref name="after"/>. If called more than once, the shortest delay wins.
+    /// </summary>
     public Plan ReconcileAgain(TimeSpan after)
     {
         if (after < TimeSpan.Zero) after = TimeSpan.Zero;
@@ -173,45 +213,60 @@ public sealed class Plan
         new(T.Resource, T.Resource.IsNamespaced ? resource.Metadata.Namespace : null, resource.Metadata.Name);
 }
 
-/// <summary>An object that a plan could not decide about, and what was thrown.</summary>
+/// <summary>An object for which planning failed, and the exception.</summary>
 public sealed record PlanFailure(ResourceKey Subject, Exception Error)
 {
-    /// <summary>The object's UID, for the event that reports the failure. Null: no event is recorded on it.</summary>
+    /// <summary>The object's UID, for the event that reports the failure. If null, no event is recorded.</summary>
     public string? Uid { get; init; }
 }
 
-/// <summary>One write a plan asks for.</summary>
+/// <summary>One action in a plan.</summary>
 public abstract record PlanStep
 {
-    /// <param name="Announcement">Recorded when the object is new, or null.</param>
-    /// <param name="OwnerVersion">The resourceVersion that the object's controller must still have, or null.</param>
+    /// <summary>Creates an object.</summary>
+    /// <param name="Announcement">An optional event to record if the object is actually created.</param>
+    /// <param name="OwnerVersion">
+    /// The <c>resourceVersion</c> that the object's controller must still have, or null.
+    /// </param>
     public sealed record Create(
         ResourceDescriptor Resource, JsonObject Document, Event? Announcement = null, string? OwnerVersion = null)
         : PlanStep;
 
-    /// <param name="ResourceVersion">Precondition besides the uid, or null.</param>
-    public sealed record Delete(ResourceKey Key, string Uid, DeletePropagation? Propagation, long? GracePeriodSeconds, long? ResourceVersion = null) : PlanStep;
+    /// <summary>Deletes an object.</summary>
+    /// <param name="ResourceVersion">An optional precondition in addition to the UID.</param>
+    public sealed record Delete(
+        ResourceKey Key, string Uid, DeletePropagation? Propagation, long? GracePeriodSeconds,
+        long? ResourceVersion = null) : PlanStep;
 
-    /// <param name="ResourceVersion">Precondition, or null.</param>
+    /// <summary>Patches an object.</summary>
+    /// <param name="ResourceVersion">An optional precondition.</param>
     public sealed record Patch(
         ResourceKey Key, string? Subresource, PatchKind Kind, JsonObject Body, string? ResourceVersion) : PlanStep
     {
-        /// <summary>The uid of the object to delete when the fields cannot be changed, so that the next reconcile
-        /// creates it anew. Null: the refusal stands.</summary>
+        /// <summary>
+        /// The UID of the object to delete if the patch is rejected for changing immutable fields, so that the next
+        /// reconcile recreates it. If null, the rejection is an error.
+        /// </summary>
         public string? ReplacedUid { get; init; }
     }
 
-    /// <param name="Key">Names the question among those of the object.</param>
-    /// <param name="Input">All that the answer depends on.</param>
+    /// <summary>Calls an external system.</summary>
+    /// <param name="Key">Identifies the call among the object's calls.</param>
+    /// <param name="Input">Everything that the result depends on.</param>
     public sealed record Call(string Key, string Input, Func<CancellationToken, Task<string>> Ask) : PlanStep;
 
-    /// <param name="Owner">The controller of the children.</param>
-    /// <param name="Reference">As it stands in each child.</param>
-    /// <param name="IsLeaving">The owner is being deleted.</param>
+    /// <summary>Declares an owner's children.</summary>
+    /// <param name="Owner">The children's controller.</param>
+    /// <param name="Reference">The owner reference to set on each child.</param>
+    /// <param name="IsLeaving">Whether the owner is being deleted.</param>
     public sealed record Own(
         ResourceKey Owner, OwnerReference Reference, bool IsLeaving, ImmutableArray<Manifest> Children) : PlanStep;
 
-    /// <param name="FieldPath">The part of the object, such as <c>spec.containers{main}</c>; null: all of it.</param>
+    /// <summary>Records an Event.</summary>
+    /// <param name="FieldPath">
+    /// The part of the object that the event refers to, such as <c>spec.containers{main}</c>, or null for the whole
+    /// object.
+    /// </param>
     public sealed record Event(
         ResourceKey About,
         string Uid,

@@ -5,7 +5,7 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Definitions;
 
-/// <summary>A CustomResourceDefinition as the server uses it: one kind in one or several versions.</summary>
+/// <summary>A parsed CustomResourceDefinition: one kind with one or more versions.</summary>
 public sealed class CustomDefinition
 {
     private static readonly ImmutableArray<string> Verbs =
@@ -27,47 +27,51 @@ public sealed class CustomDefinition
         Served = [.. made.Where((_, index) => versions[index].Flag("served") == true)];
     }
 
-    /// <summary>Such as <c>websites.example.dev</c>.</summary>
+    /// <summary>The definition's name, such as <c>websites.example.dev</c>.</summary>
     public string Name { get; }
 
-    /// <summary>Another text whenever the definition says something else.</summary>
+    /// <summary>An opaque string that changes whenever the definition's spec changes.</summary>
     public string Fingerprint { get; }
 
-    /// <summary>The revision that the definition was read at.</summary>
+    /// <summary>The revision at which the definition was read.</summary>
     public long Revision { get; }
 
     /// <summary>Whether the spec may have changed since the definition was created.</summary>
     internal bool HasChanged { get; }
 
-    /// <summary>The definition is being deleted: its objects go first, and no new ones are made.</summary>
+    /// <summary>
+    /// Whether the definition is being deleted. Its objects are deleted first, and new ones are rejected.
+    /// </summary>
     public bool IsTerminating { get; }
 
-    /// <summary>The versions that clients can use; may be empty.</summary>
+    /// <summary>The served versions. May be empty.</summary>
     public ImmutableArray<ResourceDescriptor> Served { get; }
 
-    /// <summary>The version that objects are stored in, served or not.</summary>
+    /// <summary>The storage version, which is not necessarily served.</summary>
     public ResourceDescriptor Stored { get; }
 
-    /// <summary>Reads a stored definition.</summary>
+    /// <summary>Parses a stored definition.</summary>
     /// <param name="revision">The revision of the definition's last change.</param>
-    /// <returns>Null: its names are not accepted, so it is not served.</returns>
+    /// <returns>Null if its names are not accepted, in which case it is not served.</returns>
     public static CustomDefinition? Read(JsonObject document, long revision) =>
         Read(new DefinitionOutline(StoredForm.Encode(document)), revision);
 
     /// <summary>Reads a stored definition without parsing or copying its schemas.</summary>
     /// <param name="revision">The revision of the definition's last change.</param>
-    /// <returns>Null: its names are not accepted, so it is not served.</returns>
+    /// <returns>Null if its names are not accepted, in which case it is not served.</returns>
     public static CustomDefinition? Read(DefinitionOutline outline, long revision) =>
         IsEstablished(outline.Document) && outline.Document.Count("spec", "versions") > 0
             ? new(outline, revision)
             : null;
 
-    /// <summary>Reads a definition as clients get it.</summary>
-    /// <returns>Null: its names are not accepted, so it is not served.</returns>
+    /// <summary>Parses a definition returned by the API.</summary>
+    /// <returns>Null if its names are not accepted, in which case it is not served.</returns>
     public static CustomDefinition? Read(ResourceObject definition) =>
         Read(new DefinitionOutline(definition.Content), definition.ResourceVersion);
 
-    /// <summary>Whether two states of a definition make the same kind: then watches of its objects can go on.</summary>
+    /// <summary>
+    /// Returns whether two states of a definition describe the same kind, so that open watches can continue.
+    /// </summary>
     public static bool IsSame(JsonObject one, JsonObject other) =>
         IsEstablished(one) == IsEstablished(other)
         && JsonNode.DeepEquals(one["spec"], other["spec"])

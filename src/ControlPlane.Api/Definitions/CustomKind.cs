@@ -8,8 +8,7 @@ using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Definitions;
 
-/// <summary>One version of a kind that a CustomResourceDefinition describes: all that the server needs to serve it.
-/// Immutable.</summary>
+/// <summary>Everything that the server needs to serve one version of a custom kind. Immutable.</summary>
 public sealed class CustomKind : ICustomKind
 {
     private static readonly SchemaNode Metadata =
@@ -29,28 +28,32 @@ public sealed class CustomKind : ICustomKind
         Rules = new CustomRules(schema, version, columns);
     }
 
-    /// <summary>The custom kind of a descriptor; null for a kind of the program.</summary>
+    /// <summary>Returns the descriptor's custom kind, or null for a built-in kind.</summary>
     public static CustomKind? Of(ResourceDescriptor resource) => resource.Custom as CustomKind;
 
     public ResourceDescriptor StoredAs => _definition.Stored;
 
-    /// <summary>Another text whenever the definition says something else.</summary>
+    /// <summary>An opaque string that changes whenever the definition's spec changes.</summary>
     public string Fingerprint => _definition.Fingerprint;
 
-    /// <summary>The columns of <c>kubectl get</c>; the first is the name.</summary>
+    /// <summary>The columns of <c>kubectl get</c>, starting with the name.</summary>
     public ImmutableArray<TableColumn> Columns { get; }
 
-    /// <summary>The fields behind <c>/scale</c>. Null: the kind has no such subresource.</summary>
+    /// <summary>The fields that back <c>/scale</c>, or null if the kind has no scale subresource.</summary>
     public ScalePaths? Scale { get; }
 
     internal VersionSchema Schema { get; }
 
     internal KindRules Rules { get; }
 
-    /// <summary>Prunes unknown fields and reports them, and checks the types of the metadata, as
-    /// <see cref="DocumentReader"/> does for the kinds of the program.</summary>
-    /// <param name="patch">The patch that made the document. Null: it was sent whole.</param>
-    /// <exception cref="ApiException">400 for another kind, and for unknown fields when they are refused.</exception>
+    /// <summary>
+    /// Prunes and reports unknown fields and type-checks the metadata, as <see cref="DocumentReader"/> does for
+    /// built-in kinds.
+    /// </summary>
+    /// <param name="patch">The patch that produced the document, or null if the client sent the whole document.</param>
+    /// <exception cref="ApiException">
+    /// 400 for the wrong kind, or for unknown fields under strict validation.
+    /// </exception>
     public void Clean(JsonObject document, JsonNode? patch, FieldValidation validation,
         ICollection<string> duplicates, ICollection<string> warnings)
     {
@@ -62,7 +65,7 @@ public sealed class CustomKind : ICustomKind
         pruning.PruneResource(document, Schema.Structure);
         foreach (var (embedded, path) in pruning.Embedded)
         {
-            // Under its full path, which the cleaner puts into its messages.
+            // Key the metadata by its full path, which the cleaner uses in its messages.
             var holder = new JsonObject { [$"{path}.metadata"] = embedded["metadata"]!.DeepClone() };
             cleaner.CleanMember(holder, $"{path}.metadata", Metadata);
             embedded["metadata"] = holder.GetAt(0).Value!.DeepClone();
@@ -73,15 +76,14 @@ public sealed class CustomKind : ICustomKind
             [.. cleaner.Unknown, .. pruning.Unknown], _kind, validation, duplicates, warnings, cleaner, sent);
     }
 
-    /// <summary>Whether an object may lack fields that have a default now: it was stored before the definition
-    /// changed.</summary>
+    /// <summary>Returns whether an object at this revision predates a schema change and so may lack defaults.</summary>
     public bool MayLackDefaults(long revision) => MayPredateSchema(revision) && Schema.Structure.HasDefaults;
 
-    /// <summary>Whether an object of this revision may have been stored under another schema.</summary>
+    /// <summary>Returns whether an object at this revision may have been stored under an earlier schema.</summary>
     public bool MayPredateSchema(long revision) => _definition.HasChanged && revision < _definition.Revision;
 
-    /// <summary>Removes the fields that the schema does not know, as Kubernetes does when it reads an object.</summary>
-    /// <returns>Whether there were any.</returns>
+    /// <summary>Removes fields that are not in the schema, as Kubernetes does when it reads an object.</summary>
+    /// <returns>Whether any field was removed.</returns>
     public bool Prune(JsonObject document)
     {
         var pruning = new StructuralPruning();
@@ -89,11 +91,13 @@ public sealed class CustomKind : ICustomKind
         return pruning.HasPruned;
     }
 
-    /// <summary>Fills in the fields that a document lacks, up to the size limit of an object.</summary>
+    /// <summary>Applies the schema's defaults, stopping at the object size limit.</summary>
     public void FillIn(JsonObject document) => _ = StructuralDefaults.TryFill(document, Schema.Structure);
 
-    /// <summary>A document of any version of the kind as one of this version: by the strategy "None", only apiVersion
-    /// changes, and fields that this version does not know are left out.</summary>
+    /// <summary>
+    /// Converts a document from any version of the kind to this one with the <c>None</c> strategy: sets
+    /// <c>apiVersion</c> and prunes the fields that this version lacks.
+    /// </summary>
     public JsonObject Convert(JsonObject document)
     {
         var converted = (JsonObject)document.DeepClone();

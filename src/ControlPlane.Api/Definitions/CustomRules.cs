@@ -7,7 +7,7 @@ using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Definitions;
 
-/// <summary>The rules of a custom kind: its schema, and what its definition asks for.</summary>
+/// <summary>The rules of a custom kind, derived from its schema and definition.</summary>
 internal sealed class CustomRules : KindRules
 {
     private static readonly string[] Blocking =
@@ -20,7 +20,7 @@ internal sealed class CustomRules : KindRules
     private readonly ImmutableArray<PrinterColumn> _columns;
     private readonly string? _deprecation;
 
-    /// <param name="version">The version's part of the definition.</param>
+    /// <param name="version">The version's entry in the definition.</param>
     public CustomRules(VersionSchema schema, JsonObject version, ImmutableArray<PrinterColumn> columns)
         : base(hasStatus: version.Object("subresources", "status") is not null, hasGeneration: true)
     {
@@ -54,7 +54,7 @@ internal sealed class CustomRules : KindRules
         JsonObject updated, JsonObject existing, string? subresource, in WriteContext context)
     {
         base.PrepareForUpdate(updated, existing, subresource, context);
-        // Without a path of its own, the status is a field like the others.
+        // Without a status subresource, a status change increments the generation like any other.
         if (HasStatus || JsonNode.DeepEquals(updated["status"], existing["status"])) return;
         updated.Metadata()["generation"] = (existing.Number("metadata", "generation") ?? 0) + 1;
     }
@@ -63,7 +63,7 @@ internal sealed class CustomRules : KindRules
     {
         new StructuralValidation(errors).Check(document, _schema.Structure, existing);
         if (_schema.Rules is not { } rules) return;
-        // Rules rely on types and limits. As in Kubernetes, they wait until these are right.
+        // CEL rules rely on types and limits, so skip them until those are valid, as Kubernetes does.
         if (errors.All.Any(error => Blocking.Contains(error.Reason)))
         {
             errors.Invalid("<nil>", "\"null\"", "some validation rules were not checked because the object was invalid;"

@@ -10,12 +10,12 @@ namespace ControlPlane.Api.Definitions;
 /// <summary>A stored CustomResourceDefinition parsed without its schemas, which can be a megabyte each.</summary>
 public sealed class DefinitionOutline
 {
-    // spec, versions, the element, schema, openAPIV3Schema.
+    // The path is spec, versions, [i], schema, openAPIV3Schema.
     private const int SchemaDepth = 5;
 
     private readonly List<ReadOnlyMemory<byte>> _schemas = [];
 
-    /// <param name="json">Must not change: the schemas stay slices of it.</param>
+    /// <param name="json">Must not be modified afterwards, because the schemas are slices of it.</param>
     public DefinitionOutline(ReadOnlyMemory<byte> json)
     {
         var (rest, copied) = (new ArrayBufferWriter<byte>(), 0);
@@ -36,7 +36,7 @@ public sealed class DefinitionOutline
         Document = (JsonObject)JsonNode.Parse(rest.WrittenSpan)!;
     }
 
-    /// <summary>The definition, with a number in place of each <c>openAPIV3Schema</c>.</summary>
+    /// <summary>The definition, with each <c>openAPIV3Schema</c> replaced by an index.</summary>
     public JsonObject Document { get; }
 
     /// <param name="version">An element of <c>spec.versions</c> in <see cref="Document"/>.</param>

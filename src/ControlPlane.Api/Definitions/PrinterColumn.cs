@@ -7,13 +7,13 @@ using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Definitions;
 
-/// <summary>A column of <c>kubectl get</c> that a definition asks for.</summary>
+/// <summary>One entry of a definition's <c>additionalPrinterColumns</c>.</summary>
 internal sealed record PrinterColumn(TableColumn Head, JsonPath Path)
 {
     private static readonly PrinterColumn Age =
         new(new("Age", "date", "", 0), JsonPath.TryParse(".metadata.creationTimestamp")!);
 
-    /// <summary>The columns of a version after the name. A version that names none has the age.</summary>
+    /// <summary>Returns the columns that follow the name. A version that defines none gets the Age column.</summary>
     public static ImmutableArray<PrinterColumn> AllOf(JsonObject version)
     {
         var columns = ImmutableArray.CreateBuilder<PrinterColumn>();
@@ -28,7 +28,9 @@ internal sealed record PrinterColumn(TableColumn Head, JsonPath Path)
         return columns.Count == 0 ? [Age] : columns.ToImmutable();
     }
 
-    /// <summary>The cell of one object; nothing when it has no such value, or one of another type.</summary>
+    /// <summary>
+    /// Returns the cell for an object. The cell is empty if the value is missing or has the wrong type.
+    /// </summary>
     public TableCell CellOf(JsonObject document, DateTimeOffset now)
     {
         var found = Path.Find(document);

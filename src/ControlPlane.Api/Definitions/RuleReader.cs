@@ -7,9 +7,9 @@ using ControlPlane.Api.Expressions;
 
 namespace ControlPlane.Api.Definitions;
 
-/// <summary>Reads the validation rules of a structural schema, and finds the types of its values on the way.</summary>
-/// <param name="errors">Gets what is wrong with the rules.</param>
-/// <param name="isStrict">Rejects what Kubernetes rejects and version 0.1 accepted. For new definitions.</param>
+/// <summary>Compiles the CEL validation rules of a structural schema, deriving CEL types as it descends.</summary>
+/// <param name="errors">Receives errors in the rules.</param>
+/// <param name="isStrict">Rejects what Kubernetes rejects but version 0.1 accepted. Set for new definitions.</param>
 internal sealed class RuleReader(FieldErrors errors, bool isStrict = false)
 {
     private const string Keyword = "x-kubernetes-validations";
@@ -19,9 +19,9 @@ internal sealed class RuleReader(FieldErrors errors, bool isStrict = false)
         new("name", CelType.String), new("generateName", CelType.String),
     ]);
 
-    /// <summary>Reads the rules of whole objects.</summary>
-    /// <param name="path">The place of the schema in the definition.</param>
-    /// <returns>Null: there are none. Then nothing else is looked at.</returns>
+    /// <summary>Compiles the rules of a root schema.</summary>
+    /// <param name="path">The schema's path in the definition.</param>
+    /// <returns>Null if the schema has no rules, in which case nothing is checked.</returns>
     public RuleTree? Read(JsonObject schema, string path = "") =>
         HasRules(schema) ? Read(schema, path, isResource: true, fixedPart: null).Rules : null;
 
@@ -32,8 +32,8 @@ internal sealed class RuleReader(FieldErrors errors, bool isStrict = false)
         _ => false,
     };
 
-    // A null type: expressions cannot see the part.
-    // fixedPart: the list around the part whose elements cannot be told apart, so that none has a state before.
+    // A null type means that the node is not visible to CEL. uncorrelatableList is the path of an enclosing list whose
+    // items have no keys, and therefore no oldSelf.
     private (CelType? Type, RuleTree? Rules) Read(JsonObject schema, string path, bool isResource, string? fixedPart)
     {
         var fields = new Dictionary<string, CelType>();
@@ -65,10 +65,10 @@ internal sealed class RuleReader(FieldErrors errors, bool isStrict = false)
         var rules = own is null ? [] : ReadRules(schema, own, path, fixedPart);
         if (own is null && schema.ContainsKey(Keyword))
         {
-            errors.Invalid($"{path}.{Keyword}", "\"\"", "a rule needs a type to look at: set the type of the schema");
+            errors.Invalid($"{path}.{Keyword}", "\"\"", "a rule requires a typed schema: set the schema's type");
         }
 
-        // A part without type can still hold parts with rules; their values are found by their names.
+        // An untyped node can still have children with rules, which are looked up by name.
         return rules.IsEmpty && trees.Count == 0 && others.Rules is null && items.Rules is null
             ? (own, null)
             : (own, new(own ?? CelType.Dyn, schema.Text("type"), rules, trees.ToFrozenDictionary(),
@@ -112,8 +112,8 @@ internal sealed class RuleReader(FieldErrors errors, bool isStrict = false)
             rules.Add(rule);
             if (!rule.UsesOld || fixedPart is null) continue;
             errors.Invalid($"{place}.rule", Fields.Show(entry.Text("rule")),
-                $"oldSelf cannot be used on the uncorrelatable portion of the schema within {fixedPart}: give that list"
-                + " the x-kubernetes-list-type map, or write the rule for the whole list");
+                $"oldSelf cannot be used on the uncorrelatable portion of the schema within {fixedPart}: set that"
+                + " list's x-kubernetes-list-type to map, or put the rule on the list itself");
         }
 
         return rules.ToImmutable();
@@ -125,7 +125,7 @@ internal sealed class RuleReader(FieldErrors errors, bool isStrict = false)
         {
             if (HasRules(schema[name]))
             {
-                errors.Forbidden($"{path}.{name}", $"must not have {Keyword}: write the rules beside {name}");
+                errors.Forbidden($"{path}.{name}", $"must not have {Keyword}: move the rules next to {name}");
             }
         }
     }

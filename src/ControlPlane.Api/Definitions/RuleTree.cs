@@ -4,14 +4,15 @@ using ControlPlane.Api.Expressions;
 
 namespace ControlPlane.Api.Definitions;
 
-/// <summary>The validation rules of a part of a schema, with those of the parts in it. Parts without rules are left
-/// out. Immutable.</summary>
-/// <param name="Type">The type of the part's values.</param>
-/// <param name="TypeName">The type as the schema calls it, such as <c>object</c>.</param>
-/// <param name="Rules">Those of the part itself.</param>
-/// <param name="Fields">By their names.</param>
-/// <param name="Others">Of the values under free keys.</param>
-/// <param name="Items">Of a list's elements.</param>
+/// <summary>
+/// The validation rules of a schema node and its descendants. Nodes without rules are omitted. Immutable.
+/// </summary>
+/// <param name="Type">The CEL type of the node's values.</param>
+/// <param name="TypeName">The OpenAPI type, such as <c>object</c>.</param>
+/// <param name="Rules">The rules on the node itself.</param>
+/// <param name="Fields">The subtrees for <c>properties</c>, by name.</param>
+/// <param name="Others">The subtree for <c>additionalProperties</c>.</param>
+/// <param name="Items">The subtree for <c>items</c>.</param>
 internal sealed record RuleTree(
     CelType Type,
     string TypeName,

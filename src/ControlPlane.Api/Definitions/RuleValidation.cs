@@ -5,17 +5,17 @@ using ControlPlane.Api.Expressions;
 
 namespace ControlPlane.Api.Definitions;
 
-/// <summary>Checks an object against the validation rules of its kind. One use an object.</summary>
+/// <summary>Evaluates a kind's CEL validation rules against an object. Use one instance per object.</summary>
 internal sealed class RuleValidation(FieldErrors errors)
 {
     private const int FailureStepCount = 200;
 
-    // Kubernetes's limit for all rules of one object: about a second.
+    // Kubernetes' cost limit for all rules of one object, which is about one second.
     private readonly Budget _budget = new(10_000_000);
     private readonly FieldPath _path = new();
     private (string Place, string Type) _exhaustedAt = ("<nil>", "object");
 
-    /// <param name="old">The object before. Null: it is new.</param>
+    /// <param name="old">The stored object, or null on create.</param>
     public void Check(RuleTree rules, JsonObject document, JsonObject? old)
     {
         Walk(rules, document, new(document, old, null));
@@ -24,7 +24,7 @@ internal sealed class RuleValidation(FieldErrors errors)
             "validation failed due to running out of cost budget, no further validation rules will be run");
     }
 
-    // An object that has become too costly can still lose its finalizers.
+    // Allow finalizers to be removed from an object that exceeds the cost budget.
     private static bool ChangesOnlyMetadata(JsonObject document, JsonObject? old) =>
         old is not null && old.Count == document.Count
         && document.All(member => member.Key == "metadata" || JsonNode.DeepEquals(member.Value, old[member.Key]));
@@ -66,14 +66,14 @@ internal sealed class RuleValidation(FieldErrors errors)
         var old = change.Old is null ? null : JsonValues.Read(change.Old, tree.Type);
         foreach (var rule in tree.Rules)
         {
-            // Also a rule that is skipped or constant costs something: there may be thousands, on every element.
+            // Charge for skipped and constant rules too, since there may be thousands on every list item.
             if (!_budget.Spend(1)) return;
             if ((rule.NeedsOld && old is null) || rule.Check(self, old, _budget) is not { } problem) continue;
             _budget.Spend(FailureStepCount + (problem.Length / 10));
-            // What broke a new rule before may stay as it is; a rule about changes always holds.
+            // Ratcheting: an unchanged value may keep violating a rule. Transition rules always apply.
             if (!rule.UsesOld && change.IsNone) continue;
             var place = (_path + rule.Place).TrimStart('.');
-            // Kubernetes's word for the whole object.
+            // Kubernetes' field path for the root object.
             if (place.Length == 0) place = "<nil>";
             rule.Report(errors, place, $"\"{tree.TypeName}\"", problem);
             if (!_budget.IsSpent) continue;
@@ -82,13 +82,13 @@ internal sealed class RuleValidation(FieldErrors errors)
         }
     }
 
-    /// <summary>A value beside the one before.</summary>
-    /// <param name="Old">Null: there was none, or it cannot be told which it was.</param>
+    /// <summary>A value paired with its old value.</summary>
+    /// <param name="Old">Null if there is no old value or it cannot be correlated.</param>
     private sealed record Change(JsonNode Value, JsonNode? Old, Change? Outer)
     {
         private bool? _isNone;
 
-        /// <summary>The value is as it was. Where it cannot be told, what is around it has to be as it was.</summary>
+        /// <summary>Whether the value is unchanged. An uncorrelated value is unchanged if its parent is.</summary>
         public bool IsNone => _isNone ??= Old is null ? Outer?.IsNone == true : JsonNode.DeepEquals(Value, Old);
     }
 }

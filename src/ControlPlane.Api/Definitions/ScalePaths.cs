@@ -5,13 +5,13 @@ using ControlPlane.Api.Documents;
 namespace ControlPlane.Api.Definitions;
 
 /// <summary>The fields of a custom kind that <c>kubectl scale</c> and autoscalers read and write.</summary>
-/// <param name="SpecReplicas">The wanted number.</param>
-/// <param name="StatusReplicas">The number that there is.</param>
-/// <param name="Selector">The labels of the pods, as text. Null: the kind does not tell them.</param>
+/// <param name="SpecReplicas">The path of the desired replica count.</param>
+/// <param name="StatusReplicas">The path of the observed replica count.</param>
+/// <param name="Selector">The path of the serialized label selector, or null if the kind has none.</param>
 public sealed record ScalePaths(
     ImmutableArray<string> SpecReplicas, ImmutableArray<string> StatusReplicas, ImmutableArray<string>? Selector)
 {
-    /// <summary>The paths that a version of a definition names; null when it has no scale.</summary>
+    /// <summary>Returns the paths of a definition's version, or null if it has no scale subresource.</summary>
     internal static ScalePaths? Of(JsonObject version)
     {
         if (version.Object("subresources", "scale") is not { } scale) return null;

@@ -3,14 +3,16 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Definitions;
 
-/// <summary>Fills in what a custom object leaves out and its schema has a default for.</summary>
+/// <summary>Applies a structural schema's defaults to a custom object.</summary>
 internal static class StructuralDefaults
 {
-    /// <summary>The limit of a stored object. A default inside a list is added once per element, so a small object
-    /// could otherwise grow to gigabytes before it is rejected.</summary>
+    /// <summary>
+    /// The size limit of a stored object. A default inside a list is added once per element, so a small object could
+    /// otherwise grow to gigabytes before it is rejected.
+    /// </summary>
     public const int AddedBytesMax = 1536 * 1024;
 
-    /// <summary>Idempotent. A null where the schema allows none counts as left out.</summary>
+    /// <summary>Applies the defaults. Idempotent. A null in a non-nullable field counts as absent.</summary>
     /// <returns>False if it stopped at <see cref="AddedBytesMax"/>, with only some defaults applied.</returns>
     public static bool TryFill(JsonNode? node, StructuralSchema schema) => Fill(node, schema, new(AddedBytesMax));
 

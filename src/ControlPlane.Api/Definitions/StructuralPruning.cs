@@ -4,15 +4,15 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Definitions;
 
-/// <summary>Removes the fields of a custom object that its schema does not know. One use a document.</summary>
+/// <summary>Removes the fields of a custom object that are not in its schema. Use one instance per document.</summary>
 internal sealed class StructuralPruning
 {
-    // The search for a similar name compares with every field.
+    // Suggesting a similar name compares against every field, so skip it for large schemas.
     private const int SuggestedAmongMax = 200;
 
     private readonly FieldPath _path = new();
 
-    /// <summary>The fields that were removed, in document order; the first 100.</summary>
+    /// <summary>The first 100 removed fields, in document order.</summary>
     public List<UnknownField> Unknown { get; } = [];
 
     /// <summary>The embedded resources that have metadata, with their paths.</summary>
@@ -21,7 +21,7 @@ internal sealed class StructuralPruning
     /// <summary>Whether any field was removed.</summary>
     public bool HasPruned { get; private set; }
 
-    /// <summary>Prunes an object of the API: apiVersion, kind and metadata stay as they are.</summary>
+    /// <summary>Prunes a root object, preserving <c>apiVersion</c>, <c>kind</c> and <c>metadata</c>.</summary>
     public void PruneResource(JsonObject document, StructuralSchema schema) =>
         Prune(document, schema, isResource: true);
 

@@ -8,20 +8,25 @@ using ControlPlane.Api.Patterns;
 
 namespace ControlPlane.Api.Definitions;
 
-/// <summary>A part of the schema that a CustomResourceDefinition gives, compiled: <c>openAPIV3Schema</c>. Immutable.
-/// The definition was checked when it was written, so what is malformed here is only left out.</summary>
+/// <summary>
+/// A compiled node of a CustomResourceDefinition's <c>openAPIV3Schema</c>. Immutable. The definition was validated on
+/// write, so malformed keywords are ignored here.
+/// </summary>
 internal sealed class StructuralSchema
 {
-    /// <summary><c>object</c>, <c>array</c>, <c>string</c>, <c>integer</c>, <c>number</c>, <c>boolean</c>; "" for any
-    /// value.</summary>
+    /// <summary>
+    /// <c>object</c>, <c>array</c>, <c>string</c>, <c>integer</c>, <c>number</c> or <c>boolean</c>. Empty for any type.
+    /// </summary>
     public string Type { get; private init; } = "";
 
     public bool IsNullable { get; private init; }
 
-    /// <summary>Fields that the schema does not name are kept.</summary>
+    /// <summary>The value of <c>x-kubernetes-preserve-unknown-fields</c>.</summary>
     public bool KeepsUnknown { get; private init; }
 
-    /// <summary>The value is an object of the API: it has apiVersion, kind and metadata besides its fields.</summary>
+    /// <summary>
+    /// Whether the value is an embedded resource, which also has <c>apiVersion</c>, <c>kind</c> and <c>metadata</c>.
+    /// </summary>
     public bool IsResource { get; private init; }
 
     public bool IsIntOrString { get; private init; }
@@ -29,22 +34,22 @@ internal sealed class StructuralSchema
     public FrozenDictionary<string, StructuralSchema> Fields { get; private init; } =
         FrozenDictionary<string, StructuralSchema>.Empty;
 
-    /// <summary>The schema of values under free keys. Null: only <see cref="Fields"/> are known.</summary>
+    /// <summary>The schema of map values, or null if only <see cref="Fields"/> are allowed.</summary>
     public StructuralSchema? Others { get; private init; }
 
     /// <summary>The schema of a list's elements.</summary>
     public StructuralSchema? Items { get; private init; }
 
-    /// <summary>The value for a field that is left out. Copied before it is used.</summary>
+    /// <summary>The default value. Clone it before use.</summary>
     public JsonNode? Default { get; private init; }
 
     /// <summary>The length of <see cref="Default"/> as JSON.</summary>
     public int DefaultSize { get; private init; }
 
-    /// <summary>The fields that have a default, in the order of the schema.</summary>
+    /// <summary>The fields that have a default, in schema order.</summary>
     public ImmutableArray<string> Defaulted { get; private init; } = [];
 
-    /// <summary>Whether a field has a default, here or further down.</summary>
+    /// <summary>Whether any descendant has a default.</summary>
     public bool HasDefaults { get; private init; }
 
     public ImmutableArray<string> Required { get; private init; } = [];
@@ -58,23 +63,20 @@ internal sealed class StructuralSchema
     /// <summary>The length of <see cref="Enumeration"/> as JSON.</summary>
     public int EnumerationSize { get; private init; }
 
-    /// <summary><c>set</c> or <c>map</c> for lists whose elements differ; else "".</summary>
+    /// <summary>The value of <c>x-kubernetes-list-type</c>. <c>set</c> and <c>map</c> require unique items.</summary>
     public string ListType { get; private init; } = "";
 
     public ImmutableArray<string> ListMapKeys { get; private init; } = [];
 
-    /// <summary>All of these hold too.</summary>
     public ImmutableArray<StructuralSchema> AllOf { get; private init; } = [];
 
-    /// <summary>At least one of these holds. Empty: no such condition.</summary>
     public ImmutableArray<StructuralSchema> AnyOf { get; private init; } = [];
 
-    /// <summary>Exactly one of these holds. Empty: no such condition.</summary>
     public ImmutableArray<StructuralSchema> OneOf { get; private init; } = [];
 
     public StructuralSchema? Not { get; private init; }
 
-    /// <summary>Minimum, maxLength and the like, by their names in the schema.</summary>
+    /// <summary>Numeric constraints such as <c>minimum</c> and <c>maxLength</c>, by keyword.</summary>
     public FrozenDictionary<string, double> Limits { get; private init; } = FrozenDictionary<string, double>.Empty;
 
     public bool ExcludesMinimum { get; private init; }
@@ -88,7 +90,7 @@ internal sealed class StructuralSchema
     ];
 
     /// <summary>Compiles a schema.</summary>
-    /// <param name="schema">Null: any value.</param>
+    /// <param name="schema">Null accepts any value.</param>
     public static StructuralSchema Of(JsonNode? schema)
     {
         var fields = (schema.Object("properties") ?? []).ToFrozenDictionary(
@@ -134,10 +136,10 @@ internal sealed class StructuralSchema
         };
     }
 
-    /// <summary>Any value, kept as it is.</summary>
+    /// <summary>A schema that accepts and preserves any value.</summary>
     public static StructuralSchema Anything { get; } = new() { KeepsUnknown = true, IsNullable = true };
 
-    /// <summary>A number of JSON, fractions included; null for anything else.</summary>
+    /// <summary>Returns a JSON number as a double, or null for any other node.</summary>
     public static double? NumberOf(JsonNode? node) =>
         node is not JsonValue value || value.GetValueKind() != JsonValueKind.Number ? null
         : value.TryGetValue(out double number)

@@ -10,15 +10,18 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Definitions;
 
-/// <summary>Checks a value of a custom object against its schema, in a real server's words. The work can grow with the
-/// size of the schema times the size of the value, so every keyword is charged to a budget.</summary>
+/// <summary>
+/// Validates a custom object against its schema, with kube-apiserver's error messages. The work can grow with the size
+/// of the schema times the size of the value, so every keyword is charged to a budget.
+/// </summary>
 internal sealed class StructuralValidation
 {
-    /// <summary>The budget of one object: about a second. The largest objects of ordinary schemas need a tenth.
+    /// <summary>
+    /// The budget for one object, which is about one second. The largest objects with typical schemas use a tenth.
     /// </summary>
     public const long StepCountMax = 5_000_000;
 
-    // Formatting the path and the message, and looking for an equal error.
+    // The cost of formatting the path and message and of checking for a duplicate error.
     private const int ErrorStepCount = 200;
 
     private readonly FieldErrors _errors;
@@ -26,13 +29,13 @@ internal sealed class StructuralValidation
     private readonly FieldPath _path = new();
     private readonly Budget _budget;
 
-    // Inside anyOf, oneOf or not, where only the verdict counts and the first failure decides it.
+    // True inside anyOf, oneOf or not, where errors are not reported and the first failure decides the result.
     private bool _isProbing;
     private bool _hasProbeFailed;
 
-    /// <param name="errors">Gets what is wrong.</param>
-    /// <param name="root">The place of the value that is checked. "": it is the whole object.</param>
-    /// <param name="budget">Shared with other checks. Null: one of its own.</param>
+    /// <param name="errors">Receives the errors.</param>
+    /// <param name="root">The path of the validated value, or "" for the whole object.</param>
+    /// <param name="budget">A budget shared with other checks, or null to use a new one.</param>
     public StructuralValidation(FieldErrors errors, string root = "", Budget? budget = null)
     {
         _errors = errors;
@@ -46,8 +49,10 @@ internal sealed class StructuralValidation
 
     private bool IsOver => _budget.IsSpent || _hasProbeFailed;
 
-    /// <param name="old">The value before. What is as it was is right, whatever the schema says now: else an object
-    /// could not be changed at all, nor deleted, once its schema is stricter. Null: the value is new.</param>
+    /// <param name="old">
+    /// The stored value, or null on create. Unchanged values are not validated (ratcheting). Otherwise a stricter
+    /// schema could block every update to an object, and its deletion.
+    /// </param>
     public void Check(JsonNode? value, StructuralSchema schema, JsonNode? old = null)
     {
         Visit(value, schema, old);
@@ -56,8 +61,8 @@ internal sealed class StructuralValidation
             + " make the object smaller, or use fewer allOf, anyOf, oneOf, enum and pattern keywords in lists");
     }
 
-    /// <summary>Notes a failure.</summary>
-    /// <returns>Whether the caller is to report it.</returns>
+    /// <summary>Records a failure.</summary>
+    /// <returns>Whether the caller should report it.</returns>
     private bool Fail()
     {
         _hasProbeFailed = _isProbing;
@@ -266,7 +271,7 @@ internal sealed class StructuralValidation
         }
     }
 
-    // What sets an element apart from the others. Null: elements may be alike.
+    // Returns the item's identity, or null if the list allows duplicates.
     private static string? KeyOf(JsonNode? item, StructuralSchema schema) => schema.ListType switch
     {
         "set" => Fields.Show(item),
@@ -274,7 +279,7 @@ internal sealed class StructuralValidation
         _ => null,
     };
 
-    /// <summary>The elements of a list by their keys. None when nothing tells its elements apart.</summary>
+    /// <summary>Indexes a list's items by their map keys. The result is empty if the list has no keys.</summary>
     public static Dictionary<string, JsonNode> ByKey(JsonNode? list, ImmutableArray<string> keys)
     {
         var elements = new Dictionary<string, JsonNode>(StringComparer.Ordinal);
@@ -282,7 +287,7 @@ internal sealed class StructuralValidation
         return elements;
     }
 
-    /// <summary>The keys of a list's element as one text: two elements with the same are one.</summary>
+    /// <summary>Serializes an item's map keys. Items with equal results have the same identity.</summary>
     public static string KeyOf(JsonObject element, ImmutableArray<string> keys) => Fields.Show(
         new JsonObject(keys.Select(key => KeyValuePair.Create(key, element[key]?.DeepClone()))));
 
@@ -343,12 +348,12 @@ internal sealed class StructuralValidation
             Says(value, $"should be a multiple of {Number(factor)}");
         }
 
-        // A double cannot tell large integers apart.
+        // A double cannot represent large integers exactly.
         int CompareTo(double limit) => whole is { } integer && double.IsInteger(limit)
             ? ((Int128)integer).CompareTo(Int128.CreateSaturating(limit))
             : number.CompareTo(limit);
 
-        // 0.3 / 0.1 is not 3 in binary.
+        // Allow for rounding: 0.3 / 0.1 is not 3 in floating point.
         bool IsMultipleOf(double step) => whole is { } integer && double.IsInteger(step)
             ? integer % Int128.CreateSaturating(step) == 0
             : Math.Abs((number / step) - Math.Round(number / step)) <= 1e-9 * Math.Abs(number / step);

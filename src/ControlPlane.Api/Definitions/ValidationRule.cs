@@ -5,10 +5,10 @@ using ControlPlane.Api.Expressions;
 
 namespace ControlPlane.Api.Definitions;
 
-/// <summary>One entry of <c>x-kubernetes-validations</c>, ready to run. Immutable.</summary>
+/// <summary>A compiled entry of <c>x-kubernetes-validations</c>. Immutable.</summary>
 internal sealed class ValidationRule
 {
-    // Kubernetes's limit for one run of one rule: about a tenth of a second.
+    // Kubernetes' cost limit for one evaluation of one rule, which is about 100 ms.
     private const long StepCountMax = 1_000_000;
 
     private static readonly string[] Reasons =
@@ -41,20 +41,21 @@ internal sealed class ValidationRule
         Place = PlaceOf(entry, type, errors, path);
     }
 
-    /// <summary>The rule compares a value with the one before.</summary>
+    /// <summary>Whether this is a transition rule, that is, it references <c>oldSelf</c>.</summary>
     public bool UsesOld { get; }
 
-    /// <summary>The rule is checked only where there is a value before.</summary>
+    /// <summary>Whether the rule is skipped if there is no old value.</summary>
     public bool NeedsOld => UsesOld && !_isOldOptional;
 
-    /// <summary>The field that failures are told of, from the value on, such as <c>.replicas</c>. "": the value
-    /// itself.</summary>
+    /// <summary>
+    /// The relative path at which failures are reported, such as <c>.replicas</c>. Empty for the value itself.
+    /// </summary>
     public string Place { get; }
 
-    /// <summary>Reads a rule.</summary>
-    /// <param name="type">The type of the value that it is about.</param>
-    /// <param name="errors">Gets what is wrong with it.</param>
-    /// <param name="path">Its place in the definition.</param>
+    /// <summary>Compiles a rule.</summary>
+    /// <param name="type">The type of <c>self</c>.</param>
+    /// <param name="errors">Receives errors in the rule.</param>
+    /// <param name="path">The rule's path in the definition.</param>
     public static ValidationRule Read(JsonObject entry, CelType type, FieldErrors errors, string path, bool isStrict)
     {
         CheckText(entry, "message", errors, path);
@@ -73,13 +74,13 @@ internal sealed class ValidationRule
         return new(entry, type, errors, path, isStrict);
     }
 
-    /// <summary>Checks a value.</summary>
-    /// <param name="old">The value before. Null: there was none.</param>
-    /// <param name="budget">What all rules of an object may cost together.</param>
-    /// <returns>What is wrong; null: the rule holds.</returns>
+    /// <summary>Evaluates the rule.</summary>
+    /// <param name="old">The old value, or null if there is none.</param>
+    /// <param name="budget">The cost budget shared by all rules of the object.</param>
+    /// <returns>The error message, or null if the rule passes.</returns>
     public string? Check(object? self, object? old, Budget budget)
     {
-        if (_rule is null) return $"rule compile error: write the definition anew to see what is wrong: {_text}";
+        if (_rule is null) return $"rule compile error: reapply the definition to see the error: {_text}";
         if (_isOldOptional) old = old is null ? Optional.None : Optional.Of(old);
         var result = Run(_rule, self, old, budget);
         if (result is true) return null;
@@ -97,7 +98,7 @@ internal sealed class ValidationRule
             : $"{problem.Text} evaluating rule: {rule}";
     }
 
-    /// <summary>Notes a failure with the reason that the rule gives.</summary>
+    /// <summary>Adds a field error with the rule's <c>reason</c>.</summary>
     public void Report(FieldErrors errors, string field, string value, string problem)
     {
         switch (_reason)
@@ -126,7 +127,7 @@ internal sealed class ValidationRule
         return result;
     }
 
-    // A message that cannot be made, or would not fit on a line, gives way to the fixed one.
+    // Fall back to the static message if messageExpression fails or returns an empty or multi-line string.
     private string Message(object? self, object? old, Budget budget)
     {
         if (_messageExpression is not null && Run(_messageExpression, self, old, budget) is string text
@@ -164,14 +165,14 @@ internal sealed class ValidationRule
         else if (expression.Type.Kind != wanted.Kind && expression.Type.Kind != CelKind.Dyn)
         {
             errors.Invalid($"{path}.{name}", Fields.Show(text),
-                $"must evaluate to a {wanted}, and this is a {expression.Type}");
+                $"must evaluate to a {wanted}, not a {expression.Type}");
             return null;
         }
 
         return expression;
     }
 
-    // A path of names that leads to a field of the schema.
+    // Resolves fieldPath, which must consist of names and refer to a field in the schema.
     private static string PlaceOf(JsonObject entry, CelType type, FieldErrors errors, string path)
     {
         if (entry.Text("fieldPath").Trim() is not { Length: > 0 } text) return "";
@@ -192,7 +193,7 @@ internal sealed class ValidationRule
         if (place.Length == 0)
         {
             errors.Invalid($"{path}.fieldPath", Fields.Show(text), "fieldPath must be a valid path: name an existing"
-                + " field from the rule's place on, such as .replicas or .labels['app']");
+                + " field relative to the rule, such as .replicas or .labels['app']");
         }
 
         return place.ToString();

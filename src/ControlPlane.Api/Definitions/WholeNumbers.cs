@@ -4,14 +4,16 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Definitions;
 
-/// <summary>Whole numbers that are written as <c>1.0</c> or <c>1e3</c>. Kubernetes stores them as integers, and a typed
-/// client could not read them otherwise.</summary>
+/// <summary>
+/// Handles integers written as <c>1.0</c> or <c>1e3</c>. Kubernetes stores them as plain integers, and typed clients
+/// could not deserialize them otherwise.
+/// </summary>
 internal static class WholeNumbers
 {
     // Beyond this a double no longer holds every integer.
     private const double ExactMax = 1L << 53;
 
-    /// <summary>False for a plain integer too.</summary>
+    /// <summary>Reads an integer in floating-point notation. Returns false for a plain integer.</summary>
     public static bool TryRead(JsonNode? node, out long whole)
     {
         whole = 0;
@@ -22,7 +24,7 @@ internal static class WholeNumbers
         return true;
     }
 
-    /// <summary>Rewrites each of them as an integer, in place.</summary>
+    /// <summary>Rewrites all such numbers as plain integers, in place.</summary>
     public static void Normalize(JsonNode? node)
     {
         if (node is JsonArray items)

@@ -7,9 +7,12 @@ namespace ControlPlane.Api.Documents;
 /// <summary>Sorts field paths by where their fields appear in a document.</summary>
 internal static class DocumentOrder
 {
-    /// <summary>A key that sorts ordinally. A path that leaves the document sorts with its last existing ancestor.
+    /// <summary>
+    /// Returns an ordinal sort key. A path that is not in the document sorts with its closest existing ancestor.
     /// </summary>
-    /// <param name="path">As <see cref="FieldPath"/> formats it: <c>spec.containers[0].name</c>.</param>
+    /// <param name="path">
+    /// A path in the format of <see cref="FieldPath"/>, such as <c>spec.containers[0].name</c>.
+    /// </param>
     public static string KeyOf(JsonNode? node, string path)
     {
         var key = new StringBuilder();

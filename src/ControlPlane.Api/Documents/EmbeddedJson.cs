@@ -3,13 +3,13 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Api.Documents;
 
-/// <summary>JSON that a user may have written into a text field, such as an annotation.</summary>
+/// <summary>Parses user-supplied JSON stored in a string field, such as an annotation.</summary>
 public static class EmbeddedJson
 {
-    // A key that is set twice would only throw when it is read, far from here.
+    // Reject duplicate keys now. Otherwise JsonObject throws later, on first access.
     private static readonly JsonDocumentOptions Options = new() { AllowDuplicateProperties = false };
 
-    /// <returns>Null: there is no text, it is not JSON, or it sets a key twice.</returns>
+    /// <returns>Null if the string is null, is not valid JSON, or has a duplicate key.</returns>
     public static JsonNode? Read(string? text)
     {
         if (text is null) return null;

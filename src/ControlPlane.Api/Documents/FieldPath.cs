@@ -3,12 +3,13 @@ using System.Text;
 
 namespace ControlPlane.Api.Documents;
 
-/// <summary>The place of a walk through a document, as <c>spec.containers[0].name</c>. The text is made only when
-/// something is wrong there.</summary>
+/// <summary>
+/// The current path during a document traversal, such as <c>spec.containers[0].name</c>. It is formatted only when an
+/// error is reported.
+/// </summary>
 internal sealed class FieldPath
 {
-    // The longest key that any kind allows is a label's, 317 characters. A request can name longer ones, a million
-    // times over.
+    // The longest valid key is a label's, at 317 characters. A request can contain far longer ones.
     private const int StepLengthMax = 320;
     private const int LengthMax = 1024;
 
@@ -18,14 +19,14 @@ internal sealed class FieldPath
 
     public void Push(int index) => _steps.Add(new(null, index));
 
-    /// <summary>A key of a map: <c>labels[app]</c>.</summary>
+    /// <summary>Appends a map key, as in <c>labels[app]</c>.</summary>
     public void PushKey(string key) => _steps.Add(new(key, 0));
 
     public void Pop() => _steps.RemoveAt(_steps.Count - 1);
 
     public int Depth => _steps.Count;
 
-    /// <summary>At most about 1,300 characters, whatever the names are.</summary>
+    /// <summary>Formats the path, truncated to about 1,300 characters.</summary>
     public override string ToString()
     {
         var text = new StringBuilder();
@@ -43,6 +44,6 @@ internal sealed class FieldPath
         return text.ToString();
     }
 
-    // Index -1: a field; name null: an element; else a key.
+    // A field if Index is -1, a list index if Name is null, and otherwise a map key.
     private readonly record struct Step(string? Name, int Index);
 }

@@ -4,10 +4,12 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Api.Documents;
 
-/// <summary>Reads and completes documents by path. A value of another type than asked for counts as absent.</summary>
+/// <summary>
+/// Extension methods that read and default document fields by path. A value of the wrong type counts as absent.
+/// </summary>
 public static class Fields
 {
-    /// <summary>The node at a path, or null.</summary>
+    /// <summary>Returns the node at a path, or null.</summary>
     public static JsonNode? At(this JsonNode? node, params ReadOnlySpan<string> path)
     {
         foreach (var name in path)
@@ -21,15 +23,17 @@ public static class Fields
     public static JsonObject? Object(this JsonNode? node, params ReadOnlySpan<string> path) =>
         node.At(path) as JsonObject;
 
-    /// <summary>The text at a path; "" when it is absent, because to Kubernetes the two are the same.</summary>
+    /// <summary>Returns the string at a path, or "" if it is absent. Kubernetes treats the two alike.</summary>
     public static string Text(this JsonNode? node, params ReadOnlySpan<string> path) => node.TextOrNull(path) ?? "";
 
-    /// <summary>As <see cref="Text"/>, for the few fields where "" and absent differ.</summary>
+    /// <summary>
+    /// Like <see cref="Text"/>, but returns null if the field is absent, for the few fields where that differs from "".
+    /// </summary>
     public static string? TextOrNull(this JsonNode? node, params ReadOnlySpan<string> path) =>
         node.At(path) is JsonValue value && value.GetValueKind() == JsonValueKind.String
             ? value.GetValue<string>() : null;
 
-    /// <summary>The text of a property of parsed JSON; null when it is absent.</summary>
+    /// <summary>Returns a string property of a JSON element, or null if it is absent.</summary>
     public static string? TextOrNull(this JsonElement element, string name) =>
         element.ValueKind == JsonValueKind.Object && element.TryGetProperty(name, out var text)
             && text.ValueKind == JsonValueKind.String
@@ -53,7 +57,7 @@ public static class Fields
         }
         : null;
 
-    /// <summary>The objects of a list; items of other types are left out.</summary>
+    /// <summary>Returns the objects in a list, skipping items of other types.</summary>
     public static IEnumerable<JsonObject> Items(this JsonNode? node, params ReadOnlySpan<string> path) =>
         node.At(path) is JsonArray list ? ObjectsOf(list) : [];
 
@@ -65,7 +69,9 @@ public static class Fields
         }
     }
 
-    /// <summary>The texts of a list such as <c>metadata.finalizers</c>; items of other types are left out.</summary>
+    /// <summary>
+    /// Returns the strings in a list such as <c>metadata.finalizers</c>, skipping items of other types.
+    /// </summary>
     public static List<string> Texts(this JsonNode? node, params ReadOnlySpan<string> path)
     {
         var texts = new List<string>();
@@ -80,7 +86,7 @@ public static class Fields
         return texts;
     }
 
-    /// <summary>Sets a list of texts, or removes it when it is empty.</summary>
+    /// <summary>Sets a list of strings, or removes the field if the list is empty.</summary>
     public static void SetTexts(this JsonObject node, string name, IReadOnlyCollection<string> texts)
     {
         if (texts.Count == 0) node.Remove(name);
@@ -97,10 +103,10 @@ public static class Fields
     public static bool Has(this JsonObject node, string name) =>
         node.TryGetPropertyValue(name, out var value) && value is not null;
 
-    /// <summary>The metadata of a document, made when it is absent.</summary>
+    /// <summary>Returns the document's metadata, creating it if it is absent.</summary>
     public static JsonObject Metadata(this JsonObject document) => document.ObjectOrNew("metadata");
 
-    /// <summary>The object under a name, made when it is absent.</summary>
+    /// <summary>Returns the object with the given name, creating it if it is absent.</summary>
     public static JsonObject ObjectOrNew(this JsonObject node, string name)
     {
         if (node[name] is JsonObject there) return there;
@@ -109,7 +115,7 @@ public static class Fields
         return made;
     }
 
-    /// <summary>Sets a condition of the status; one of the same type is replaced.</summary>
+    /// <summary>Sets a status condition, replacing any condition of the same type.</summary>
     public static void SetCondition(this JsonObject document, JsonObject condition)
     {
         var status = document.ObjectOrNew("status");
@@ -124,21 +130,22 @@ public static class Fields
         if (!node.Has(name)) node[name] = value;
     }
 
-    /// <summary>As <see cref="Default"/>; the empty string counts as absent, as it does for the enumerations of
-    /// Kubernetes.</summary>
+    /// <summary>
+    /// Like <see cref="Default"/>, but also replaces an empty string, as Kubernetes does for enum fields.
+    /// </summary>
     public static void DefaultText(this JsonObject node, string name, string value)
     {
         if (!node.Has(name) || node.Text(name) == "") node[name] = value;
     }
 
-    /// <summary>Puts a copy of another document's field here, or removes it when it is absent there.</summary>
+    /// <summary>Copies a field from another document, or removes it if the source lacks it.</summary>
     public static void Restore(this JsonObject node, string name, JsonObject source)
     {
         if (source.TryGetPropertyValue(name, out var value)) node[name] = value?.DeepClone();
         else node.Remove(name);
     }
 
-    /// <summary>A value as error messages show it: strings quoted, the rest as JSON.</summary>
+    /// <summary>Formats a value as JSON for an error message.</summary>
     public static string Show(JsonNode? value) => value is null ? "null" : value.ToJsonString(ShowOptions);
 
     public static bool TryGetTime(this JsonNode? node, out DateTimeOffset time, params ReadOnlySpan<string> path)

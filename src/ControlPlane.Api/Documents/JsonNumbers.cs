@@ -5,21 +5,23 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Api.Documents;
 
-/// <summary>Whole numbers in documents.</summary>
-/// <remarks>A <see cref="JsonValue"/> made from an <c>int</c> refuses to be read as a <c>long</c> and the other way
-/// round; one made from JSON text can be read as both. Parsed documents therefore hold numbers as JSON text, and
-/// <see cref="TryRead"/> reads all three.</remarks>
+/// <summary>Creates and reads integers in documents.</summary>
+/// <remarks>
+/// A <see cref="JsonValue"/> created from an <c>int</c> cannot be read as a <c>long</c>, and vice versa, but one parsed
+/// from JSON can be read as both. Parsed documents therefore hold numbers as JSON elements, and <see cref="TryRead"/>
+/// handles all three representations.
+/// </remarks>
 public static class JsonNumbers
 {
-    // Ports, counts and seconds are mostly small; sharing their text saves a parse each.
+    // Ports, counts and durations are usually small, so cache their elements to avoid parsing each one.
     private const int SharedCount = 1024;
 
     private static readonly JsonElement[] Shared = MakeShared();
 
-    /// <summary>A node that can be read as any integer type it fits.</summary>
+    /// <summary>Creates a node that can be read as any integer type that is large enough.</summary>
     public static JsonValue Create(long number) => JsonValue.Create(Element(number))!;
 
-    /// <summary>Reads a whole number however it was made; false for anything else, fractions included.</summary>
+    /// <summary>Reads an integer in any representation. Returns false for anything else, including fractions.</summary>
     public static bool TryRead(JsonNode? node, out long number)
     {
         number = 0;

@@ -4,20 +4,24 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Api.Documents;
 
-/// <summary>A path through a document as columns and subresources of custom kinds spell it:
-/// <c>.status.conditions[?(@.type=="Ready")].status</c>. Names, indexes, <c>[*]</c> and filters by equality are
-/// understood; ranges, <c>..</c> and other operators are not.</summary>
+/// <summary>
+/// The JSONPath subset used by the printer columns and subresources of custom kinds, such as
+/// <c>.status.conditions[?(@.type=="Ready")].status</c>. Supports names, indexes, <c>[*]</c> and equality filters, but
+/// not ranges, <c>..</c> or other operators.
+/// </summary>
 internal sealed class JsonPath
 {
     private readonly ImmutableArray<Step> _steps;
 
     private JsonPath(ImmutableArray<Step> steps) => _steps = steps;
 
-    /// <summary>The names, when the path has nothing else; such a path can be written to. Else null.</summary>
+    /// <summary>
+    /// The path's field names, or null if it has other kinds of steps. Only a path of names is writable.
+    /// </summary>
     public ImmutableArray<string>? Names =>
         _steps.All(step => step is Step.Member) ? [.. _steps.Select(step => ((Step.Member)step).Name)] : null;
 
-    /// <summary>Parses a path; null for one that is not understood.</summary>
+    /// <summary>Parses a path. Returns null if it is invalid or unsupported.</summary>
     public static JsonPath? TryParse(string text)
     {
         var steps = ImmutableArray.CreateBuilder<Step>();
@@ -31,7 +35,7 @@ internal sealed class JsonPath
         return steps.Count == 0 ? null : new JsonPath(steps.ToImmutable());
     }
 
-    /// <summary>Every value at the path, in document order; none when it leads nowhere.</summary>
+    /// <summary>Returns all values that match the path, in document order.</summary>
     public List<JsonNode> Find(JsonNode? document)
     {
         List<JsonNode> found = document is null ? [] : [document];
@@ -55,7 +59,7 @@ internal sealed class JsonPath
         return rest[0] == '[' ? Bracket(ref rest) : null;
     }
 
-    // A backslash takes the meaning of the letter after it: .metadata.annotations.example\.dev/owner
+    // A backslash escapes the next character: .metadata.annotations.example\.dev/owner
     private static Step? Member(ref ReadOnlySpan<char> rest)
     {
         var name = new System.Text.StringBuilder();
@@ -95,7 +99,7 @@ internal sealed class JsonPath
 
     private abstract record Step
     {
-        /// <summary>The values one step further.</summary>
+        /// <summary>Applies this step to a node.</summary>
         public abstract IEnumerable<JsonNode?> From(JsonNode node);
 
         public sealed record Member(string Name) : Step
@@ -103,7 +107,7 @@ internal sealed class JsonPath
             public override IEnumerable<JsonNode?> From(JsonNode node) => [node.At(Name)];
         }
 
-        /// <param name="Index">Negative: counted from the end.</param>
+        /// <param name="Index">A negative index counts from the end.</param>
         public sealed record Element(int Index) : Step
         {
             public override IEnumerable<JsonNode?> From(JsonNode node)

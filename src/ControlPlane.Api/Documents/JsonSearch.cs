@@ -6,26 +6,30 @@ using System.Text.Json;
 
 namespace ControlPlane.Api.Documents;
 
-/// <summary>Finds single values in an object's bytes without parsing the rest. It checks nothing: the bytes must be
-/// JSON that a parser has accepted.</summary>
+/// <summary>
+/// Finds individual values in serialized JSON without parsing the rest. The input is not validated and must be
+/// well-formed.
+/// </summary>
 public static class JsonSearch
 {
-    /// <summary>The bytes of a member's value, with its quotes or brackets.</summary>
-    /// <returns>Empty when the bytes are no object, or it has no such member.</returns>
+    /// <summary>Returns the raw bytes of a member's value, including quotes or brackets.</summary>
+    /// <returns>An empty span if the input is not an object or has no such member.</returns>
     public static ReadOnlySpan<byte> Find(ReadOnlySpan<byte> json, ReadOnlySpan<byte> name)
     {
         var rest = From(json, name);
         return rest[..LengthOf(rest)];
     }
 
-    /// <summary>The same for a member of a member, such as <c>spec.nodeName</c>.</summary>
+    /// <summary>Returns the raw bytes of a nested member's value, such as <c>spec.nodeName</c>.</summary>
     public static ReadOnlySpan<byte> Find(
         ReadOnlySpan<byte> json, ReadOnlySpan<byte> section, ReadOnlySpan<byte> name) =>
         Find(From(json, section), name);
 
-    /// <summary>The same as <see cref="Find(ReadOnlySpan{byte}, ReadOnlySpan{byte})"/> for a member that usually stands
-    /// behind another one. Then the bytes before it are not searched again.</summary>
-    /// <param name="earlier">The other member's value, found in the same bytes.</param>
+    /// <summary>
+    /// Like <see cref="Find(ReadOnlySpan{byte}, ReadOnlySpan{byte})"/>, but starts after another member that usually
+    /// precedes this one, to avoid scanning the same bytes twice.
+    /// </summary>
+    /// <param name="earlier">The other member's value, as a slice of the same input.</param>
     public static ReadOnlySpan<byte> FindBehind(
         ReadOnlySpan<byte> json, ReadOnlySpan<byte> earlier, ReadOnlySpan<byte> name)
     {
@@ -33,7 +37,7 @@ public static class JsonSearch
         return rest.IsEmpty ? Find(json, name) : rest[..LengthOf(rest)];
     }
 
-    /// <summary>The text of a value that was found; "" when it is absent or of another type.</summary>
+    /// <summary>Decodes a raw value as a string. Returns "" if it is absent or not a string.</summary>
     public static string TextOf(ReadOnlySpan<byte> value)
     {
         if (value is not [(byte)'"', .. var text, _]) return "";
@@ -43,17 +47,19 @@ public static class JsonSearch
         return reader.GetString()!;
     }
 
-    /// <summary>The place in the bytes behind a value that was found in them.</summary>
+    /// <summary>Returns the offset just past a value, which must be a slice of the input.</summary>
     public static int EndOf(ReadOnlySpan<byte> json, ReadOnlySpan<byte> value)
     {
         Invariant.That(json.Overlaps(value, out var start));
         return start + value.Length;
     }
 
-    /// <summary>Copies an object without some of its members.</summary>
-    /// <param name="copy">As long as the object at least.</param>
-    /// <param name="values">Gets the place of the value for each name; an empty one if there is no such member.</param>
-    /// <returns>The part of the copy that was written. Bytes that are no object are copied as they are.</returns>
+    /// <summary>Copies an object, omitting the given members.</summary>
+    /// <param name="copy">The destination, which must be at least as long as the object.</param>
+    /// <param name="values">
+    /// Receives the range of each omitted member's value, or an empty range if it is absent.
+    /// </param>
+    /// <returns>The written part of the destination. Input that is not an object is copied unchanged.</returns>
     public static Span<byte> CopyWithout(
         ReadOnlySpan<byte> json, ReadOnlySpan<byte[]> names, Span<byte> copy, Span<Range> values)
     {
@@ -84,17 +90,17 @@ public static class JsonSearch
             rest = json[end..];
         }
 
-        // The opening brace takes the place of the first comma.
+        // The opening brace overwrites the first comma.
         length = Math.Max(length, 1);
         (copy[0], copy[length]) = ((byte)'{', (byte)'}');
         return copy[..(length + 1)];
     }
 
-    // The bytes from the member's value on.
+    // Returns the input from the start of the member's value.
     private static ReadOnlySpan<byte> From(ReadOnlySpan<byte> json, ReadOnlySpan<byte> name) =>
         SkipSpace(json) is [(byte)'{', .. var members] ? FromMember(members, name) : [];
 
-    // The same for bytes that begin between two members.
+    // Like From, for input that starts between two members.
     private static ReadOnlySpan<byte> FromMember(ReadOnlySpan<byte> rest, ReadOnlySpan<byte> name)
     {
         while ((rest = SkipSpace(rest)) is [(byte)'"', ..])
@@ -108,7 +114,7 @@ public static class JsonSearch
         return [];
     }
 
-    // The name that the bytes begin with, with its quotes.
+    // Returns the leading property name, including its quotes.
     private static ReadOnlySpan<byte> NameAt(ReadOnlySpan<byte> json, out bool isEscaped)
     {
         var end = 1 + json[1..].IndexOfAny((byte)'"', (byte)'\\');
@@ -125,7 +131,7 @@ public static class JsonSearch
         return reader.Read() && reader.ValueTextEquals(text);
     }
 
-    // Commas and colons count as space: their places are known to be right.
+    // The input is well-formed, so commas and colons can be skipped like whitespace.
     private static ReadOnlySpan<byte> SkipSpace(ReadOnlySpan<byte> json)
     {
         var at = 0;
@@ -133,7 +139,7 @@ public static class JsonSearch
         return json[at..];
     }
 
-    // Of the value that the bytes begin with.
+    // Returns the length of the leading value.
     private static int LengthOf(ReadOnlySpan<byte> json) => json switch
     {
         [] => 0,
@@ -144,7 +150,7 @@ public static class JsonSearch
 
     private static int LengthOfText(ReadOnlySpan<byte> json)
     {
-        // Each round ends at a backslash, and the next begins behind the byte that it escapes.
+        // Each iteration stops at a backslash, and the next one resumes after the escaped byte.
         for (var at = 1; at < json.Length; at += 2)
         {
             var plainLength = json[at..].IndexOfAny((byte)'"', (byte)'\\');
@@ -156,7 +162,7 @@ public static class JsonSearch
         return json.Length;
     }
 
-    // Reads blocks of 32 bytes. Each number stands for a block, with one bit a byte.
+    // Scans 32-byte blocks with SIMD. Each mask has one bit per byte of the block.
     private static int LengthOfNested(ReadOnlySpan<byte> json)
     {
         var (depth, inText, escaped) = (0, 0U, 0UL);
@@ -166,11 +172,11 @@ public static class JsonSearch
                 ? Vector256.Create(json[block..])
                 : Padded(json[block..]);
 
-            // The last byte of the block before may escape the first of this one, or lie within a text.
+            // Carry the escape and in-string state over from the last byte of the previous block.
             escaped = Escaped(PlacesOf(bytes, '\\'), escaped >> 32);
             inText = BetweenPairs(PlacesOf(bytes, '"') & ~(uint)escaped) ^ (uint)((int)inText >> 31);
 
-            // With this bit set, [ and ] become { and }.
+            // Setting this bit maps [ and ] to { and }.
             bytes |= Vector256.Create((byte)0x20);
             var (opening, closing) = (PlacesOf(bytes, '{') & ~inText, PlacesOf(bytes, '}') & ~inText);
             if (BitOperations.PopCount(closing) >= depth && LastClosing(opening, closing, depth) is >= 0 and var at)
@@ -184,7 +190,7 @@ public static class JsonSearch
         return json.Length;
     }
 
-    // The place of the bracket that brings the depth to 0, or -1.
+    // Returns the position of the bracket that brings the depth to 0, or -1.
     private static int LastClosing(uint opening, uint closing, int depth)
     {
         for (; closing != 0; closing &= closing - 1)
@@ -196,7 +202,7 @@ public static class JsonSearch
         return -1;
     }
 
-    // Adds each byte behind a backslash that is not escaped itself.
+    // Sets the bit of each byte that follows an unescaped backslash.
     private static ulong Escaped(ulong backslashes, ulong escaped)
     {
         while ((backslashes &= ~escaped) != 0)
@@ -208,7 +214,7 @@ public static class JsonSearch
         return escaped;
     }
 
-    // The bytes that have an odd number of quotes up to them.
+    // Prefix XOR: sets the bit of each byte with an odd number of quotes up to and including it.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static uint BetweenPairs(uint quotes)
     {

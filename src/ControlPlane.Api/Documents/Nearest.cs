@@ -1,13 +1,15 @@
 namespace ControlPlane.Api.Documents;
 
-/// <summary>Guesses the word that was meant.</summary>
+/// <summary>Suggests a correction for a misspelled word.</summary>
 public static class Nearest
 {
-    /// <summary>The candidate with the fewest edits, at most a third of the word and at most 3; null when none is that
-    /// near. Ties go to the first in order.</summary>
+    /// <summary>
+    /// Returns the candidate with the smallest edit distance, or null if none is within a third of the word's length
+    /// and 3 edits. Ties go to the first candidate in ordinal order.
+    /// </summary>
     public static string? To(string word, IEnumerable<string> candidates)
     {
-        // Names from outside may be long, and the work grows with the square of the length.
+        // The input is untrusted, and the cost is quadratic in its length.
         if (word.Length is 0 or > 64) return null;
         var bestDistance = Math.Min(3, Math.Max(1, word.Length / 3)) + 1;
         string? best = null;
@@ -22,7 +24,7 @@ public static class Nearest
         return best;
     }
 
-    // Edits between two words. Swapped neighbours count once: that is the commonest slip of fingers.
+    // Edit distance that counts a transposition, the most common typo, as one edit.
     private static int Distance(string left, string right)
     {
         var rows = new int[left.Length + 1, right.Length + 1];

@@ -2,15 +2,18 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Api.Documents;
 
-/// <summary>Removes many members of a document at once, in time proportional to its size. Removed one by one, each
-/// moves all that stand behind it, and a request of a few megabytes keeps a processor busy for minutes.</summary>
+/// <summary>
+/// Removes many members from a document in linear time. Removing them one at a time is quadratic, so a request of a few
+/// megabytes could use minutes of CPU.
+/// </summary>
 internal static class Pruning
 {
-    // So few are moved faster than they are added anew.
+    // Up to this size, removing in place is faster than rebuilding the object.
     private const int FewMembers = 16;
 
-    /// <summary>Removes the members for which <paramref name="isLeaving"/> is true; the others keep their
-    /// order.</summary>
+    /// <summary>
+    /// Removes the members that match <paramref name="isLeaving"/>, preserving the order of the rest.
+    /// </summary>
     public static void RemoveAll(this JsonObject members, Func<string, JsonNode?, bool> isLeaving)
     {
         if (members.Count <= FewMembers)
@@ -35,8 +38,9 @@ internal static class Pruning
         foreach (var (name, value) in kept) members.Add(name, value);
     }
 
-    /// <summary>Removes the elements for which <paramref name="isLeaving"/> is true; the others keep their
-    /// order.</summary>
+    /// <summary>
+    /// Removes the elements that match <paramref name="isLeaving"/>, preserving the order of the rest.
+    /// </summary>
     public static void RemoveEach(this JsonArray items, Func<JsonNode?, bool> isLeaving)
     {
         var kept = new List<JsonNode?>(items.Count);

@@ -5,15 +5,17 @@ using System.Text.Json;
 
 namespace ControlPlane.Api.Documents;
 
-/// <summary>Reads short texts through a small table of recent ones. "Always", "True" or a node's name stand in ten
-/// thousand objects; shared, they are one string instead of ten thousand for the garbage collector.</summary>
+/// <summary>
+/// Interns short strings in a small cache of recent values. Strings such as "Always", "True" or a node name occur in
+/// thousands of objects, and sharing them reduces GC load.
+/// </summary>
 public static class SharedTexts
 {
     private const int LengthMax = 32, SlotCount = 8192;
 
     private static readonly string?[] Known = new string?[SlotCount];
 
-    /// <summary>The text or the name that a reader stands on.</summary>
+    /// <summary>Returns the reader's current string or property name.</summary>
     public static string Read(ref Utf8JsonReader reader) =>
         reader.HasValueSequence || reader.ValueIsEscaped || !Ascii.IsValid(reader.ValueSpan)
             ? reader.GetString()! : Of(reader.ValueSpan);
@@ -22,12 +24,12 @@ public static class SharedTexts
     {
         if (utf8.Length > LengthMax) return Encoding.UTF8.GetString(utf8);
 
-        // Races are harmless: a slot holds one text or another, and what is returned was compared.
+        // Races are harmless: reference writes are atomic, and a cached string is compared before it is returned.
         ref var slot = ref Known[HashOf(utf8) % SlotCount];
         return slot is { } known && Ascii.Equals(utf8, known) ? known : slot = Encoding.UTF8.GetString(utf8);
     }
 
-    /// <summary>A quick hash (CRC-32C). A collision is easy to make on purpose.</summary>
+    /// <summary>Computes a fast hash (CRC-32C) that is not collision resistant.</summary>
     public static uint HashOf(ReadOnlySpan<byte> bytes)
     {
         var hash = 0U;

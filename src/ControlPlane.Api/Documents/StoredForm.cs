@@ -8,35 +8,37 @@ using System.Text.Unicode;
 
 namespace ControlPlane.Api.Documents;
 
-/// <summary>The stored bytes: canonical compact UTF-8 JSON that starts <c>{"apiVersion":…,"kind":…,"metadata":{</c> and
-/// holds no resourceVersion.</summary>
-/// <example><code>
+/// <summary>
+/// The storage encoding: canonical, compact UTF-8 JSON that starts with <c>{"apiVersion":…,"kind":…,"metadata":{</c>
+/// and has no <c>resourceVersion</c>.
+/// </summary>
+/// <example>
+/// <code>
 /// stored:     {"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a"},"data":{"k":"v"}}
 /// revision 7: {"apiVersion":"v1","kind":"ConfigMap","metadata":{"resourceVersion":"7","name":"a"},"data":{"k":"v"}}
-/// </code></example>
+/// </code>
+/// </example>
 public static class StoredForm
 {
-    // Escapes only what JSON demands: the bytes go to API clients, never into a web page, so "<" needs no six
-    // characters.
+    // Escape only what JSON requires. The bytes go to API clients and are never embedded in HTML.
     private static readonly JsonWriterOptions WriterOptions =
         new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true };
 
-    // Nearly every object is smaller; what a larger one took is given back.
+    // Nearly all objects are smaller. A buffer that grows beyond this is not reused.
     private const int KeptCapacityMax = 64 * 1024;
 
-    // Name, quotes, comma and twenty digits.
+    // The name, quotes, a comma and 20 digits.
     private const int VersionMemberSizeMax = 48;
 
-    // Each thread keeps one, so that encoding an object allocates its bytes and nothing else.
+    // Cached per thread, so that encoding an object allocates only the result.
     [ThreadStatic]
     private static (ArrayBufferWriter<byte> Buffer, Utf8JsonWriter Writer)? _tools;
 
-    /// <summary>The bytes that every stored object of a kind begins with, up to the first member of its
-    /// metadata.</summary>
+    /// <summary>Returns the prefix shared by all stored objects of a kind, up to the first metadata member.</summary>
     public static byte[] HeadOf(string apiVersion, string kind) =>
         Encoding.UTF8.GetBytes($"{{\"apiVersion\":\"{apiVersion}\",\"kind\":\"{kind}\",\"metadata\":{{");
 
-    /// <summary>Encodes a clean document; <c>metadata.resourceVersion</c> is left out.</summary>
+    /// <summary>Encodes a cleaned document, omitting <c>metadata.resourceVersion</c>.</summary>
     public static byte[] Encode(JsonObject document) => Encode(writer =>
     {
         writer.WriteStartObject();
@@ -53,11 +55,11 @@ public static class StoredForm
         writer.WriteEndObject();
     });
 
-    /// <summary>The bytes of any JSON value, in the spelling of the stored form.</summary>
+    /// <summary>Encodes any JSON value with the stored form's formatting and escaping.</summary>
     public static byte[] Encode(Action<Utf8JsonWriter> write)
     {
         var tools = _tools ?? NewTools();
-        // Taken out while it is in use: what throws in the middle leaves nothing behind.
+        // Clear the cache while the writer is in use, so that an exception cannot leave partial output in it.
         _tools = null;
         var (buffer, writer) = tools;
         write(writer);
@@ -70,15 +72,18 @@ public static class StoredForm
         return bytes;
     }
 
-    /// <summary>The bytes clients read: the stored bytes with <c>"resourceVersion":"n"</c> written into metadata. No
-    /// parse.</summary>
+    /// <summary>
+    /// Returns the stored bytes with <c>"resourceVersion":"n"</c> spliced into the metadata, without parsing them.
+    /// </summary>
     public static byte[] WithResourceVersion(ReadOnlySpan<byte> stored, long resourceVersion)
     {
         var member = VersionMember(stored, resourceVersion, stackalloc byte[VersionMemberSizeMax], out var at);
         return [.. stored[..at], .. member, .. stored[at..]];
     }
 
-    /// <summary>Writes the same bytes without a copy of its own.</summary>
+    /// <summary>
+    /// Writes the stored bytes with the <c>resourceVersion</c> spliced in, without an intermediate copy.
+    /// </summary>
     public static void WriteWithResourceVersion(
         IBufferWriter<byte> output, ReadOnlySpan<byte> stored, long resourceVersion)
     {
@@ -88,11 +93,11 @@ public static class StoredForm
         output.Write(stored[at..]);
     }
 
-    /// <param name="at">The place in the stored bytes where the member belongs.</param>
+    /// <param name="at">The offset in the stored bytes at which to insert the member.</param>
     private static Span<byte> VersionMember(
         ReadOnlySpan<byte> stored, long resourceVersion, Span<byte> buffer, out int at)
     {
-        // The first match is the member itself: inside a string before it, the quotes would be escaped.
+        // The first match is the member itself, because quotes inside an earlier string would be escaped.
         var start = stored.IndexOf("\"metadata\":{"u8);
         Invariant.That(start >= 0);
         at = start + "\"metadata\":{"u8.Length;

@@ -3,32 +3,34 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Errors;
 
-/// <summary>The one table of what clients see when they are refused; <c>docs/errors.md</c> is the same table for
-/// people, and a test compares the two. Messages, codes and details follow a real server's answers.</summary>
+/// <summary>
+/// Creates every error that the API returns. A test checks this class against <c>docs/errors.md</c>. Messages, codes
+/// and details match those of kube-apiserver.
+/// </summary>
 public static class ApiErrors
 {
-    // Present and empty: some answers of a real server have it so, and clients can tell.
+    // kube-apiserver sends empty details with some errors, and clients can distinguish that from absent ones.
     private static readonly ApiStatusDetails NoDetails = new(null, null, null, null, []);
 
-    /// <summary>400: the request cannot be understood.</summary>
+    /// <summary>400: the request is malformed.</summary>
     public static ApiException BadRequest(string message) => new(new(400, "BadRequest", message));
 
-    /// <summary>401: the caller shows no credentials, or none that are valid here.</summary>
+    /// <summary>401: credentials are missing or invalid.</summary>
     public static ApiException Unauthorized(string message = "Unauthorized") => new(new(401, "Unauthorized", message));
 
-    /// <summary>403: a known user may not do this.</summary>
-    /// <param name="name">Null: the request is about no object in particular.</param>
+    /// <summary>403: the authenticated user is not allowed to do this.</summary>
+    /// <param name="name">The object's name, or null if the request is not for a single object.</param>
     public static ApiException Forbidden(ResourceDescriptor resource, string? name, string detail)
     {
         var subject = name is null ? resource.QualifiedName : $"{resource.QualifiedName} \"{name}\"";
         return new(new(403, "Forbidden", $"{subject} is forbidden: {detail}", Details(resource, name)));
     }
 
-    /// <summary>403: the same for a path or a way of asking that is about no resource.</summary>
+    /// <summary>403: a non-resource request is not allowed.</summary>
     public static ApiException ForbiddenPath(string detail) =>
         new(new(403, "Forbidden", $"forbidden: {detail}", NoDetails));
 
-    /// <summary>403: nothing is created in a namespace that is being deleted.</summary>
+    /// <summary>403: objects cannot be created in a terminating namespace.</summary>
     public static ApiException NamespaceTerminating(ResourceDescriptor resource, string name, string @namespace)
     {
         var refusal = Forbidden(resource, name,
@@ -38,58 +40,60 @@ public static class ApiErrors
         return new(refusal with { Details = refusal.Details! with { Causes = [cause] } });
     }
 
-    /// <summary>404: no such object.</summary>
+    /// <summary>404: the object does not exist.</summary>
     public static ApiException NotFound(ResourceDescriptor resource, string name) =>
         new(new(404, "NotFound", $"{resource.QualifiedName} \"{name}\" not found", Details(resource, name)));
 
-    /// <summary>404: no such path, or nothing of this name behind it.</summary>
+    /// <summary>404: the path or resource is not served.</summary>
     public static ApiException NotServed(string message = "the server could not find the requested resource") =>
         new(new(404, "NotFound", message, NoDetails));
 
-    /// <summary>405: the path exists, the method does not.</summary>
+    /// <summary>405: the path does not support the HTTP method.</summary>
     public static ApiException MethodNotAllowed(
         string message = "the server does not allow this method on the requested resource") =>
         new(new(405, "MethodNotAllowed", message, NoDetails));
 
-    /// <summary>406: no form the client takes.</summary>
+    /// <summary>406: the server cannot produce any media type that the client accepts.</summary>
     public static ApiException NotAcceptable(string message) => new(new(406, "NotAcceptable", message, NoDetails));
 
-    /// <summary>409: the name is taken.</summary>
+    /// <summary>409: an object with this name already exists.</summary>
     public static ApiException AlreadyExists(ResourceDescriptor resource, string name) =>
         new(new(409, "AlreadyExists", $"{resource.QualifiedName} \"{name}\" already exists", Details(resource, name)));
 
-    /// <summary>409: the object is not as the request takes it to be.</summary>
+    /// <summary>409: the request conflicts with the object's current state.</summary>
     public static ApiException Conflict(ResourceDescriptor resource, string name, string detail) =>
         new(new(409, "Conflict", $"Operation cannot be fulfilled on {resource.QualifiedName} \"{name}\": {detail}",
             Details(resource, name)));
 
-    /// <summary>409: the same for the conditions of a deletion. They name the kind where other conflicts name the
-    /// resource; so does Kubernetes.</summary>
+    /// <summary>
+    /// 409: a delete precondition failed. As in Kubernetes, the message names the kind, whereas other conflicts name
+    /// the resource.
+    /// </summary>
     public static ApiException PreconditionFailed(GroupVersionKind kind, string name, string detail) =>
         new(new(409, "Conflict", $"Operation cannot be fulfilled on {Qualified(kind)} \"{name}\": {detail}",
             new(name, kind.Group, kind.Kind, null, [])));
 
-    /// <summary>409: the servers, or the machines that want to join, are not in a state for it.</summary>
+    /// <summary>409: the state of the servers, or of a joining host, does not allow the operation now.</summary>
     public static ApiException NotNow(string message) => new(new(409, "Conflict", message));
 
-    /// <summary>409: another caller wrote in between.</summary>
+    /// <summary>409: the object was modified concurrently.</summary>
     public static ApiException StaleConflict(ResourceDescriptor resource, string name) =>
         Conflict(resource, name,
             "the object has been modified; please apply your changes to the latest version and try again");
 
-    /// <summary>410: the revision is no longer kept.</summary>
+    /// <summary>410: the revision has been compacted.</summary>
     public static ApiException Expired(string message) => new(new(410, "Expired", message));
 
-    /// <summary>413: more than the server reads.</summary>
+    /// <summary>413: the request exceeds a size limit.</summary>
     public static ApiException TooLarge(string message) => new(new(413, "RequestEntityTooLarge", message));
 
-    /// <summary>415: a body in a form the server does not read.</summary>
+    /// <summary>415: the request body's media type is not supported.</summary>
     public static ApiException UnsupportedMediaType(string message) => new(new(415, "UnsupportedMediaType", message));
 
-    /// <summary>422: understood, and wrong, field by field.</summary>
+    /// <summary>422: the object failed validation.</summary>
     public static ApiException Invalid(GroupVersionKind kind, string name, FieldErrors errors)
     {
-        // A name of any length may have been sent; the longest that is valid has 253 characters.
+        // The name is untrusted and can have any length. A valid one has at most 253 characters.
         name = Excerpt.Of(name, 320);
         var messages = errors.All.Select(error => $"{error.Field}: {error.Message}").Distinct().ToList();
         if (errors.LeftOutCount > 0) messages.Add($"and {errors.LeftOutCount} more");
@@ -99,18 +103,19 @@ public static class ApiErrors
                 new(name, kind.Group, kind.Kind, null, [.. errors.All])));
     }
 
-    /// <summary>422: a patch that does not apply. A real server says no more than the first sentence; the rest is what
-    /// its users have to guess.</summary>
+    /// <summary>
+    /// 422: the patch cannot be applied. The message is kube-apiserver's, followed by the cause, which it omits.
+    /// </summary>
     public static ApiException PatchRejected(string detail) =>
         new(new(422, "Invalid", $"the server rejected our request due to an error in our request: {detail}",
             NoDetails));
 
-    /// <summary>429: later.</summary>
+    /// <summary>429: the client should retry later.</summary>
     public static ApiException TooManyRequests(string message, int retryAfterSeconds) =>
         new(new(429, "TooManyRequests", message, NoDetails with { RetryAfterSeconds = retryAfterSeconds }));
 
     /// <summary>429: the eviction would leave too few healthy pods.</summary>
-    /// <param name="cause">The budget's name and its numbers.</param>
+    /// <param name="cause">The budget's name and pod counts.</param>
     public static ApiException DisruptionBudget(string cause)
     {
         const string Message = "Cannot evict pod as it would violate the pod's disruption budget.";
@@ -118,39 +123,42 @@ public static class ApiErrors
             new(429, "TooManyRequests", Message, NoDetails with { Causes = [new("DisruptionBudget", "", cause)] }));
     }
 
-    /// <summary>429: the pod is all of a service, and its replacement does not run yet.</summary>
+    /// <summary>429: the pod is a service's only replica, and its replacement is not ready yet.</summary>
     public static ApiException OnlyReplica(string pod) =>
         new(new(429, "TooManyRequests",
-            $"pod {pod} is the only one of its service and stays until its replacement, which is being started, is"
-                + " ready",
+            $"pod {pod} is its service's only replica and cannot be evicted until its replacement, which is starting,"
+            + " is ready",
             NoDetails));
 
-    /// <summary>500: which of several budgets an eviction should be taken from cannot be told. Kubernetes gives no
-    /// reason.</summary>
+    /// <summary>
+    /// 500: the pod to evict matches more than one disruption budget. As in Kubernetes, the reason is empty.
+    /// </summary>
     public static ApiException SeveralBudgets() =>
         new(new(500, "",
             "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."));
 
-    /// <summary>500: a bug, or the world broke.</summary>
+    /// <summary>500: an unexpected server error.</summary>
     public static ApiException Internal(string message) => new(new(500, "InternalError", message));
 
-    /// <summary>500: the parameter <c>resourceVersion</c> is no number. A 400 would be right; this is what Kubernetes
-    /// answers, without a reason.</summary>
+    /// <summary>
+    /// 500: the <c>resourceVersion</c> parameter is not a number. Kubernetes returns 500 with an empty reason here,
+    /// although 400 would be correct.
+    /// </summary>
     public static ApiException NoRevision(string text) =>
         new(new(500, "",
             $"resourceVersion: Invalid value: \"{text}\": strconv.ParseUint: parsing \"{text}\": invalid syntax"));
 
-    /// <summary>501: this server is set up without it.</summary>
+    /// <summary>501: the feature is not enabled on this server.</summary>
     public static ApiException NotImplemented(string message) => new(new(501, "NotImplemented", message));
 
-    /// <summary>503: no leader, or still starting.</summary>
+    /// <summary>503: there is no leader, or the server is still starting.</summary>
     public static ApiException ServiceUnavailable(string message, Exception? inner = null) =>
         new(new(503, "ServiceUnavailable", message), inner);
 
-    /// <summary>504: not in time; a write may or may not have happened.</summary>
+    /// <summary>504: the request timed out. A write may or may not have been applied.</summary>
     public static ApiException Timeout(string message) => new(new(504, "Timeout", message, NoDetails));
 
-    /// <summary>504: the caller asks for a revision that the store has not reached.</summary>
+    /// <summary>504: the requested revision is newer than the store's.</summary>
     public static ApiException FutureRevision(long revision, long newest)
     {
         var cause = new FieldError("ResourceVersionTooLarge", "", "Too large resource version");
@@ -159,8 +167,9 @@ public static class ApiErrors
                 NoDetails with { Causes = [cause], RetryAfterSeconds = 1 }));
     }
 
-    /// <summary>507: the store is full. A real server answers 500 with etcd's words, which no client can act
-    /// on.</summary>
+    /// <summary>
+    /// 507: the store is full. kube-apiserver returns 500 with etcd's message, which clients cannot act on.
+    /// </summary>
     public static ApiException InsufficientStorage(string message) =>
         new(new(507, "InsufficientStorage", message, NoDetails));
 

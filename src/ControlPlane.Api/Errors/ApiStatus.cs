@@ -3,20 +3,24 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Api.Errors;
 
-/// <summary>The body of a refusal, <c>v1 Status</c>.</summary>
+/// <summary>The body of an error response, a <c>v1 Status</c>.</summary>
 /// <param name="Code">The HTTP status code.</param>
-/// <param name="Reason">Machine-readable, such as <c>NotFound</c>; "" when there is none.</param>
-/// <param name="Message">For people: which field, what was wrong, what would be right.</param>
-/// <param name="Details">About which object and which fields, or null.</param>
+/// <param name="Reason">A machine-readable reason such as <c>NotFound</c>, or "" if there is none.</param>
+/// <param name="Message">A human-readable description of the error.</param>
+/// <param name="Details">The affected object and fields, or null.</param>
 public sealed record ApiStatus(int Code, string Reason, string Message, ApiStatusDetails? Details = null)
 {
-    /// <summary>Whether the change was refused only because fields cannot change once the object exists. The words are
-    /// those of Kubernetes, which has no code for it.</summary>
+    /// <summary>
+    /// Whether the request was rejected only for changing immutable fields. This matches on Kubernetes' messages,
+    /// because there is no reason code for it.
+    /// </summary>
     public bool IsAboutFixedFields => Code == 422 && Details is { Causes: { IsDefaultOrEmpty: false } causes }
         && causes.All(cause => cause.Message.Contains("immutable", StringComparison.Ordinal)
             || cause.Message.Contains("may not change", StringComparison.Ordinal));
 
-    /// <summary>As <c>{"kind":"Status","apiVersion":"v1","metadata":{},"status":"Failure",…}</c>.</summary>
+    /// <summary>
+    /// Returns the status as <c>{"kind":"Status","apiVersion":"v1","metadata":{},"status":"Failure",…}</c>.
+    /// </summary>
     public JsonObject ToDocument()
     {
         var document = new JsonObject
@@ -34,12 +38,13 @@ public sealed record ApiStatus(int Code, string Reason, string Message, ApiStatu
     }
 }
 
+/// <summary>The <c>details</c> of a <c>Status</c>.</summary>
 /// <param name="Name">The object's name, or null.</param>
-/// <param name="Group">The group, null for core.</param>
-/// <param name="Kind">The plural resource, or the kind for Invalid.</param>
-/// <param name="Uid">The object's uid, or null.</param>
-/// <param name="Causes">One a field.</param>
-/// <param name="RetryAfterSeconds">When trying again makes sense, or null.</param>
+/// <param name="Group">The API group, or null for the core group.</param>
+/// <param name="Kind">The plural resource name, or the kind if the reason is <c>Invalid</c>.</param>
+/// <param name="Uid">The object's UID, or null.</param>
+/// <param name="Causes">The individual field errors.</param>
+/// <param name="RetryAfterSeconds">The suggested delay before a retry, or null.</param>
 public sealed record ApiStatusDetails(
     string? Name,
     string? Group,
@@ -73,8 +78,9 @@ public sealed record ApiStatusDetails(
     }
 }
 
-/// <summary>A refusal on its way to the caller; thrown by the pipeline and by clients, caught once at each
-/// rim.</summary>
+/// <summary>
+/// An API error. Thrown by the server's request pipeline and by clients, and caught once at each entry point.
+/// </summary>
 public sealed class ApiException(ApiStatus status, Exception? inner = null) : Exception(status.Message, inner)
 {
     public ApiStatus Status => status;

@@ -2,19 +2,21 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Errors;
 
-/// <summary>Collects what is wrong with a document, in Kubernetes' words: <c>spec.template.spec.containers[0].name:
-/// Required value</c>.</summary>
+/// <summary>
+/// Collects a document's validation errors in Kubernetes' format, such as <c>spec.template.spec.containers[0].name:
+/// Required value</c>.
+/// </summary>
 public sealed class FieldErrors
 {
-    // A request of three megabytes can hold a million mistakes; a person corrects a few and tries again.
+    // A 3 MB request can contain a million errors, and a user only fixes a few at a time.
     private const int CountMax = 100;
 
-    // Long enough for every name and label, so that only bulk data is cut.
+    // Long enough for any name or label, so that only bulk data is truncated.
     private const int ValueLengthMax = 512;
 
     private readonly List<FieldError> _errors = [];
 
-    /// <summary>The first 100, each once.</summary>
+    /// <summary>The first 100 distinct errors.</summary>
     public IReadOnlyList<FieldError> All => _errors;
 
     /// <summary>The number of errors found after the first 100.</summary>
@@ -25,7 +27,8 @@ public sealed class FieldErrors
     public void Required(string field, string detail = "") =>
         Add(new("FieldValueRequired", field, detail.Length == 0 ? "Required value" : $"Required value: {detail}"));
 
-    /// <param name="value">As JSON text: strings quoted.</param>
+    /// <summary>Adds an <c>Invalid value</c> error.</summary>
+    /// <param name="value">The value as JSON, with strings quoted.</param>
     public void Invalid(string field, string value, string detail) =>
         Add(new("FieldValueInvalid", field, $"Invalid value: {Short(value)}: {detail}"));
 
@@ -51,8 +54,10 @@ public sealed class FieldErrors
     public void TypeInvalid(string field, string value, string detail) =>
         Add(new("FieldValueTypeInvalid", field, $"Invalid value: {Short(value)}: {detail}"));
 
-    /// <summary>These errors without those that the stored object already has. List indexes are ignored, since an
-    /// update can move an invalid item.</summary>
+    /// <summary>
+    /// Returns these errors without those that the stored object already has. List indexes are ignored, since an update
+    /// can move an invalid item.
+    /// </summary>
     internal FieldErrors Except(FieldErrors stored)
     {
         var known = stored._errors.ConvertAll(WithoutIndexes);
@@ -66,8 +71,7 @@ public sealed class FieldErrors
             error with { Field = string.Concat(error.Field.Where(letter => !char.IsAsciiDigit(letter))) };
     }
 
-    // A schema and a kind's own rules may both miss a field; the caller needs to hear it once, in the words that say
-    // more.
+    // The schema and the kind's rules may both report the same missing field. Keep only the more detailed message.
     private void Add(FieldError error)
     {
         if (_errors.Count == CountMax)
@@ -108,7 +112,8 @@ public sealed class FieldErrors
     }
 }
 
+/// <summary>A validation error for one field.</summary>
 /// <param name="Reason">The cause's reason, such as <c>FieldValueInvalid</c>.</param>
-/// <param name="Field">The path, such as <c>spec.parallelism</c>.</param>
-/// <param name="Message">Without the path.</param>
+/// <param name="Field">The field path, such as <c>spec.parallelism</c>.</param>
+/// <param name="Message">The message, without the field path.</param>
 public sealed record FieldError(string Reason, string Field, string Message);

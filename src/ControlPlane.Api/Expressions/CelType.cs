@@ -5,10 +5,10 @@ namespace ControlPlane.Api.Expressions;
 
 internal enum CelKind
 {
-    /// <summary>Known only when the expression runs.</summary>
+    /// <summary>Known only at run time.</summary>
     Dyn,
 
-    /// <summary>Stands for any one type in the signature of a function.</summary>
+    /// <summary>A type parameter in a function signature.</summary>
     Parameter,
     Null,
     Bool,
@@ -23,7 +23,7 @@ internal enum CelKind
     List,
     Map,
 
-    /// <summary>A document with fields that a schema names.</summary>
+    /// <summary>An object whose fields are defined by a schema.</summary>
     Object,
     Optional,
     Quantity,
@@ -34,7 +34,7 @@ internal enum CelKind
     Version,
 }
 
-/// <summary>The type of a value in an expression. Immutable.</summary>
+/// <summary>A CEL type. Immutable.</summary>
 internal sealed class CelType
 {
     private static readonly FrozenDictionary<string, CelType> Plain = new Dictionary<string, CelType>
@@ -62,19 +62,19 @@ internal sealed class CelType
 
     public CelKind Kind { get; }
 
-    /// <summary>The type of a list's elements, a map's values, or the value that an optional may have.</summary>
+    /// <summary>The type of a list's elements, a map's values, or an optional's value.</summary>
     public CelType Element { get; private init; } = null!;
 
     /// <summary>The type of a map's keys.</summary>
     public CelType Key { get; private init; } = null!;
 
-    /// <summary>The fields of an object by their names in documents.</summary>
+    /// <summary>An object's fields, by JSON name.</summary>
     public FrozenDictionary<string, CelType> Fields { get; private init; } = FrozenDictionary<string, CelType>.Empty;
 
-    /// <summary>The elements of a list differ, and their order does not matter.</summary>
+    /// <summary>Whether a list's elements are unique and unordered.</summary>
     public bool IsSet { get; private init; }
 
-    /// <summary>The fields that tell the elements of a list apart. Empty: their place does.</summary>
+    /// <summary>The fields that identify a list's elements. Empty if they are identified by position.</summary>
     public ImmutableArray<string> ListKeys { get; private init; } = [];
 
     private string ParameterName { get; init; } = "";
@@ -87,10 +87,10 @@ internal sealed class CelType
 
     public static CelType String => Plain["string"];
 
-    /// <summary>A type by its name, such as <c>int</c>.</summary>
+    /// <summary>Returns the type with a name such as <c>int</c>, or null.</summary>
     public static CelType? Named(string name) => Plain.GetValueOrDefault(name);
 
-    /// <param name="kind">Of a type without parts.</param>
+    /// <param name="kind">A non-composite kind.</param>
     public static CelType Of(CelKind kind) => Plain.Values.First(type => type.Kind == kind);
 
     public static CelType List(CelType element, bool isSet = false, ImmutableArray<string> keys = default) =>
@@ -100,11 +100,15 @@ internal sealed class CelType
 
     public static CelType Optional(CelType value) => new(CelKind.Optional) { Element = value };
 
-    /// <summary>Each call makes another type: objects of two places in a schema are not alike.</summary>
+    /// <summary>
+    /// Creates a distinct object type. Objects at different schema locations are never assignable to each other.
+    /// </summary>
     public static CelType Object(IEnumerable<KeyValuePair<string, CelType>> fields) =>
         new(CelKind.Object) { Fields = fields.ToFrozenDictionary(StringComparer.Ordinal) };
 
-    /// <summary>Reads a type of a signature: <c>map(string, list(A))</c>. A capital letter is a parameter.</summary>
+    /// <summary>
+    /// Parses a type in a signature, such as <c>map(string, list(A))</c>. A capital letter is a type parameter.
+    /// </summary>
     public static CelType Parse(string text)
     {
         var position = 0;
@@ -121,8 +125,8 @@ internal sealed class CelType
         _ => Plain.First(type => ReferenceEquals(type.Value, this)).Key,
     };
 
-    /// <summary>Whether a value of another type can stand where this one is asked for.</summary>
-    /// <param name="bound">The types that the signature's parameters stand for; gets those found here.</param>
+    /// <summary>Returns whether a value of the given type is assignable to this type.</summary>
+    /// <param name="bound">The type parameter bindings. New bindings are added to it.</param>
     public bool Takes(CelType given, Dictionary<string, CelType> bound)
     {
         if (Kind == CelKind.Parameter)
@@ -146,7 +150,7 @@ internal sealed class CelType
         };
     }
 
-    /// <summary>The type with its parameters replaced by what they stand for.</summary>
+    /// <summary>Returns this type with its type parameters substituted.</summary>
     public CelType With(Dictionary<string, CelType> bound) => Kind switch
     {
         CelKind.Parameter => bound.GetValueOrDefault(ParameterName, Dyn),
@@ -156,7 +160,7 @@ internal sealed class CelType
         _ => this,
     };
 
-    /// <summary>One type for values of two: dyn when they differ.</summary>
+    /// <summary>Returns the common type of the two, or <c>dyn</c> if they differ.</summary>
     public CelType Or(CelType other)
     {
         if (Kind == CelKind.Null) return other;

@@ -2,15 +2,17 @@ using System.Collections.Immutable;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>The parts that compiled expressions are made of, loops excepted.</summary>
+/// <summary>Builds the closures that make up a compiled expression. Comprehensions are built separately.</summary>
 internal static class Codes
 {
     public static Code Constant(object? value) => _ => value;
 
     public static Code Variable(int slot) => run => run.Variables[slot];
 
-    /// <summary>Reads a field of an object or a map.</summary>
-    /// <param name="isOptional">The value is an <see cref="Optional"/>, empty without the field.</param>
+    /// <summary>Selects a field of an object or map.</summary>
+    /// <param name="isOptional">
+    /// Whether to return an <see cref="Optional"/>, which is empty if the field is absent.
+    /// </param>
     public static Code Field(Code owner, string name, bool isOptional) => run =>
     {
         if (!run.Budget.Spend(1)) return Problem.TooCostly;
@@ -27,11 +29,11 @@ internal static class Codes
         var isThere = members.TryGet(name, out var member);
         if (member is Problem) return member;
         if (!isOptional && !isInOptional) return isThere ? member : Problem.NoKey(name);
-        // As for has(), a field that is null is absent.
+        // As with has(), a null field counts as absent.
         return isThere && member is not null ? Optional.Of(member) : Optional.None;
     };
 
-    /// <summary>Whether a field is there and not null.</summary>
+    /// <summary>Tests whether a field is present and not null.</summary>
     public static Code HasField(Code owner, string name) => run =>
     {
         if (!run.Budget.Spend(1)) return Problem.TooCostly;
@@ -45,7 +47,7 @@ internal static class Codes
         };
     };
 
-    /// <summary>Calls the first of the functions that takes the values.</summary>
+    /// <summary>Calls the first overload that accepts the arguments.</summary>
     public static Code Call(ImmutableArray<Function> functions, ImmutableArray<Code> arguments) => run =>
     {
         if (!run.Budget.Spend(1)) return Problem.TooCostly;
@@ -70,8 +72,10 @@ internal static class Codes
         return Problem.NoOverload;
     };
 
-    /// <summary>All parts hold, or at least one does. A part that decides hides the problems of the others.</summary>
-    /// <param name="decisive">False for "and", true for "or".</param>
+    /// <summary>
+    /// Evaluates a logical AND or OR. An operand that decides the result suppresses errors in the others.
+    /// </summary>
+    /// <param name="decisive">The short-circuit value: false for AND, true for OR.</param>
     public static Code Logic(ImmutableArray<Code> parts, bool decisive) => run =>
     {
         Problem? problem = null;
@@ -94,7 +98,7 @@ internal static class Codes
         return value is bool holds ? (holds ? yes(run) : no(run)) : value as Problem ?? Problem.NoOverload;
     };
 
-    /// <param name="optional">The indexes of the items that are left out when they are empty.</param>
+    /// <param name="optional">The indexes of optional items, which are omitted if empty.</param>
     public static Code List(ImmutableArray<Code> items, ImmutableHashSet<int> optional) => run =>
     {
         if (!run.Budget.Spend(1 + items.Length)) return Problem.TooCostly;
@@ -111,8 +115,8 @@ internal static class Codes
         return ListValue.Of(values);
     };
 
-    /// <param name="parts">A key, its value, a key, and so on.</param>
-    /// <param name="optional">The indexes of the entries that are left out when their value is empty.</param>
+    /// <param name="parts">Alternating keys and values.</param>
+    /// <param name="optional">The indexes of optional entries, which are omitted if their value is empty.</param>
     public static Code Map(ImmutableArray<Code> parts, ImmutableHashSet<int> optional) => run =>
     {
         if (!run.Budget.Spend(1 + parts.Length)) return Problem.TooCostly;

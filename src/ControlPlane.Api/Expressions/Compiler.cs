@@ -4,28 +4,28 @@ using ControlPlane.Api.Patterns;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>Checks the types of an expression and turns it into code. One use an expression.</summary>
+/// <summary>Type-checks a CEL expression and compiles it to closures. Use one instance per expression.</summary>
 internal sealed class Compiler
 {
     private readonly List<(string Name, CelType Type)> _variables;
     private readonly bool _isStrict;
 
-    // Inside the arguments of format(), whose lists may mix types.
+    // True inside the arguments of format(), whose lists may mix types.
     private bool _isFormatting;
 
     public Compiler(IEnumerable<(string Name, CelType Type)> variables, bool isStrict) =>
         (_variables, _isStrict) = ([.. variables], isStrict);
 
-    /// <summary>The first mistake; null: there is none.</summary>
+    /// <summary>The first compile error, or null.</summary>
     public Fault? Fault { get; private set; }
 
-    /// <summary>The number of variables that are in use at one time.</summary>
+    /// <summary>The maximum number of variables in scope at once.</summary>
     public int SlotCount { get; private set; }
 
     /// <summary>The names of the variables that the expression reads.</summary>
     public HashSet<string> Used { get; } = [];
 
-    /// <returns>Null: the expression is wrong, see <see cref="Fault"/>.</returns>
+    /// <returns>Null on error. See <see cref="Fault"/>.</returns>
     public Typed? Compile(Syntax syntax)
     {
         SlotCount = Math.Max(SlotCount, _variables.Count);
@@ -74,7 +74,7 @@ internal sealed class Compiler
         _ => CelType.Named(name),
     };
 
-    // "a.b.c" when no variable is called a. Null: it is no plain name.
+    // Returns a dotted name such as "a.b.c", or null if this is not one or "a" is a variable.
     private string? QualifiedName(Syntax? syntax) => syntax switch
     {
         NameSyntax name when _variables.TrueForAll(variable => variable.Name != name.Name) => name.Name,
@@ -244,7 +244,7 @@ internal sealed class Compiler
         return TryPrepare(call, fitting[0], codes) ? new(Codes.Call(fitting.ToImmutable(), [.. codes]), result) : null;
     }
 
-    // A pattern that stands in the expression is compiled now, once.
+    // Compiles a literal regular expression once, at compile time.
     private bool TryPrepare(CallSyntax call, Function function, Code[] codes)
     {
         var parts = call.On is null || !function.IsMethod ? call.Arguments : [call.On, .. call.Arguments];
@@ -285,7 +285,7 @@ internal sealed class Compiler
         if (_isStrict && !yes.Type.Takes(no.Type, []) && !no.Type.Takes(yes.Type, []))
         {
             return Fail(call, $"found no matching overload for '_?_:_' applied to '({condition.Type}, {yes.Type},"
-                + $" {no.Type})': both branches must have one type");
+                + $" {no.Type})': both branches must have the same type");
         }
 
         return condition.Type.Kind is CelKind.Bool or CelKind.Dyn
@@ -396,5 +396,5 @@ internal sealed class Compiler
     }
 }
 
-/// <summary>A compiled part of an expression and the type of its values.</summary>
+/// <summary>A compiled subexpression and its type.</summary>
 internal sealed record Typed(Code Code, CelType Type);

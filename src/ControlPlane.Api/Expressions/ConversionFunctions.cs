@@ -4,7 +4,7 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>Turns values of one type into another.</summary>
+/// <summary>CEL's type conversion functions.</summary>
 internal static class ConversionFunctions
 {
     private static readonly UTF8Encoding Utf8 = new(false, throwOnInvalidBytes: false);
@@ -72,7 +72,7 @@ internal static class ConversionFunctions
     private static Problem Wrong(string text, string type) =>
         new($"type conversion error from string to {type}: '{Documents.Excerpt.Of(text, 60)}'");
 
-    /// <summary>A value as text, as string() gives it.</summary>
+    /// <summary>Converts a value as <c>string()</c> does.</summary>
     public static object Show(object value) => value switch
     {
         bool flag => flag ? "true" : "false",
@@ -88,7 +88,7 @@ internal static class ConversionFunctions
         _ => Convert.ToString(value, CultureInfo.InvariantCulture) ?? "",
     };
 
-    // Go's %g: the shortest digits that identify the number, with an exponent from 1e6 and below 1e-4.
+    // Matches Go's %g: the shortest round-trip digits, with an exponent from 1e6 up and below 1e-4.
     private static string ShowDouble(double number)
     {
         if (!double.IsFinite(number)) return double.IsNaN(number) ? "NaN" : number > 0 ? "+Inf" : "-Inf";
@@ -97,7 +97,7 @@ internal static class ConversionFunctions
         if (Math.Abs(number) is 0 or (>= 1e-4 and < 1e6)) return sign + shortest;
         if (shortest.Contains('E')) return sign + shortest.ToLowerInvariant();
 
-        // .NET uses an exponent below 1e-4 too, but only from 1e15 upwards.
+        // .NET also uses an exponent below 1e-4, but for large numbers only from 1e15 up.
         var exponent = shortest.Split('.')[0].Length - 1;
         var digits = shortest.Replace(".", "", StringComparison.Ordinal).TrimEnd('0');
         var mantissa = digits.Length > 1 ? digits.Insert(1, ".") : digits;

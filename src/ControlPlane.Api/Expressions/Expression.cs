@@ -2,7 +2,7 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>An expression in Google's Common Expression Language (CEL), ready to run. Immutable.</summary>
+/// <summary>A compiled Common Expression Language (CEL) expression. Immutable.</summary>
 internal sealed class Expression
 {
     private readonly Code _code;
@@ -21,9 +21,11 @@ internal sealed class Expression
     /// <summary>The names of the variables that the expression reads.</summary>
     public IReadOnlySet<string> Used { get; }
 
-    /// <summary>Reads an expression and checks its types.</summary>
-    /// <returns>Null: it is wrong, and <paramref name="fault"/> says what and where.</returns>
-    /// <param name="isStrict">Rejects what Kubernetes rejects and version 0.1 accepted. For new definitions.</param>
+    /// <summary>Parses, type-checks and compiles an expression.</summary>
+    /// <param name="isStrict">
+    /// Rejects what Kubernetes rejects but version 0.1 accepted. Set for new definitions.
+    /// </param>
+    /// <returns>Null if the expression is invalid, with the error in <paramref name="fault"/>.</returns>
     public static Expression? Compile(
         string text, IEnumerable<(string Name, CelType Type)> variables, out Fault? fault, bool isStrict = false)
     {
@@ -34,8 +36,8 @@ internal sealed class Expression
         return whole is null ? null : new(whole, compiler);
     }
 
-    /// <summary>The value for these variables, in the order in which they were declared.</summary>
-    /// <returns>A <see cref="Problem"/> where there is no value, or the budget is spent.</returns>
+    /// <summary>Evaluates the expression with the given variable values, in declaration order.</summary>
+    /// <returns>The value, or a <see cref="Problem"/> if evaluation fails or exhausts the budget.</returns>
     public object? Run(Budget budget, params ReadOnlySpan<object?> variables)
     {
         var slots = new object?[Math.Max(_slotCount, variables.Length)];

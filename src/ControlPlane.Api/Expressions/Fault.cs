@@ -1,10 +1,10 @@
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>The first mistake in an expression.</summary>
-/// <param name="Position">The index of the character where it begins.</param>
+/// <summary>A syntax or type error in an expression.</summary>
+/// <param name="Position">The index of the character at which the error starts.</param>
 internal sealed record Fault(int Position, string Text)
 {
-    /// <summary>The fault with its line and column in the expression, both counted from 1.</summary>
+    /// <summary>Formats the error with its 1-based line and column.</summary>
     public string Locate(string expression)
     {
         var before = expression.AsSpan(0, Math.Min(Position, expression.Length));

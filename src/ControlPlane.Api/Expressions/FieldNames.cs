@@ -1,7 +1,9 @@
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>Names of fields that expressions cannot spell: <c>a-b</c> is written <c>a__dash__b</c>, and
-/// <c>namespace</c> is written <c>__namespace__</c>.</summary>
+/// <summary>
+/// Escapes field names that are not valid CEL identifiers: <c>a-b</c> becomes <c>a__dash__b</c>, and <c>namespace</c>
+/// becomes <c>__namespace__</c>.
+/// </summary>
 internal static class FieldNames
 {
     private static readonly (string Plain, string Escaped)[] Signs =
@@ -15,10 +17,10 @@ internal static class FieldNames
 
     public static string Escape(string name) => Words.Contains(name)
         ? $"__{name}__"
-        // The first sign is in all the others, so it goes first.
+        // Escape "__" first, because every escape sequence contains it.
         : Signs.Aggregate(name, (text, sign) => text.Replace(sign.Plain, sign.Escaped));
 
-    /// <summary>The name in documents.</summary>
+    /// <summary>Returns the JSON field name for a CEL identifier.</summary>
     public static string Unescape(string name)
     {
         if (name.Length > 4 && name.StartsWith("__") && name.EndsWith("__") && Words.Contains(name[2..^2]))

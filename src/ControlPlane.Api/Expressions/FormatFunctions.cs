@@ -2,7 +2,7 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>The formats of names and texts that Kubernetes knows, such as <c>format.dns1123Label()</c>.</summary>
+/// <summary>Kubernetes' CEL format library, such as <c>format.dns1123Label()</c>.</summary>
 internal static class FormatFunctions
 {
     private static readonly NamedFormat[] Formats =
@@ -35,9 +35,9 @@ internal static class FormatFunctions
                 : Optional.None),
     ];
 
-    // What the server adds to a prefix makes an end of "-" right.
+    // A prefix may end in "-", because the server appends a suffix.
     private static string Completed(string prefix) => prefix.Length > 1 && prefix[^1] == '-' ? prefix + "a" : prefix;
 }
 
-/// <param name="ProblemOf">What is wrong with a text; null: it has the format.</param>
+/// <param name="ProblemOf">Returns the error for a string, or null if it is valid.</param>
 internal sealed record NamedFormat(string Name, Func<string, string?> ProblemOf);

@@ -3,7 +3,7 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>One overload of a function, a method or an operator.</summary>
+/// <summary>One overload of a function, method or operator.</summary>
 internal sealed class Function
 {
     private readonly Func<object?[], Budget, object?> _body;
@@ -25,29 +25,32 @@ internal sealed class Function
         Result = CelType.Parse(signature[(arrow + 4)..]);
     }
 
-    /// <summary>Such as <c>(string).split(string) -> list(string)</c>.</summary>
+    /// <summary>The signature, such as <c>(string).split(string) -&gt; list(string)</c>.</summary>
     public string Signature { get; }
 
     public string Name { get; }
 
-    /// <summary>The first parameter stands before the name.</summary>
+    /// <summary>Whether the first parameter is the receiver.</summary>
     public bool IsMethod { get; }
 
     public ImmutableArray<CelType> Parameters { get; }
 
     public CelType Result { get; }
 
-    /// <summary>Takes one step, however long its arguments are.</summary>
+    /// <summary>Whether a call costs one step regardless of the size of its arguments.</summary>
     public bool IsQuick { get; private init; }
 
-    /// <summary>The index of the parameter that is a regular expression; -1: there is none.</summary>
+    /// <summary>The index of the parameter that is a regular expression, or -1.</summary>
     public int PatternIndex { get; private init; } = -1;
 
-    /// <summary>Set for a function that only version 0.1 had: what to write instead. Stored definitions may call it.
+    /// <summary>
+    /// The suggested replacement for a function that only version 0.1 accepted. Stored definitions may still call it.
     /// </summary>
     public string? Replacement { get; private init; }
 
-    /// <summary>Takes a <c>dyn</c> only, although the value may have the type of the parameter.</summary>
+    /// <summary>
+    /// Whether the argument's static type must be <c>dyn</c>, even though its value has the parameter's type.
+    /// </summary>
     public bool IsForDynOnly { get; private init; }
 
     public static Function Of<T>(string signature, Func<T, object?> body) =>
@@ -62,20 +65,22 @@ internal sealed class Function
     public static Function Of<T1, T2, T3, T4>(string signature, Func<T1, T2, T3, T4, object?> body) =>
         new(signature, (values, _) => body((T1)values[0]!, (T2)values[1]!, (T3)values[2]!, (T4)values[3]!));
 
-    /// <summary>A function that compares values, which takes as long as they are large.</summary>
+    /// <summary>Creates a function that charges the budget itself, such as a comparison of large values.</summary>
     public static Function Comparing(string signature, Func<object?[], Budget, object?> body) => new(signature, body);
 
     public Function Quick() => new(Signature, _body) { IsQuick = true };
 
     public Function Legacy(string replacement) => new(Signature, _body) { Replacement = replacement };
 
-    /// <summary>See <see cref="IsForDynOnly"/>, which concerns the last parameter.</summary>
+    /// <summary>Sets <see cref="IsForDynOnly"/>, which applies to the last parameter.</summary>
     public Function ForDynOnly() => new(Signature, _body) { IsQuick = true, IsForDynOnly = true };
 
-    /// <param name="index">The place of the pattern among the parameters.</param>
+    /// <param name="index">The index of the pattern parameter.</param>
     public Function WithPattern(int index) => new(Signature, _body) { PatternIndex = index };
 
-    /// <summary>Whether the function takes these values. The compiler knows it for all but dyn.</summary>
+    /// <summary>
+    /// Returns whether this overload accepts the values. Only <c>dyn</c> arguments are not checked at compile time.
+    /// </summary>
     public bool Fits(object?[] values)
     {
         for (var i = 0; i < values.Length; i++)

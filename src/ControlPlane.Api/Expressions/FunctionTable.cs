@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>All functions that expressions can call: CEL's own, and those that Kubernetes adds.</summary>
+/// <summary>All functions available to expressions: the CEL standard library and Kubernetes' extensions.</summary>
 internal static class FunctionTable
 {
     private static readonly FrozenDictionary<string, ImmutableArray<Function>> ByName = new[]
@@ -14,11 +14,11 @@ internal static class FunctionTable
     }.SelectMany(functions => functions).GroupBy(KeyOf).ToFrozenDictionary(
         overloads => overloads.Key, overloads => overloads.ToImmutableArray());
 
-    /// <summary>The overloads of a function or method; empty: there is none of that name.</summary>
+    /// <summary>Returns the overloads of a function or method, or an empty array if the name is unknown.</summary>
     public static ImmutableArray<Function> Find(string name, bool isMethod) =>
         ByName.GetValueOrDefault(isMethod ? "." + name : name, []);
 
-    /// <summary>The names of all functions, or of all methods.</summary>
+    /// <summary>Returns the names of all functions, or of all methods.</summary>
     public static IEnumerable<string> Names(bool areMethods) =>
         ByName.Values.Where(overloads => overloads[0].IsMethod == areMethods).Select(overloads => overloads[0].Name);
 

@@ -5,10 +5,10 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>Reads values of documents into expressions.</summary>
+/// <summary>Converts JSON values to CEL values.</summary>
 internal static class JsonValues
 {
-    /// <returns>A <see cref="Problem"/> for a value of another type.</returns>
+    /// <returns>A <see cref="Problem"/> if the value has the wrong type.</returns>
     public static object? Read(JsonNode? node, CelType type)
     {
         if (node is null) return null;

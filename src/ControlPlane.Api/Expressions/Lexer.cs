@@ -3,7 +3,7 @@ using System.Text;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>Cuts the text of an expression into tokens.</summary>
+/// <summary>Splits an expression into tokens.</summary>
 internal sealed class Lexer(string text)
 {
     private static readonly string[] Signs =
@@ -20,7 +20,7 @@ internal sealed class Lexer(string text)
     {
         SkipSpace();
         var start = _position;
-        if (start == text.Length) return new(TokenKind.End, "the end", null, start);
+        if (start == text.Length) return new(TokenKind.End, "end of input", null, start);
         if (char.IsAsciiDigit(Current) || (Current == '.' && char.IsAsciiDigit(At(1)))) return ReadNumber();
         if (PrefixLength() is { } prefixLength) return ReadText(prefixLength);
         if (char.IsAsciiLetter(Current) || Current == '_')
@@ -105,7 +105,7 @@ internal sealed class Lexer(string text)
         return new(TokenKind.Literal, "", isUnsigned ? number : (object)(Int128)number, start);
     }
 
-    // Letters before the quote of a text: r for raw, b for bytes. Null: no text begins here.
+    // Returns the length of a string literal's prefix (r for raw, b for bytes), or null if no string starts here.
     private int? PrefixLength()
     {
         var length = 0;
@@ -129,7 +129,7 @@ internal sealed class Lexer(string text)
         {
             if (_position == text.Length || (!isLong && Current is '\n' or '\r'))
             {
-                return Wrong($"a text has no end: add {end}", start);
+                return Wrong($"unterminated string: add {end}", start);
             }
 
             if (Current != '\\' || isRaw)
@@ -142,11 +142,11 @@ internal sealed class Lexer(string text)
             var escape = _position;
             if (ReadEscape() is not { } code)
             {
-                return Wrong($"unknown escape '\\{(escape + 1 < text.Length ? text[escape + 1] : ' ')}' in a text:"
+                return Wrong($"unknown escape '\\{(escape + 1 < text.Length ? text[escape + 1] : ' ')}' in a string:"
                     + " write a backslash as \\\\", escape);
             }
 
-            // In bytes, \xff is one byte and no letter.
+            // In a bytes literal, \xff is one byte rather than a code point.
             if (!isBytes || text[escape + 1] is 'u' or 'U') value.Append(char.ConvertFromUtf32(code));
             else
             {
@@ -162,7 +162,7 @@ internal sealed class Lexer(string text)
         return new(TokenKind.Literal, "", bytes.ToArray(), start);
     }
 
-    // The letter that an escape stands for. Null: it stands for none.
+    // Returns the code point of an escape sequence, or null if it is invalid.
     private int? ReadEscape()
     {
         var letter = At(1);

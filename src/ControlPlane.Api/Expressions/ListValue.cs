@@ -3,8 +3,8 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>A list in an expression.</summary>
-/// <param name="type">Says when two lists are equal, and what their sum is.</param>
+/// <summary>A CEL list.</summary>
+/// <param name="type">Determines the semantics of equality and concatenation.</param>
 internal abstract class ListValue(CelType type)
 {
     private static readonly CelType Plain = CelType.List(CelType.Dyn);
@@ -17,7 +17,7 @@ internal abstract class ListValue(CelType type)
 
     public static ListValue Of(IReadOnlyList<object?> items, CelType? type = null) => new Built(items, type ?? Plain);
 
-    /// <summary>A list of a document. Elements are read when they are used.</summary>
+    /// <summary>Wraps a JSON array. Elements are converted on access.</summary>
     public static ListValue Of(JsonArray items, CelType type) => new Json(items, type);
 
     public IEnumerable<object?> Items()
@@ -25,10 +25,12 @@ internal abstract class ListValue(CelType type)
         for (var i = 0; i < Count; i++) yield return this[i];
     }
 
-    /// <summary>The place of the element that is the same one as another list's: an equal one in a set, one with equal
-    /// keys where keys tell elements apart.</summary>
-    /// <param name="guess">Where to look first.</param>
-    /// <returns>-1: there is none, or the budget is spent.</returns>
+    /// <summary>
+    /// Finds the element with the same identity as an item: an equal element in a set, or one with equal keys in a map
+    /// list.
+    /// </summary>
+    /// <param name="guess">The index to try first.</param>
+    /// <returns>The index, or -1 if there is none or the budget is exhausted.</returns>
     public int Find(object? item, int guess, Budget budget)
     {
         if (guess < Count && IsSame(this[guess], item, budget)) return guess;

@@ -1,13 +1,13 @@
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>The macros that look at each element of a list or a map.</summary>
+/// <summary>The comprehension macros, which iterate over a list or map.</summary>
 /// <param name="range">The list or map.</param>
-/// <param name="slot">The variable that holds an element, or the key of a map.</param>
-/// <param name="hasTwo">There are two variables: the index or key, and in the next slot the element.</param>
+/// <param name="slot">The slot of the iteration variable, which holds a list element or map key.</param>
+/// <param name="hasTwo">Whether there are two variables: the index or key, and the value in the next slot.</param>
 internal sealed class Loops(Code range, int slot, bool hasTwo)
 {
-    /// <summary>Whether the test holds for all elements, or for one at least.</summary>
-    /// <param name="decisive">The answer of a test that ends the search: false for "all".</param>
+    /// <summary>Implements <c>all</c> and <c>exists</c>.</summary>
+    /// <param name="decisive">The predicate result that short-circuits: false for <c>all</c>.</param>
     public Code Quantify(Code test, bool decisive) => run =>
     {
         Problem? problem = null;
@@ -22,7 +22,7 @@ internal sealed class Loops(Code range, int slot, bool hasTwo)
         return problem is null ? !decisive : problem;
     };
 
-    /// <summary>Whether the test holds for exactly one element.</summary>
+    /// <summary>Tests whether exactly one element satisfies the predicate.</summary>
     public Code ExistsOne(Code test) => run =>
     {
         var (count, problem) = (0, (Problem?)null);
@@ -36,9 +36,9 @@ internal sealed class Loops(Code range, int slot, bool hasTwo)
         return problem is null ? count == 1 : problem;
     };
 
-    /// <summary>A list of what is made of each element that passes the test.</summary>
-    /// <param name="test">Null: each passes.</param>
-    /// <param name="transform">Null: the element itself.</param>
+    /// <summary>Filters and transforms the elements into a list.</summary>
+    /// <param name="test">Null accepts every element.</param>
+    /// <param name="transform">Null keeps the element unchanged.</param>
     public Code ToList(Code? test, Code? transform) => run =>
     {
         var (items, problem) = (new List<object?>(), (Problem?)null);
@@ -55,8 +55,8 @@ internal sealed class Loops(Code range, int slot, bool hasTwo)
         return problem is null ? ListValue.Of(items) : problem;
     };
 
-    /// <summary>A map with the same keys, or the indexes of a list, and what is made of each element.</summary>
-    /// <param name="test">Null: each passes.</param>
+    /// <summary>Filters and transforms the elements into a map, keyed by their original key or index.</summary>
+    /// <param name="test">Null accepts every element.</param>
     public Code ToMap(Code? test, Code transform) => run =>
     {
         var (members, problem) = (new Dictionary<object, object?>(), (Problem?)null);
@@ -73,8 +73,8 @@ internal sealed class Loops(Code range, int slot, bool hasTwo)
         return problem is null ? MapValue.Of(members) : problem;
     };
 
-    /// <summary>The union of the maps that are made of the elements. A key may occur once.</summary>
-    /// <param name="test">Null: each passes.</param>
+    /// <summary>Transforms each element into a map and merges the results. A duplicate key is an error.</summary>
+    /// <param name="test">Null accepts every element.</param>
     public Code MergeMaps(Code? test, Code transform)
     {
         var collect = ToList(test, transform);
@@ -98,7 +98,7 @@ internal sealed class Loops(Code range, int slot, bool hasTwo)
         };
     }
 
-    // One step an element, with the variables set.
+    // Yields once per element, after setting the iteration variables.
     private IEnumerable<int> Steps(Evaluation run, Action<Problem> fail)
     {
         var value = range(run);

@@ -2,23 +2,23 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>A map, or an object with fields, in an expression.</summary>
+/// <summary>A CEL map or object.</summary>
 internal abstract class MapValue
 {
     public abstract int Count { get; }
 
     public abstract IEnumerable<object> Keys { get; }
 
-    /// <param name="value">A member that is null in a document is there, and null.</param>
+    /// <param name="value">Null for a member that is present with a JSON null.</param>
     public abstract bool TryGet(object? key, out object? value);
 
     public static MapValue Of(Dictionary<object, object?> members) => new Built(members);
 
-    /// <summary>An object of a document. Members are read when they are used.</summary>
-    /// <param name="type">A map or an object.</param>
+    /// <summary>Wraps a JSON object. Members are converted on access.</summary>
+    /// <param name="type">A map or object type.</param>
     public static MapValue Of(JsonObject members, CelType type) => new Json(members, type);
 
-    /// <summary>The key as maps hold it: 1, 1u and 1.0 are one key.</summary>
+    /// <summary>Normalizes a key, so that 1, 1u and 1.0 are equal.</summary>
     public static object? KeyOf(object? key) => key switch
     {
         ulong number and <= long.MaxValue => (long)number,
@@ -50,7 +50,7 @@ internal abstract class MapValue
             value = null;
             if (key is not string name || !members.TryGetPropertyValue(name, out var node)) return false;
             var member = type.Kind == CelKind.Object ? type.Fields.GetValueOrDefault(name) : type.Element;
-            // What no schema describes cannot be seen.
+            // Fields that are not in the schema are invisible to CEL.
             if (member is null) return false;
             value = JsonValues.Read(node, member);
             return true;

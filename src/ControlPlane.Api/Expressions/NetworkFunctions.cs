@@ -3,7 +3,7 @@ using ControlPlane.Api.Rules;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>Functions on addresses, ranges of addresses, and URLs.</summary>
+/// <summary>Functions on IP addresses, CIDRs and URLs.</summary>
 internal static class NetworkFunctions
 {
     public static IEnumerable<Function> All =>

@@ -2,7 +2,7 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>Arithmetic, comparisons and indexes.</summary>
+/// <summary>The arithmetic, comparison and index operators.</summary>
 internal static class OperatorFunctions
 {
     private static readonly string[] Numbers = ["int", "uint", "double"];
@@ -78,7 +78,7 @@ internal static class OperatorFunctions
         .. Comparisons("_>=_", order => order >= 0),
     ];
 
-    /// <summary>A whole number, or the problem that it is too large.</summary>
+    /// <summary>Returns the number as an <c>int</c>, or an overflow error.</summary>
     public static object Int(Int128 number) =>
         number >= long.MinValue && number <= long.MaxValue ? (long)number : new Problem("integer overflow");
 
@@ -108,7 +108,7 @@ internal static class OperatorFunctions
             ? new DateTimeOffset((long)tickCount, TimeSpan.Zero)
             : new Problem("timestamp overflow");
 
-    // Elements of a set or a keyed list are there once. Those of the right side win, and keep the place of the left.
+    // Sets and map lists have no duplicates: an item on the right replaces its match on the left, in place.
     private static ListValue Join(ListValue left, ListValue right, Budget budget)
     {
         var type = left.Type;

@@ -1,6 +1,6 @@
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>A value that may be missing.</summary>
+/// <summary>A CEL optional value.</summary>
 internal sealed record Optional(bool HasValue, object? Value)
 {
     public static Optional None { get; } = new(false, null);

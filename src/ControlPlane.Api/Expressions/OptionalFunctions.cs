@@ -2,7 +2,7 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>Functions on values that may be missing.</summary>
+/// <summary>Functions on optional values.</summary>
 internal static class OptionalFunctions
 {
     public static IEnumerable<Function> All =>

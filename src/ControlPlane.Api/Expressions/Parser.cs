@@ -2,14 +2,13 @@ using System.Collections.Immutable;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>Reads the text of an expression. One use a text.</summary>
+/// <summary>A recursive descent parser for CEL. Use one instance per expression.</summary>
 internal sealed class Parser
 {
-    /// <summary>Longer expressions are refused.</summary>
+    /// <summary>The maximum length of an expression, in characters.</summary>
     public const int LengthMax = 16_384;
 
-    // What compiles and runs an expression calls itself for each part within a part. Rules of real definitions have
-    // some twenty.
+    // Compilation and evaluation recurse on the syntax tree. Real rules reach a depth of about 20.
     private const int DepthMax = 150;
 
     private static readonly string[][] Operators =
@@ -32,7 +31,7 @@ internal sealed class Parser
         Advance();
     }
 
-    /// <returns>Null: the text is no expression, and <paramref name="fault"/> says why.</returns>
+    /// <returns>Null on a syntax error, which is returned in <paramref name="fault"/>.</returns>
     public static Syntax? Parse(string text, out Fault? fault)
     {
         if (text.Length > LengthMax)
@@ -66,10 +65,10 @@ internal sealed class Parser
         var found = _token.Kind switch
         {
             TokenKind.Literal => "a literal",
-            TokenKind.End => "the end",
+            TokenKind.End => "end of input",
             _ => $"'{_token.Text}'",
         };
-        _fault ??= new(_token.Position, $"Syntax error: {found} stands where {wanted} is expected");
+        _fault ??= new(_token.Position, $"Syntax error: expected {wanted} but found {found}");
         return null;
     }
 
@@ -118,7 +117,7 @@ internal sealed class Parser
                 if (ParseBinary(level + 1) is not { } right) return null;
                 parts.Add(right);
             }
-            // One part for "a && b && c": long chains are common and not deep.
+            // Flatten "a && b && c" into one node, so that long chains do not count as deep nesting.
             while (level < 2 && IsOperator(level));
 
             left = Bounded(new CallSyntax(position, null, name == "in" ? "@in" : $"_{name}_", [.. parts]));
@@ -140,7 +139,7 @@ internal sealed class Parser
             Advance();
         }
 
-        // The lowest number has no positive twin, so the sign belongs to the literal.
+        // long.MinValue has no positive counterpart, so fold the sign into the literal.
         if (signs.TryPeek(out var last) && last.Text == "-" && _token.Value is Int128 or double)
         {
             _token = _token with { Value = _token.Value is Int128 whole ? -whole : -(double)_token.Value! };
@@ -165,7 +164,7 @@ internal sealed class Parser
             if (TryTake("."))
             {
                 var isOptional = TryTake("?");
-                if (_token.Kind != TokenKind.Name) return Unexpected("the name of a field");
+                if (_token.Kind != TokenKind.Name) return Unexpected("a field name");
                 var name = _token.Text;
                 Advance();
                 if (!isOptional && TryTake("("))
@@ -217,7 +216,7 @@ internal sealed class Parser
         }
 
         if (TryTake("{")) return ParseMap(position);
-        // A leading dot asks for a name outside all containers; there are none.
+        // A leading dot selects the root scope, which is the only scope here.
         TryTake(".");
         if (_token.Kind != TokenKind.Name || Reserved.Contains(_token.Text)) return Unexpected("a value");
         var name = _token.Text;

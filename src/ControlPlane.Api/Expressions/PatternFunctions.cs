@@ -3,13 +3,13 @@ using ControlPlane.Api.Patterns;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>Functions with regular expressions.</summary>
+/// <summary>Regular expression functions.</summary>
 internal static class PatternFunctions
 {
-    /// <summary>Longer patterns are refused.</summary>
+    /// <summary>The maximum length of a pattern, in characters.</summary>
     public const int LengthMax = 2_000;
 
-    // About what it takes to parse a pattern that is not known before.
+    // The approximate cost of parsing a pattern at run time.
     private const int ParseStepCount = 2_000;
 
     public static IEnumerable<Function> All =>

@@ -1,9 +1,9 @@
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>The value of an expression that has none: a field is missing, or a number too large.</summary>
+/// <summary>A CEL run-time error value, such as a missing field or an overflow.</summary>
 internal sealed record Problem(string Text)
 {
-    /// <summary>Ends the whole expression, even where another part could decide it.</summary>
+    /// <summary>Aborts the whole expression, even if another operand could decide the result.</summary>
     public static Problem TooCostly { get; } = new("operation cancelled: actual cost limit exceeded");
 
     public static Problem NoOverload { get; } = new("no such overload");

@@ -2,7 +2,7 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>Functions on Kubernetes's quantities, such as 500m or 1.5Gi.</summary>
+/// <summary>Functions on Kubernetes quantities, such as 500m or 1.5Gi.</summary>
 internal static class QuantityFunctions
 {
     public static IEnumerable<Function> All =>

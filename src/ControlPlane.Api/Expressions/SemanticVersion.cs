@@ -3,14 +3,13 @@ using System.Text.RegularExpressions;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>A version such as <c>1.2.3-rc.1</c> (semver.org). What is built from it, after a plus sign, does not
-/// count.</summary>
-/// <param name="Stage">Before the release: <c>rc.1</c>. "": the release.</param>
+/// <summary>A semantic version such as <c>1.2.3-rc.1</c>. Build metadata is ignored.</summary>
+/// <param name="Stage">The pre-release part, such as <c>rc.1</c>, or "" for a release.</param>
 internal sealed partial record SemanticVersion(long Major, long Minor, long Patch, string Stage)
     : IComparable<SemanticVersion>
 {
-    /// <param name="isLoose">Takes <c>v1.02</c> for 1.2.0.</param>
-    /// <returns>Null: the text is no version.</returns>
+    /// <param name="isLoose">Whether to normalize forms such as <c>v1.02</c> to 1.2.0.</param>
+    /// <returns>Null if the string is not a valid version.</returns>
     public static SemanticVersion? TryParse(string text, bool isLoose = false)
     {
         var match = (isLoose ? Loose() : Strict()).Match(text);
@@ -44,7 +43,7 @@ internal sealed partial record SemanticVersion(long Major, long Minor, long Patc
         return mine.Length.CompareTo(theirs.Length);
     }
 
-    // Numbers come before words, by their value: without leading zeros, the longer one is larger.
+    // Numeric identifiers sort first, by value. They have no leading zeros, so the longer one is larger.
     private static int Compare(string one, string other) => (IsNumber(one), IsNumber(other)) switch
     {
         (true, true) when one.Length != other.Length => one.Length.CompareTo(other.Length),

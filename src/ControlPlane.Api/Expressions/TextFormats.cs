@@ -5,8 +5,10 @@ using ControlPlane.Api.Rules;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>The string formats of schemas and of CEL's format library, with the verdicts of kube-apiserver. An unknown
-/// format allows every string.</summary>
+/// <summary>
+/// Validates the string formats of schemas and of CEL's format library as kube-apiserver does. An unknown format
+/// accepts every string.
+/// </summary>
 internal static partial class TextFormats
 {
     public static bool Fits(string text, string format) => format switch
@@ -37,7 +39,7 @@ internal static partial class TextFormats
         _ => true,
     };
 
-    // Go has a year 0, a leap year like 2000.
+    // Go accepts year 0, which is a leap year like 2000.
     private static bool IsDate(string text) => DateOnly.TryParseExact(
         text.StartsWith("0000", StringComparison.Ordinal) ? "2" + text[1..] : text,
         "yyyy-MM-dd", CultureInfo.InvariantCulture, DateTimeStyles.None, out _);
@@ -45,7 +47,8 @@ internal static partial class TextFormats
     private static string WithoutLeadingZeros(string text) =>
         text.Contains(':') ? text : LeadingZeros().Replace(text, "");
 
-    // A name without a dot may have a hyphen in second place only. The last of several labels has only letters.
+    // A single-label name may have a hyphen only as its second character. The last of several labels must be all
+    // letters.
     private static bool IsHostname(string text)
     {
         if (Encoding.UTF8.GetByteCount(text) > 255) return false;
@@ -67,7 +70,7 @@ internal static partial class TextFormats
         && digits.All(char.IsAsciiDigit)
         && digits.Select((digit, index) => (index % 2 == 0 ? 1 : 3) * (digit - '0')).Sum() % 10 == 0;
 
-    // A known issuer, and Luhn's checksum.
+    // Checks the issuer prefix and the Luhn checksum.
     private static bool IsCreditCard(string digits) => CardNumber().IsMatch(digits)
         && digits.Reverse().Select((digit, index) => (digit - '0') * (1 + (index % 2)))
             .Sum(value => (value / 10) + (value % 10)) % 10 == 0;

@@ -2,13 +2,13 @@ using System.Text;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>Functions on texts. Letters are counted as Unicode counts them, not in UTF-16.</summary>
+/// <summary>String functions. Lengths and indexes count Unicode code points, not UTF-16 code units.</summary>
 internal static class TextFunctions
 {
-    // A request has at most three million bytes, and no text of a rule has to be longer.
+    // A request is at most 3 MB, so no rule needs a longer string.
     private const int LengthMax = 4_000_000;
 
-    private static readonly Problem TooLong = new($"the text would be longer than {LengthMax} letters");
+    private static readonly Problem TooLong = new($"the string would be longer than {LengthMax} characters");
 
     public static IEnumerable<Function> All =>
     [
@@ -48,10 +48,11 @@ internal static class TextFunctions
         Function.Of<string, ListValue>("(string).format(list(dyn)) -> string", TextTemplate.Fill),
     ];
 
-    /// <summary>The text, or the problem that it is too long.</summary>
+    /// <summary>Returns the string, or an error if it is too long.</summary>
     public static object Bounded(StringBuilder text) => text.Length > LengthMax ? TooLong : text.ToString();
 
-    /// <summary>A string literal of CEL. Only quotes, backslashes and the named control characters are escaped.
+    /// <summary>
+    /// Returns a CEL string literal. Only quotes, backslashes and the named control characters are escaped.
     /// </summary>
     public static string Quote(string text)
     {
@@ -72,7 +73,7 @@ internal static class TextFunctions
         return count;
     }
 
-    // Where a letter begins in UTF-16; -1: the text has no such place. Its end is a place.
+    // Converts a code point index to a UTF-16 offset, or -1 if it is out of range. The end of the string is in range.
     private static int OffsetOf(string text, long index)
     {
         if (index < 0) return -1;
@@ -124,7 +125,7 @@ internal static class TextFunctions
     {
         var result = new StringBuilder();
         var start = 0;
-        // An empty text stands before every letter, and at the end.
+        // An empty string matches before every code point and at the end.
         for (var count = 0L; count != countMax && result.Length <= LengthMax; count++)
         {
             var found = old.Length > 0 || count == 0

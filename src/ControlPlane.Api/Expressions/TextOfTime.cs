@@ -4,22 +4,22 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>Times and durations as text. They are kept to a tenth of a microsecond.</summary>
+/// <summary>Parses and formats CEL timestamps and durations, with 100 ns resolution.</summary>
 internal static partial class TextOfTime
 {
-    // The longer unit first: "ms" begins like "m".
+    // Longer units first, because "m" is a prefix of "ms".
     private static readonly (string Name, decimal TickCount)[] Units =
     [
         ("ns", 0.01m), ("us", 10), ("µs", 10), ("μs", 10), ("ms", TimeSpan.TicksPerMillisecond),
         ("s", TimeSpan.TicksPerSecond), ("m", TimeSpan.TicksPerMinute), ("h", TimeSpan.TicksPerHour),
     ];
 
-    /// <summary>Reads a date, or a time with its zone.</summary>
+    /// <summary>Parses a date or an RFC 3339 timestamp.</summary>
     public static bool TryReadTimestamp(string text, out DateTimeOffset time) =>
         Timestamps.TryParse(text, out time) || DateTimeOffset.TryParseExact(
             text, "yyyy-MM-dd", CultureInfo.InvariantCulture, DateTimeStyles.AssumeUniversal, out time);
 
-    /// <summary>Reads <c>1h30m</c>, <c>-1.5s</c> or <c>0</c>.</summary>
+    /// <summary>Parses a Go duration such as <c>1h30m</c>, <c>-1.5s</c> or <c>0</c>.</summary>
     public static bool TryReadDuration(string text, out TimeSpan duration)
     {
         duration = default;
@@ -32,7 +32,7 @@ internal static partial class TextOfTime
         while (!rest.IsEmpty)
         {
             var length = rest.IndexOfAnyExcept("0123456789.");
-            // Seventeen digits are more than any duration has, and fit a decimal with every unit.
+            // 17 digits exceed any valid duration and cannot overflow a decimal with any unit.
             if (length is < 1 or > 17 || !decimal.TryParse(
                 rest[..length], NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number))
             {
@@ -51,8 +51,10 @@ internal static partial class TextOfTime
         return true;
     }
 
-    /// <summary>Reads a value of <c>format: duration</c>, which may also be <c>2d</c> or <c>1 week 3 days</c>. As in
-    /// Kubernetes, one known unit is enough and the rest is ignored.</summary>
+    /// <summary>
+    /// Parses a value of <c>format: duration</c>, which may also be <c>2d</c> or <c>1 week 3 days</c>. As in
+    /// Kubernetes, one known unit is enough and the rest is ignored.
+    /// </summary>
     public static bool TryReadSchemaDuration(string text, out TimeSpan duration)
     {
         if (TryReadDuration(text, out duration)) return true;
@@ -80,7 +82,7 @@ internal static partial class TextOfTime
             (tickCount ?? 0) + (double.Parse(match.Groups[1].ValueSpan, CultureInfo.InvariantCulture) * unit);
     }
 
-    /// <summary>In seconds, as in <c>5400s</c>.</summary>
+    /// <summary>Formats a duration in seconds, such as <c>5400s</c>.</summary>
     public static string Write(TimeSpan duration) =>
         ((decimal)duration.Ticks / TimeSpan.TicksPerSecond).ToString("0.#######", CultureInfo.InvariantCulture) + "s";
 

@@ -3,7 +3,7 @@ using System.Text;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>Fills values into a text: <c>"%s has %d".format(["a", 2])</c>.</summary>
+/// <summary>Implements CEL's <c>format()</c>, as in <c>"%s has %d".format(["a", 2])</c>.</summary>
 internal static class TextTemplate
 {
     private const int PrecisionMax = 20;
@@ -44,7 +44,7 @@ internal static class TextTemplate
         return result.ToString();
     }
 
-    // The digits of "%.3f"; null: none are given.
+    // Returns the precision in "%.3f", or null if there is none.
     private static int? ReadPrecision(string template, ref int i)
     {
         if (i == template.Length || template[i] != '.') return null;
@@ -78,12 +78,12 @@ internal static class TextTemplate
         _ => new Problem($"error during formatting: no such overload for %{clause}"),
     };
 
-    // Convert prints the bits of a long as an unsigned number in these bases.
+    // Convert.ToString prints a negative long as two's complement in these bases.
     private static string InBase(object number, int radix) => number is long signed && signed < 0
         ? "-" + Convert.ToString(unchecked(-signed), radix)
         : Convert.ToString(unchecked((long)Values.ToWhole(number)), radix);
 
-    /// <summary>Any value as text, as %s gives it.</summary>
+    /// <summary>Formats any value as <c>%s</c> does.</summary>
     public static object Show(object? value)
     {
         if (value is not (ListValue or MapValue)) return value is null ? "null" : ConversionFunctions.Show(value);

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>Parts of times and durations.</summary>
+/// <summary>Accessors for the components of timestamps and durations.</summary>
 internal static class TimeFunctions
 {
     public static IEnumerable<Function> All =>
@@ -35,7 +35,7 @@ internal static class TimeFunctions
 
     private static bool IsInCalendar(long tickCount) => tickCount >= 0 && tickCount <= DateTimeOffset.MaxValue.Ticks;
 
-    // How far a zone is ahead of UTC at a time. A zone is a name such as Europe/Berlin, or hours as in +02:00.
+    // Returns a zone's UTC offset at a time. The zone is a name such as Europe/Berlin or an offset such as +02:00.
     private static TimeSpan? ShiftOf(string zone, DateTimeOffset time)
     {
         var isBehind = zone.StartsWith('-');

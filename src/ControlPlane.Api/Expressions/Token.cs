@@ -5,15 +5,17 @@ internal enum TokenKind
     End,
     Name,
 
-    /// <summary>A number, a text or bytes.</summary>
+    /// <summary>A number, string or bytes literal.</summary>
     Literal,
     Sign,
 
-    /// <summary>No token of the language; the text says why.</summary>
+    /// <summary>Invalid input. The token's text is the error message.</summary>
     Wrong,
 }
 
-/// <param name="Value">Of a literal. Whole numbers are <see cref="Int128"/>: their sign comes before them.</param>
+/// <param name="Value">
+/// A literal's value. Signed integers are <see cref="Int128"/>, because the parser applies the sign.
+/// </param>
 /// <param name="Position">The index of the first character.</param>
 internal readonly record struct Token(TokenKind Kind, string Text, object? Value, int Position)
 {

@@ -5,7 +5,7 @@ using ControlPlane.Api.Rules;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>Compares values of expressions, whatever their types are.</summary>
+/// <summary>Classifies and compares CEL values of any type.</summary>
 internal static class Values
 {
     public static CelKind KindOf(object? value) => value switch
@@ -15,7 +15,7 @@ internal static class Values
         long => CelKind.Int,
         ulong => CelKind.Uint,
         double => CelKind.Double,
-        // A pattern is compiled when it stands in the expression.
+        // Literal patterns are precompiled, but still count as strings.
         string or Pattern => CelKind.String,
         byte[] => CelKind.Bytes,
         TimeSpan => CelKind.Duration,
@@ -32,7 +32,7 @@ internal static class Values
         _ => CelKind.Type,
     };
 
-    /// <summary>The steps that it takes to read a value to its end, besides the first.</summary>
+    /// <summary>Returns the cost of reading a whole value, in addition to the first step.</summary>
     public static long SizeOf(object? value) => value switch
     {
         string text => text.Length / 10,
@@ -42,7 +42,9 @@ internal static class Values
         _ => 0,
     };
 
-    /// <summary>Whether two values are equal; 1, 1u and 1.0 are. False when the budget is spent.</summary>
+    /// <summary>
+    /// Returns whether two values are equal, treating 1, 1u and 1.0 as equal. Returns false if the budget is exhausted.
+    /// </summary>
     public static bool AreEqual(object? one, object? other, Budget budget)
     {
         if (!budget.Spend(1 + Math.Min(SizeOf(one), SizeOf(other)))) return false;
@@ -61,8 +63,8 @@ internal static class Values
         };
     }
 
-    /// <summary>Below, at or above 0 as the first value is smaller, equal or larger.</summary>
-    /// <returns>Null: they have no order.</returns>
+    /// <summary>Compares two values, as <c>IComparer</c> does.</summary>
+    /// <returns>Null if the values are not ordered.</returns>
     public static int? Compare(object? one, object? other) => (one, other) switch
     {
         (long left, long right) => left.CompareTo(right),
@@ -114,7 +116,7 @@ internal static class Values
         if (one.Count != other.Count) return false;
         foreach (var key in one.Keys)
         {
-            // A member that no schema describes is in neither.
+            // A member that is not in the schema is absent from both.
             var isThere = one.TryGet(key, out var mine);
             if (other.TryGet(key, out var theirs) != isThere) return false;
             if (isThere && !AreEqual(mine, theirs, budget)) return false;

@@ -2,28 +2,28 @@ using System.Text.RegularExpressions;
 
 namespace ControlPlane.Api.Expressions;
 
-/// <summary>A URL in its parts, as they are written.</summary>
-/// <param name="Host">With the port, if there is one.</param>
-/// <param name="Query">Without the question mark.</param>
+/// <summary>The unnormalized components of a URL.</summary>
+/// <param name="Host">The host, including any port.</param>
+/// <param name="Query">The query, without the question mark.</param>
 internal sealed partial record WebUrl(string Scheme, string Host, string Path, string Query)
 {
-    /// <summary>The host without port and without the brackets of an IPv6 address.</summary>
+    /// <summary>The host without the port or the brackets of an IPv6 address.</summary>
     public string HostName => Host.StartsWith('[')
         ? Host[1..Host.IndexOf(']')]
         : Host.Split(':')[0];
 
-    /// <summary>"": the URL has none.</summary>
+    /// <summary>The port, or "" if there is none.</summary>
     public string Port =>
         Host.LastIndexOf(':') is var colon && colon > Host.LastIndexOf(']') ? Host[(colon + 1)..] : "";
 
-    /// <summary>The path with signs that a URL cannot hold as %20 and the like.</summary>
+    /// <summary>The percent-encoded path.</summary>
     public string EscapedPath => string.Concat(Path.EnumerateRunes().Select(letter =>
         letter.IsAscii && !" \"<>\\^`{|}".Contains((char)letter.Value)
             ? letter.ToString()
             : Uri.EscapeDataString(letter.ToString())));
 
-    /// <summary>Reads an absolute URL, or an absolute path.</summary>
-    /// <returns>Null: the text is neither.</returns>
+    /// <summary>Parses an absolute URL or an absolute path.</summary>
+    /// <returns>Null if the string is neither.</returns>
     public static WebUrl? TryParse(string text)
     {
         var match = Form().Match(text);
@@ -33,7 +33,7 @@ internal sealed partial record WebUrl(string Scheme, string Host, string Path, s
             : null;
     }
 
-    /// <summary>The values of each name in the query.</summary>
+    /// <summary>Returns the values of each query parameter.</summary>
     public MapValue ReadQuery() => MapValue.Of(Query.Split('&').Where(part => part.Length > 0)
         .Select(part => part.Split('=', 2))
         .GroupBy(part => Unescape(part[0]), part => (object?)Unescape(part.Length > 1 ? part[1] : ""))
@@ -49,7 +49,7 @@ internal sealed partial record WebUrl(string Scheme, string Host, string Path, s
     private const string Rest = @"(?<path>(?:[^?#%\x00-\x1f\x7f]|%[0-9A-Fa-f]{2})*)"
         + @"(?:\?(?<query>[^#\x00-\x1f\x7f]*))?(?:#[^\x00-\x1f\x7f]*)?\z";
 
-    // After "scheme://" the authority must be valid: it cannot pass as a part of the path.
+    // After "scheme://" the authority must be valid. It cannot be matched as part of the path.
     [GeneratedRegex($"^(?:{SchemePart}(?://{Authority}|(?!//))|(?=/)){Rest}")]
     private static partial Regex Form();
 }

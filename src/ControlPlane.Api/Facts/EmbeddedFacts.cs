@@ -1,10 +1,11 @@
 namespace ControlPlane.Api.Facts;
 
-/// <summary>The facts of the Kubernetes API that this assembly carries: files beside this one, embedded under their
-/// file names.</summary>
+/// <summary>
+/// Reads the Kubernetes API metadata in this directory's JSON files, which are embedded under their file names.
+/// </summary>
 internal static class EmbeddedFacts
 {
-    /// <summary>The bytes of one file, such as <c>schemas.json</c>; a fresh copy each time.</summary>
+    /// <summary>Returns a new copy of a file's content, such as <c>schemas.json</c>.</summary>
     public static byte[] Read(string fileName)
     {
         using var stream = typeof(EmbeddedFacts).Assembly.GetManifestResourceStream(fileName);

@@ -2,8 +2,9 @@ using System.Text.Json;
 
 namespace ControlPlane.Api.Facts;
 
-/// <summary>A fact file that is one JSON object, kept as text with the place of each member, so that
-/// start-up parses only the members that are asked for.</summary>
+/// <summary>
+/// An embedded JSON object, indexed by member offset so that startup parses only the members that are used.
+/// </summary>
 internal sealed class FactTable
 {
     private readonly byte[] _text;
@@ -24,7 +25,7 @@ internal sealed class FactTable
         }
     }
 
-    /// <summary>In the file's order.</summary>
+    /// <summary>The member names, in file order.</summary>
     public IReadOnlyCollection<string> Names => _places.Keys;
 
     public bool Contains(string name) => _places.ContainsKey(name);

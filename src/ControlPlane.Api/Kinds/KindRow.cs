@@ -5,16 +5,18 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds;
 
-/// <summary>One kind's row: its path, typed view and rules.</summary>
+/// <summary>One entry of the kind table: a path, a typed view and rules.</summary>
 internal sealed class KindRow
 {
     private readonly ResourceDescriptor _resource;
 
-    /// <param name="path">API version and plural, <c>apps/v1/deployments</c>; Kubernetes must have them, else the first
-    /// use of the table throws.</param>
-    /// <param name="view">The typed view. Null: no code here reads objects of the kind.</param>
-    /// <param name="rules">Null: the kind has no rules beyond its schema.</param>
-    /// <param name="subresources">Those that are served, such as <c>status</c>.</param>
+    /// <param name="path">
+    /// The API version and plural name, such as <c>apps/v1/deployments</c>. An unknown resource makes the first use of
+    /// the table throw.
+    /// </param>
+    /// <param name="view">The typed view, or null if no code reads objects of this kind.</param>
+    /// <param name="rules">Null if the kind has no rules beyond its schema.</param>
+    /// <param name="subresources">The subresources to serve, such as <c>status</c>.</param>
     public KindRow(string path, Type? view = null, KindRules? rules = null, params ReadOnlySpan<string> subresources)
     {
         var slash = path.LastIndexOf('/');
@@ -33,7 +35,7 @@ internal sealed class KindRow
             TypeRuleTable.Validate(document, SchemaCatalog.BuiltIn.Of(_resource), errors);
     }
 
-    /// <summary>Null: all that Kubernetes has for the kind.</summary>
+    /// <summary>The verbs to serve, or null for all that Kubernetes supports for the kind.</summary>
     public ImmutableArray<string>? Verbs { get; init; }
 
     public ResourceDescriptor Resource => Verbs is { } verbs ? _resource with { Verbs = verbs } : _resource;

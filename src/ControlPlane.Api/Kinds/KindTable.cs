@@ -43,13 +43,15 @@ using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds;
 
-/// <summary>Every kind that is served, one row each. Discovery, routes, watches, columns and the dashboard follow from
-/// the row.</summary>
+/// <summary>
+/// The table of built-in kinds. Discovery, routes, watches, columns and the dashboard are derived from it.
+/// </summary>
 public static class KindTable
 {
-    /// <summary>Path, typed view, rules, and the subresources that are served.</summary>
-    /// <remarks>A kind that nothing in the cluster acts on (Ingress, CSIDriver) states that in a warning on every
-    /// write.</remarks>
+    /// <summary>The path, typed view, rules and served subresources of each kind.</summary>
+    /// <remarks>
+    /// Kinds that no component acts on, such as Ingress and CSIDriver, return a warning on every write.
+    /// </remarks>
     internal static readonly ImmutableArray<KindRow> Rows =
     [
         new("v1/bindings"),
@@ -65,7 +67,8 @@ public static class KindTable
             "attach", "binding", "ephemeralcontainers", "eviction", "exec", "log", "portforward", "proxy", "resize",
             "status"),
         new("v1/podtemplates", null, new PodTemplateRules()),
-        new("v1/replicationcontrollers", typeof(ReplicationController), new ReplicationControllerRules(), "scale", "status"),
+        new("v1/replicationcontrollers", typeof(ReplicationController), new ReplicationControllerRules(), "scale",
+            "status"),
         new("v1/resourcequotas", typeof(ResourceQuota), new ResourceQuotaRules(), "status"),
         new("v1/secrets", typeof(Secret), new SecretRules()),
         new("v1/serviceaccounts", typeof(ServiceAccount), new ServiceAccountRules()),
@@ -116,11 +119,11 @@ public static class KindTable
         new("storage.k8s.io/v1/volumeattachments", null, new VolumeAttachmentRules(), "status"),
         new("storage.k8s.io/v1/volumeattributesclasses", null, new VolumeAttributesClassRules()),
 
-        // Worked out when they are read: agents are asked, and nothing is stored.
+        // Fetched from the agents on each read and never stored.
         new("metrics.k8s.io/v1beta1/nodes"),
         new("metrics.k8s.io/v1beta1/pods"),
 
-        // Answered from the request alone; nothing is stored.
+        // Computed from the request and never stored.
         new("authentication.k8s.io/v1/selfsubjectreviews"),
         new("authorization.k8s.io/v1/selfsubjectaccessreviews"),
         new("authorization.k8s.io/v1/selfsubjectrulesreviews"),
@@ -129,16 +132,17 @@ public static class KindTable
     private static readonly FrozenDictionary<ResourceDescriptor, KindRules> RulesByKind =
         Rows.ToFrozenDictionary(row => row.Resource, row => row.Rules);
 
-    /// <summary>The resources of the table.</summary>
+    /// <summary>The registry of all resources in the table.</summary>
     public static ResourceRegistry Served { get; } = new(Rows.Select(row => row.Resource));
 
-    /// <summary>The rules of a resource. A custom kind brings its own; another resource outside the table has those of
-    /// a kind without peculiarities.</summary>
+    /// <summary>
+    /// Returns the rules of a built-in or custom resource. Any other resource gets the default rules.
+    /// </summary>
     public static KindRules RulesOf(ResourceDescriptor resource) =>
         CustomKind.Of(resource) is { } custom ? custom.Rules
         : RulesByKind.TryGetValue(resource, out var rules) ? rules : KindRules.PlainFor(resource);
 
-    /// <summary>The columns of a resource in <c>kubectl get</c>, one a cell; the first is the name.</summary>
+    /// <summary>Returns a resource's columns for <c>kubectl get</c>, starting with the name.</summary>
     public static ImmutableArray<TableColumn> ColumnsOf(ResourceDescriptor resource) =>
         CustomKind.Of(resource)?.Columns ?? TableColumns.For(resource);
 }

@@ -5,7 +5,9 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds;
 
-/// <summary>All validation of a write: metadata, required fields, and the rules of the kind and of its types.</summary>
+/// <summary>
+/// Runs all validation for a write: metadata, required fields, and the rules of the kind and its types.
+/// </summary>
 public static class ObjectValidation
 {
     /// <summary>Validates a canonical, defaulted and prepared document.</summary>

@@ -6,28 +6,31 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.OpenApi;
 
-/// <summary>The published types of custom kinds.</summary>
+/// <summary>Builds the OpenAPI definitions of custom kinds.</summary>
 internal static class CustomTypes
 {
     private const string PreservesUnknown = "x-kubernetes-preserve-unknown-fields";
 
-    // Swagger 2.0 does not have these. A value that they describe is published as "anything".
+    // Swagger 2.0 lacks these keywords, so the values that they describe are published as untyped.
     private static readonly string[] OnlyInV3 = ["allOf", "anyOf", "not", "nullable", "oneOf"];
 
-    /// <summary>The name of a kind's type: its group backwards, as in <c>dev.example.v1.Website</c>, or its name in the
-    /// facts.</summary>
+    /// <summary>
+    /// Returns a kind's definition name. For a custom kind it starts with the reversed group, as in
+    /// <c>dev.example.v1.Website</c>.
+    /// </summary>
     public static string NameOf(ResourceDescriptor resource) => resource.Custom is null
         ? SchemaCatalog.BuiltIn.NameOf(resource.Kind)!
         : string.Join('.', resource.Group.Split('.').Reverse().Append(resource.Version).Append(resource.Kind.Kind));
 
-    /// <summary>The type of a custom kind's objects.</summary>
-    /// <param name="metadata">The schema of <c>metadata</c>, a reference in this version of OpenAPI.</param>
+    /// <summary>Returns the definition of a custom kind.</summary>
+    /// <param name="metadata">The reference to the <c>metadata</c> schema, in this OpenAPI version's syntax.</param>
     public static JsonObject TypeOf(ResourceDescriptor resource, JsonObject metadata, bool isV3)
     {
         var type = CustomKind.Of(resource)!.Schema.ToDocument();
         if (!isV3 && type.Flag(PreservesUnknown) == true)
         {
-            // Swagger 2.0 cannot say "and any other field", and kubectl rejects fields that a type does not list.
+            // Swagger 2.0 cannot express additional unknown fields, and kubectl rejects fields that a type does not
+            // list.
             type = new() { ["type"] = "object" };
         }
         else
@@ -62,7 +65,7 @@ internal static class CustomTypes
             return;
         }
 
-        // kubectl takes null for absent, so a nullable field cannot be required.
+        // kubectl treats null as absent, so a nullable field cannot be required.
         if (schema["required"] is JsonArray required)
         {
             required.RemoveAll(name => schema.Flag("properties", name.Text(), "nullable") == true);

@@ -6,20 +6,22 @@ using ControlPlane.Api.Facts;
 
 namespace ControlPlane.Api.OpenApi;
 
-/// <summary>The texts of <c>kubectl explain</c>: one line of our own for each type and field that people look up, from
-/// <c>descriptions.json</c>. There, <c>""</c> is the type itself, and <c>"*"</c> stands for every kind that does not
-/// say it better.</summary>
+/// <summary>
+/// The one-line descriptions that <c>kubectl explain</c> shows for common types and fields, from
+/// <c>descriptions.json</c>. In that file, the field <c>""</c> describes the type itself, and the type <c>"*"</c> holds
+/// fallbacks for every kind.
+/// </summary>
 internal static class FieldDescriptions
 {
     private const string EveryKind = "*";
 
     private static readonly FrozenDictionary<string, JsonElement> Types = Read();
 
-    /// <summary>The description of a field that every kind has, such as <c>apiVersion</c>, or null.</summary>
+    /// <summary>Returns the description of a field that every kind has, such as <c>apiVersion</c>, or null.</summary>
     public static string? OfEveryKind(string field) => Types[EveryKind].TextOrNull(field);
 
-    /// <summary>Adds descriptions to a type's schema, which is changed in place.</summary>
-    /// <param name="name">The type's name in the facts.</param>
+    /// <summary>Adds descriptions to a type's schema, in place.</summary>
+    /// <param name="name">The type's name in the schema catalog.</param>
     public static void AddTo(JsonObject schema, string name)
     {
         Types.TryGetValue(name, out var own);

@@ -7,17 +7,20 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.OpenApi;
 
-/// <summary>The published schemas: OpenAPI v3 one document a group version, and v2 as a whole. Pure text, made once and
-/// kept by the caller.</summary>
-/// <remarks>What clients look for, and where: kubectl asks for the query parameter <c>fieldValidation</c> at the patch
-/// operation of a kind before it trusts the server to validate, resolves <c>explain</c> from the get operation's kind
-/// to the type with the same <c>x-kubernetes-group-version-kind</c>, and reads merge keys from the
-/// <c>x-kubernetes-patch-*</c> marks for <c>apply</c>.</remarks>
+/// <summary>
+/// Generates the published schemas: one OpenAPI v3 document per group version, and a single v2 document. The caller
+/// should cache the results.
+/// </summary>
+/// <remarks>
+/// kubectl relies on server-side validation only if a kind's patch operation lists the <c>fieldValidation</c>
+/// parameter. <c>explain</c> finds the type whose <c>x-kubernetes-group-version-kind</c> matches the get operation's,
+/// and <c>apply</c> reads merge keys from the <c>x-kubernetes-patch-*</c> extensions.
+/// </remarks>
 public static class OpenApiDocuments
 {
     private const string Title = "ControlPlane";
 
-    // The version of the API whose facts these are.
+    // The Kubernetes version that the embedded schemas describe.
     private const string Version = "v1.34.0";
 
     private static readonly ImmutableArray<string> MediaTypes =
@@ -25,7 +28,9 @@ public static class OpenApiDocuments
     private static readonly ImmutableArray<string> WatchMediaTypes =
         [.. MediaTypes, "application/json;stream=watch", "application/vnd.kubernetes.protobuf;stream=watch"];
 
-    /// <summary>The v3 document of <c>api/v1</c> or <c>apis/batch/v1</c>, UTF-8 JSON.</summary>
+    /// <summary>
+    /// Returns the v3 document of a group version such as <c>api/v1</c> or <c>apis/batch/v1</c>, as UTF-8 JSON.
+    /// </summary>
     public static byte[] V3(ResourceRegistry registry, string group, string version)
     {
         var resources = registry.All.Where(resource => resource.Group == group && resource.Version == version).ToList();
@@ -42,22 +47,24 @@ public static class OpenApiDocuments
         return ToBytes(head, ["components", "schemas"], types, resources);
     }
 
-    /// <summary>The v2 document, UTF-8 JSON.</summary>
+    /// <summary>Returns the v2 document as UTF-8 JSON.</summary>
     public static byte[] V2(ResourceRegistry registry)
     {
         var types = new OpenApiTypes(isV3: false, registry.All);
         return ToBytes(V2Head(registry, types), ["definitions"], types, registry.All);
     }
 
-    /// <summary>The v2 document as <c>application/com.github.proto-openapi.spec.v2@v1.0+protobuf</c>, which kubectl
-    /// asks for up to 1.28.</summary>
+    /// <summary>
+    /// Returns the v2 document as <c>application/com.github.proto-openapi.spec.v2@v1.0+protobuf</c>, which kubectl 1.28
+    /// and earlier request.
+    /// </summary>
     public static byte[] V2Protobuf(ResourceRegistry registry)
     {
         var types = new OpenApiTypes(isV3: false, registry.All);
         return OpenApiProtobuf.Encode(V2Head(registry, types), types);
     }
 
-    // The document without its types, which are collected on the way.
+    // Builds the document without its definitions, and collects the referenced types as a side effect.
     private static JsonObject V2Head(ResourceRegistry registry, OpenApiTypes types)
     {
         var paths = Paths(registry.All, operation => V2Operation(operation, types), V2Parameter);
@@ -72,7 +79,8 @@ public static class OpenApiDocuments
     }
 
     private static JsonObject Paths(
-        IEnumerable<ResourceDescriptor> resources, Func<OpenApiOperation, JsonObject> render, Func<string, string, string, bool, JsonObject> parameter)
+        IEnumerable<ResourceDescriptor> resources, Func<OpenApiOperation, JsonObject> render,
+        Func<string, string, string, bool, JsonObject> parameter)
     {
         var paths = new JsonObject();
         foreach (var path in resources.SelectMany(OpenApiOperations.Of).GroupBy(operation => operation.Path))
@@ -151,7 +159,7 @@ public static class OpenApiDocuments
     private static JsonObject Responses(OpenApiOperation operation, JsonObject answer)
     {
         var responses = new JsonObject { [operation.SuccessCode] = answer };
-        // Writes may create or change; clients made from this document should expect both.
+        // A write may create or update, so generated clients must accept both status codes.
         if (operation.Action is "put" or "patch" or "post")
         {
             responses[operation.SuccessCode == "200" ? "201" : "200"] = answer.DeepClone();
@@ -178,17 +186,17 @@ public static class OpenApiDocuments
     {
         var parameter = new JsonObject { ["name"] = name, ["in"] = place, ["type"] = type, ["uniqueItems"] = true };
         if (isRequired) parameter["required"] = true;
-        else if (name == "pretty") parameter["description"] = "Indents the answer when true.";
+        else if (name == "pretty") parameter["description"] = "If true, the response is indented.";
         return parameter;
     }
 
     private static JsonArray Texts(IEnumerable<string> texts) => new([.. texts.Select(text => (JsonNode?)text)]);
 
-    /// <param name="place">The path of the object that holds the types.</param>
+    /// <param name="place">The path of the object that holds the definitions.</param>
     private static byte[] ToBytes(
         JsonObject head, string[] place, OpenApiTypes types, IEnumerable<ResourceDescriptor> resources)
     {
-        // A guess that spares most of the doubling of a buffer of many megabytes.
+        // An estimate that avoids most reallocations of a multi-megabyte buffer.
         const int BytesPerResource = 32 * 1024;
         var buffer = new ArrayBufferWriter<byte>(
             resources.Sum(resource => BytesPerResource + (CustomKind.Of(resource)?.Schema.SizeBytes ?? 0)) + 1);

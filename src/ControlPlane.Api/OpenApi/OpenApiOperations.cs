@@ -4,16 +4,17 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.OpenApi;
 
-/// <summary>One method of one path.</summary>
-/// <param name="Path">With <c>{namespace}</c> and <c>{name}</c> where they belong.</param>
-/// <param name="Method">Lower case.</param>
-/// <param name="Action">What clients find it by: <c>list</c>, <c>post</c>, <c>patch</c> ….</param>
-/// <param name="Kind">The kind that travels.</param>
-/// <param name="Request">The body's type, or null.</param>
-/// <param name="Response">The answer's type, or null for plain text.</param>
+/// <summary>One HTTP method on one path.</summary>
+/// <param name="Path">The path template, with <c>{namespace}</c> and <c>{name}</c> placeholders.</param>
+/// <param name="Method">The method, in lowercase.</param>
+/// <param name="Action">The <c>x-kubernetes-action</c>, such as <c>list</c>, <c>post</c> or <c>patch</c>.</param>
+/// <param name="Kind">The kind that is sent or returned.</param>
+/// <param name="Request">The request body's type, or null.</param>
+/// <param name="Response">The response's type, or null for plain text.</param>
 /// <param name="Query">The query parameters.</param>
 internal sealed record OpenApiOperation(
-    string Path, string Method, string Action, string Id, GroupVersionKind Kind, string? Request, string? Response, ImmutableArray<OpenApiParameter> Query)
+    string Path, string Method, string Action, string Id, GroupVersionKind Kind, string? Request, string? Response,
+    ImmutableArray<OpenApiParameter> Query)
 {
     public IEnumerable<string> PathParameters =>
         new[] { "namespace", "name" }.Where(name => Path.Contains($"{{{name}}}", StringComparison.Ordinal))
@@ -21,8 +22,10 @@ internal sealed record OpenApiOperation(
 
     public bool IsPatch => Action == "patch";
 
-    /// <summary>The media types of a patch, in the order kubectl prefers them. It sends what stands here, and custom
-    /// kinds have no merge keys for a strategic merge.</summary>
+    /// <summary>
+    /// The supported patch media types, from which kubectl chooses. Custom kinds omit strategic merge patch, because
+    /// they have no merge keys.
+    /// </summary>
     public ImmutableArray<string> PatchMediaTypes { get; init; } = [];
 
     public string SuccessCode => Action == "post" ? "201" : "200";
@@ -31,7 +34,7 @@ internal sealed record OpenApiOperation(
 /// <param name="Type"><c>string</c>, <c>integer</c> or <c>boolean</c>.</param>
 internal sealed record OpenApiParameter(string Name, string Type);
 
-/// <summary>Every method of every path that the resources of a registry have.</summary>
+/// <summary>Enumerates the operations of a resource.</summary>
 internal static class OpenApiOperations
 {
     public const string Meta = "io.k8s.apimachinery.pkg.apis.meta.v1.";
@@ -71,7 +74,7 @@ internal static class OpenApiOperations
         new("stdout", "boolean"), new("tty", "boolean"),
     ];
 
-    /// <summary>In the order of paths: collections, objects, subresources.</summary>
+    /// <summary>Returns the operations on the collection, then on the object, then on its subresources.</summary>
     public static IEnumerable<OpenApiOperation> Of(ResourceDescriptor resource)
     {
         var schema = CustomTypes.NameOf(resource);
@@ -155,7 +158,7 @@ internal static class OpenApiOperations
         }
     }
 
-    /// <summary>A request that becomes a connection into a pod.</summary>
+    /// <summary>Creates an operation that upgrades to a connection into a pod.</summary>
     private static OpenApiOperation Connect(ResourceDescriptor resource, string path, string method, string suffix,
         ImmutableArray<OpenApiParameter> query) =>
         Make(resource, path, method, "connect", "connect", suffix, null, null, query) with
@@ -165,11 +168,13 @@ internal static class OpenApiOperations
         };
 
     private static OpenApiOperation Make(
-        ResourceDescriptor resource, string path, string method, string action, string verb, string suffix, string? request, string? response, ImmutableArray<OpenApiParameter> query)
+        ResourceDescriptor resource, string path, string method, string action, string verb, string suffix,
+        string? request, string? response, ImmutableArray<OpenApiParameter> query)
     {
-        // "batch" is Batch, "coordination.k8s.io" is Coordination, the core group is Core.
+        // "batch" becomes Batch, "coordination.k8s.io" becomes Coordination, and the core group becomes Core.
         var group = resource.Group.Length == 0 ? "core" : resource.Group.Split('.')[0];
-        var id = $"{verb.Replace("Namespaced", "", StringComparison.Ordinal)}{Capital(group)}{Capital(resource.Version)}{(verb.EndsWith("Namespaced", StringComparison.Ordinal) ? "Namespaced" : "")}{resource.Kind.Kind}{suffix}";
+        var id = verb.Replace("Namespaced", "", StringComparison.Ordinal) + Capital(group) + Capital(resource.Version)
+            + (verb.EndsWith("Namespaced", StringComparison.Ordinal) ? "Namespaced" : "") + resource.Kind.Kind + suffix;
         return new(path, method, action, id, resource.Kind, request, response, query)
         {
             PatchMediaTypes = resource.Custom is null ? Patches : CustomPatches,

@@ -4,8 +4,10 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Api.OpenApi;
 
-/// <summary>The protobuf form of an OpenAPI v2 document, message <c>openapi.v2.Document</c>: the fields that our
-/// documents have.</summary>
+/// <summary>
+/// Encodes an OpenAPI v2 document as the protobuf message <c>openapi.v2.Document</c>. Covers only the fields that this
+/// server emits.
+/// </summary>
 internal static class OpenApiProtobuf
 {
     public static byte[] Encode(JsonObject document, OpenApiTypes types)
@@ -126,7 +128,7 @@ internal static class OpenApiProtobuf
         WriteExtensions(writer, 31, schema);
     }
 
-    // Values of extensions travel as YAML text, of which JSON is a part.
+    // Extension values are encoded as YAML, of which JSON is a subset.
     private static void WriteExtensions(ProtobufWriter writer, int field, JsonObject members)
     {
         foreach (var (name, value) in members)

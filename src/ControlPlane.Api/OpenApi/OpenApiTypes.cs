@@ -5,8 +5,8 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.OpenApi;
 
-/// <summary>The types that a set of operations needs, rewritten for one version of OpenAPI.</summary>
-/// <param name="resources">Those that the operations are about.</param>
+/// <summary>Collects the types that a set of operations references, converted for one OpenAPI version.</summary>
+/// <param name="resources">The resources of the operations.</param>
 internal sealed class OpenApiTypes(bool isV3, IReadOnlyList<ResourceDescriptor> resources)
 {
     private readonly List<GroupVersionKind> _groupVersions =
@@ -18,17 +18,17 @@ internal sealed class OpenApiTypes(bool isV3, IReadOnlyList<ResourceDescriptor> 
     private readonly Dictionary<string, ResourceDescriptor> _byListName =
         resources.DistinctBy(CustomTypes.NameOf).ToDictionary(resource => CustomTypes.NameOf(resource) + "List");
 
-    // Custom types are built only while they are written: as trees they take tens of times their size.
+    // Custom types are built lazily while writing, because a JSON tree takes tens of times the serialized size.
     private readonly SortedDictionary<string, Func<JsonObject>> _types = new(StringComparer.Ordinal);
 
-    /// <summary>By name. The caller should not keep them.</summary>
+    /// <summary>The types, sorted by name. The caller should not retain them.</summary>
     public IEnumerable<(string Name, JsonObject Type)> All => _types.Select(type => (type.Key, type.Value()));
 
-    /// <summary>A reference to a type, which is added with everything it refers to.</summary>
-    /// <param name="name">In the facts, or a fact's name and <c>List</c>.</param>
+    /// <summary>Returns a reference to a type, and adds the type and everything that it references.</summary>
+    /// <param name="name">A type name, optionally followed by <c>List</c>.</param>
     public JsonObject ReferTo(string name)
     {
-        // Noted before it is filled: types refer to themselves.
+        // Add a placeholder first, because types can be recursive.
         if (_types.TryAdd(name, static () => []))
         {
             if (_custom.TryGetValue(name, out var resource))
@@ -59,7 +59,8 @@ internal sealed class OpenApiTypes(bool isV3, IReadOnlyList<ResourceDescriptor> 
         var type = (JsonObject)JsonNode.Parse(SchemaCatalog.BuiltIn.TextOf(name).Span)!;
         FieldDescriptions.AddTo(type, name);
         DescribeList(type, name);
-        // Types shared by all groups carry a remark in the facts; clients want every group version spelled out.
+        // Types shared by all groups have a placeholder in the embedded schemas, but clients need every group version
+        // listed.
         if (type["x-kubernetes-group-version-kind"] is JsonValue)
         {
             var kind = name[(name.LastIndexOf('.') + 1)..];
@@ -121,7 +122,7 @@ internal sealed class OpenApiTypes(bool isV3, IReadOnlyList<ResourceDescriptor> 
                 members.Remove("$ref");
                 foreach (var (key, value) in ReferTo(name))
                 {
-                    // OpenAPI 3.0 ignores what stands beside a $ref.
+                    // OpenAPI 3.0 ignores the siblings of a $ref.
                     if (members.Count == 0 || !isV3) members.Insert(0, key, value!.DeepClone());
                     else members.Insert(0, "allOf", new JsonArray(new JsonObject { [key] = value!.DeepClone() }));
                 }

@@ -6,14 +6,16 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Patches;
 
-/// <summary>RFC 6902, strictly: unknown operations, missing members and paths that do not resolve refuse the whole
-/// patch.</summary>
+/// <summary>
+/// A strict implementation of JSON Patch (RFC 6902). An unknown operation, missing member or unresolvable path rejects
+/// the whole patch.
+/// </summary>
 internal sealed class JsonPatch
 {
-    /// <summary>As a real server's.</summary>
+    /// <summary>The same limit as kube-apiserver's.</summary>
     private const int OperationCountMax = 10_000;
 
-    // Copies of copies double with every operation; 3 MiB is the most a request may bring, so the most it may make.
+    // Repeated copies can double the document with each operation, so cap them at the 3 MiB request size limit.
     private const int CopiedSizeMax = 3 * 1024 * 1024;
 
     private JsonNode? _root;
@@ -21,8 +23,9 @@ internal sealed class JsonPatch
 
     private JsonPatch(JsonObject document) => _root = document;
 
-    /// <exception cref="ApiException">400 for what is no patch, 413 for too many operations, 422 for a patch that does
-    /// not apply.</exception>
+    /// <exception cref="ApiException">
+    /// 400 for a malformed patch, 413 for too many operations, or 422 if the patch cannot be applied.
+    /// </exception>
     public static JsonObject Apply(JsonObject document, JsonArray patch)
     {
         if (patch.Count > OperationCountMax)
@@ -40,10 +43,10 @@ internal sealed class JsonPatch
         return work._root as JsonObject ?? throw Refuse(patch.Count - 1, patch[^1], "the result is not an object");
     }
 
-    // Null, or what is wrong.
+    // Returns an error message, or null on success.
     private string? Run(JsonNode? operation)
     {
-        if (operation is not JsonObject members) return "an operation is an object with op and path";
+        if (operation is not JsonObject members) return "an operation must be an object with op and path";
         if (members.TextOrNull("op") is not { } op)
         {
             return "op is missing: use add, remove, replace, move, copy or test";
@@ -77,7 +80,7 @@ internal sealed class JsonPatch
 
     private string? Add(JsonPointer path, JsonNode? value)
     {
-        // Keeps every document within the depth that the rest of the server walks by recursion.
+        // Enforce the depth limit, because the rest of the server traverses documents recursively.
         if (path.Tokens.Length + DepthOf(value) > DocumentReader.DepthMax)
         {
             return $"the result is nested more than {DocumentReader.DepthMax} levels deep";
@@ -103,7 +106,8 @@ internal sealed class JsonPatch
                 items.Insert(index, value);
                 return null;
             case JsonArray items:
-                return $"\"{Excerpt.Of(last, 80)}\" is no index of a list of {items.Count.ToString(CultureInfo.InvariantCulture)}";
+                return $"\"{Excerpt.Of(last, 80)}\" is not a valid index for a list of length "
+                    + items.Count.ToString(CultureInfo.InvariantCulture);
             default:
                 return "the path's parent is neither an object nor a list";
         }

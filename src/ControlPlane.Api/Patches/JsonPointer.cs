@@ -2,8 +2,10 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Api.Patches;
 
-/// <summary>RFC 6901: <c>/spec/containers/0/name</c>, with <c>~1</c> for a slash and <c>~0</c> for a tilde. The empty
-/// pointer is the whole document.</summary>
+/// <summary>
+/// A JSON Pointer (RFC 6901) such as <c>/spec/containers/0/name</c>, with <c>~1</c> for a slash and <c>~0</c> for a
+/// tilde. The empty pointer refers to the whole document.
+/// </summary>
 internal readonly struct JsonPointer
 {
     private readonly string[] _tokens;
@@ -12,7 +14,7 @@ internal readonly struct JsonPointer
 
     public ReadOnlySpan<string> Tokens => _tokens;
 
-    /// <summary>Reads a pointer; null is what is wrong, else a sentence.</summary>
+    /// <summary>Parses a pointer. Returns an error message, or null on success.</summary>
     public static string? Read(string text, out JsonPointer pointer)
     {
         pointer = new([]);
@@ -28,7 +30,7 @@ internal readonly struct JsonPointer
                 return $"path \"{text}\": write \"~\" as \"~0\"";
             }
 
-            // In this order: "~01" is the text "~1".
+            // The order matters: "~01" decodes to "~1".
             tokens[i] = tokens[i].Replace("~1", "/", StringComparison.Ordinal)
                 .Replace("~0", "~", StringComparison.Ordinal);
         }
@@ -37,10 +39,12 @@ internal readonly struct JsonPointer
         return null;
     }
 
-    /// <summary>Whether this is <paramref name="other"/> or above it.</summary>
+    /// <summary>Returns whether this pointer equals <paramref name="other"/> or is an ancestor of it.</summary>
     public bool Contains(JsonPointer other) => other.Tokens.StartsWith(Tokens);
 
-    /// <summary>The node of the tokens, which may be null in JSON; false when there is none.</summary>
+    /// <summary>
+    /// Resolves the tokens to a node, which may be a JSON null. Returns false if the path does not exist.
+    /// </summary>
     public static bool TryFind(JsonNode root, ReadOnlySpan<string> tokens, out JsonNode? found)
     {
         found = root;
@@ -62,7 +66,7 @@ internal readonly struct JsonPointer
         return true;
     }
 
-    /// <summary>An array index: digits without leading zeros, at most <paramref name="indexMax"/>.</summary>
+    /// <summary>Parses an array index, which has no leading zeros and is at most <paramref name="indexMax"/>.</summary>
     public static bool TryIndex(string token, int indexMax, out int index)
     {
         index = 0;

@@ -3,10 +3,12 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Patches;
 
-/// <summary>RFC 7386: objects merge, null deletes, everything else replaces.</summary>
+/// <summary>
+/// JSON Merge Patch (RFC 7386): objects are merged, null deletes a field, and any other value replaces it.
+/// </summary>
 public static class MergePatch
 {
-    /// <summary>The document after a patch; neither argument is changed.</summary>
+    /// <summary>Returns the patched document. Neither argument is modified.</summary>
     public static JsonObject Apply(JsonObject document, JsonObject patch)
     {
         var result = (JsonObject)document.DeepClone();
@@ -14,7 +16,7 @@ public static class MergePatch
         return result;
     }
 
-    /// <summary>The patch that makes one object of another.</summary>
+    /// <summary>Returns the patch that transforms one object into another.</summary>
     public static JsonObject Between(JsonObject before, JsonObject after)
     {
         var patch = new JsonObject();
@@ -46,7 +48,7 @@ public static class MergePatch
                     (removed ??= new(StringComparer.Ordinal)).Add(name);
                     break;
                 case JsonObject members:
-                    // A new object goes through the same merge, so that nulls inside it vanish too.
+                    // Merge into a new object too, so that nested nulls are dropped.
                     if (target[name] is not JsonObject inner) target[name] = inner = [];
                     MergeInto(inner, members);
                     break;

@@ -17,25 +17,31 @@ public enum PatchKind
     StrategicMerge,
 }
 
-/// <summary>Applies any patch to a document.</summary>
+/// <summary>Applies a patch of any supported type.</summary>
 public static class Patch
 {
-    /// <summary>The patched document, new; <paramref name="document"/> and <paramref name="patch"/> are left alone. All
-    /// or nothing. The result is not yet clean: unknown fields of the patch are still in it.</summary>
-    /// <exception cref="ApiException">400 or 422, in a real server's words, for a patch that cannot be
-    /// applied.</exception>
+    /// <summary>
+    /// Returns a patched copy, without modifying <paramref name="document"/> or <paramref name="patch"/>. The result is
+    /// not cleaned, so it still contains any unknown fields from the patch.
+    /// </summary>
+    /// <exception cref="ApiException">
+    /// 400 or 422, with kube-apiserver's message, if the patch cannot be applied.
+    /// </exception>
     public static JsonObject Apply(PatchKind kind, JsonObject document, JsonNode? patch, ResourceDescriptor resource) =>
         kind switch
         {
             PatchKind.Json => JsonPatch.Apply(document, patch as JsonArray
-                ?? throw ApiErrors.BadRequest("error decoding patch: a JSON patch is a list of operations, such as [{\"op\":\"replace\",\"path\":\"/spec/suspend\",\"value\":true}]")),
+                ?? throw ApiErrors.BadRequest("error decoding patch: a JSON patch is a list of operations, such as"
+                    + " [{\"op\":\"replace\",\"path\":\"/spec/suspend\",\"value\":true}]")),
             PatchKind.Merge => MergePatch.Apply(document, patch as JsonObject
-                ?? throw ApiErrors.BadRequest("error decoding patch: a merge patch is an object, such as {\"spec\":{\"suspend\":true}}")),
+                ?? throw ApiErrors.BadRequest(
+                    "error decoding patch: a merge patch is an object, such as {\"spec\":{\"suspend\":true}}")),
             _ when resource.Custom is not null => throw ApiErrors.UnsupportedMediaType(
                 "the body of the request was in an unknown format - accepted media types include:"
                     + " application/json-patch+json, application/merge-patch+json; a strategic merge patch needs merge"
                     + " keys, which custom kinds do not have"),
             _ => StrategicMergePatch.Apply(document, patch as JsonObject
-                ?? throw ApiErrors.BadRequest("error decoding patch: a strategic merge patch is an object, such as {\"spec\":{\"suspend\":true}}"), SchemaCatalog.BuiltIn.Of(resource)),
+                ?? throw ApiErrors.BadRequest("error decoding patch: a strategic merge patch is an object, such as"
+                    + " {\"spec\":{\"suspend\":true}}"), SchemaCatalog.BuiltIn.Of(resource)),
         };
 }

@@ -8,14 +8,17 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Patches;
 
-/// <summary>Applies the usual patch of a status to the stored bytes, without making a document. The result has the
-/// same bytes as that of <see cref="Patch"/> followed by <see cref="DocumentReader.CleanPatched"/> and
-/// <see cref="CanonicalForm"/>.</summary>
-/// <remarks>It refuses nothing. It gives up at a directive, an unknown field, a wrong type, an escape, a value that
-/// needs another spelling, and a merged list with an element that the patch does not name.</remarks>
+/// <summary>
+/// A fast path that applies a typical status patch directly to the stored bytes. The result is byte-identical to that
+/// of <see cref="Patch"/> followed by <see cref="DocumentReader.CleanPatched"/> and <see cref="CanonicalForm"/>.
+/// </summary>
+/// <remarks>
+/// It never rejects a patch. It falls back to the general path on a directive, an unknown field, a wrong type, an
+/// escape sequence, a non-canonical value, or a merged list with an element that the patch omits.
+/// </remarks>
 public ref struct PlainStatusMerge
 {
-    // Elements of merged lists are paired by comparing each with each.
+    // Matching the elements of merged lists is quadratic.
     private const int MergedCountMax = 32;
 
     private readonly Span<byte> _output;
@@ -23,10 +26,10 @@ public ref struct PlainStatusMerge
 
     private PlainStatusMerge(Span<byte> output) => _output = output;
 
-    /// <summary>The stored object with its status patched.</summary>
-    /// <param name="resource">A kind that is part of the program.</param>
-    /// <param name="patch">The member <c>status</c> of a strategic merge patch, without repeated keys.</param>
-    /// <returns>Null: the patch must be applied to a document.</returns>
+    /// <summary>Returns the stored object with its status patched.</summary>
+    /// <param name="resource">A built-in kind.</param>
+    /// <param name="patch">The <c>status</c> member of a strategic merge patch, without duplicate keys.</param>
+    /// <returns>Null if the patch must take the general path.</returns>
     public static byte[]? TryApply(ResourceDescriptor resource, ReadOnlyMemory<byte> stored, JsonElement patch)
     {
         var status = JsonSearch.Find(stored.Span, "status"u8);
@@ -36,7 +39,7 @@ public ref struct PlainStatusMerge
         var start = end - status.Length;
         using var before = JsonDocument.Parse(stored[start..end]);
 
-        // Each byte of the result stands for one byte of the two.
+        // The result is never longer than the two inputs combined.
         var buffer = ArrayPool<byte>.Shared.Rent(status.Length + change.Length);
         var merge = new PlainStatusMerge(buffer);
         var field = SchemaCatalog.BuiltIn.Of(resource).Fields["status"];
@@ -47,11 +50,11 @@ public ref struct PlainStatusMerge
         return result;
     }
 
-    // The stored form spells these characters as they came.
+    // The stored form writes these characters unchanged.
     private static bool IsPlain(ReadOnlySpan<byte> json) =>
         !json.ContainsAnyExceptInRange((byte)' ', (byte)'~') && !json.Contains((byte)'\\');
 
-    /// <param name="old">The value that the patch meets; <c>default</c> for none.</param>
+    /// <param name="old">The existing value, or <c>default</c> if there is none.</param>
     private bool TryWrite(JsonElement old, JsonElement value, SchemaField field)
     {
         switch (field.Node.Type, value.ValueKind)
@@ -75,7 +78,7 @@ public ref struct PlainStatusMerge
         }
     }
 
-    // Old members keep their places, and new ones follow.
+    // Existing members keep their order, and new ones are appended.
     private bool TryWriteObject(JsonElement old, JsonElement patch, SchemaNode schema)
     {
         var hasOld = old.ValueKind == JsonValueKind.Object;
@@ -109,7 +112,7 @@ public ref struct PlainStatusMerge
         if (value.ValueKind == JsonValueKind.Null) return true;
         if (field.IsOmittedWhenEmpty && IsEmpty(value, field.Node.Type))
         {
-            // An empty list that is merged into an old one changes nothing.
+            // Merging an empty list must keep the existing one, so fall back in that case.
             return !field.IsPatchMerged || old.ValueKind == JsonValueKind.Undefined;
         }
 
@@ -119,7 +122,7 @@ public ref struct PlainStatusMerge
         return TryWrite(old, value, field);
     }
 
-    // A merged list has the elements of the patch in their order, if the patch names each old element once.
+    // If the patch lists each existing element exactly once, the merged list follows the patch's order.
     private bool TryWriteList(JsonElement old, JsonElement patch, SchemaField field)
     {
         var isMerged = field.IsPatchMerged && old.ValueKind == JsonValueKind.Array;
@@ -175,7 +178,7 @@ public ref struct PlainStatusMerge
             ? JsonMarshal.GetRawUtf8Value(value)
             : [];
 
-    // With its quotes: "2026-01-02T03:04:05Z".
+    // The length includes the quotes: "2026-01-02T03:04:05Z".
     private static bool IsCanonicalTime(JsonElement text) =>
         JsonMarshal.GetRawUtf8Value(text) is { Length: 22 } and [.., (byte)'Z', _] && text.TryGetDateTimeOffset(out _);
 

@@ -5,12 +5,13 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Patches;
 
-/// <summary>Merging of lists in strategic merge patches: elements meet by their merge key, values by being equal. The
-/// order of the patch wins over the order of the document; elements the patch does not name keep their order and stand
-/// before the later ones of their neighbours.</summary>
+/// <summary>
+/// Merges lists in strategic merge patches. Objects are matched by merge key, and scalars by value. The patch's order
+/// takes precedence. Elements that the patch omits keep their original relative positions.
+/// </summary>
 internal static class StrategicListMerge
 {
-    /// <summary>Merges and consumes both; neither has a parent or both may be discarded.</summary>
+    /// <summary>Merges a patch into a list. Both arguments are consumed and must not be used afterwards.</summary>
     public static JsonArray Merge(JsonArray original, JsonArray patch, SchemaField field)
     {
         var key = field.PatchMergeKey;
@@ -23,7 +24,7 @@ internal static class StrategicListMerge
             if (node is not JsonObject element)
             {
                 throw ApiErrors.BadRequest(
-                    $"invalid patch format of list {field.Name}: its elements are objects with a \"{key}\"");
+                    $"invalid patch format of list {field.Name}: its elements must be objects with a \"{key}\"");
             }
 
             switch (element.TextOrNull(StrategicMergePatch.PatchDirective))
@@ -39,7 +40,7 @@ internal static class StrategicListMerge
                     break;
                 case "replace":
                     isReplaced = true;
-                    // "{$patch: replace}" alone is a mark for the whole list.
+                    // A lone {$patch: replace} element applies to the whole list.
                     element.Remove(StrategicMergePatch.PatchDirective);
                     if (element.Count > 0) changes.Add(element);
                     break;
@@ -58,8 +59,10 @@ internal static class StrategicListMerge
         return MergeElements(original, changes, deleted, key, field);
     }
 
-    /// <summary>Puts elements into the order of <paramref name="order"/>; those it does not name keep the place they
-    /// had in <paramref name="before"/> as well as they can.</summary>
+    /// <summary>
+    /// Sorts the elements by <paramref name="order"/>. Unlisted elements stay as close as possible to their positions
+    /// in <paramref name="before"/>.
+    /// </summary>
     public static JsonArray Arrange(JsonArray merged, JsonArray order, JsonArray before, string? key)
     {
         var elements = merged.Select(element => (KeyOf(element, key), element)).ToList();
@@ -67,7 +70,7 @@ internal static class StrategicListMerge
         return Arrange(elements, Ranks(order, key), Ranks(before, key), merged);
     }
 
-    /// <summary>Checks that what the patch changes appears in the order list, in the same order.</summary>
+    /// <summary>Checks that the patched elements appear in the order list, in the same order.</summary>
     public static void RequireOrder(JsonArray changes, JsonArray order, string? key, string directive)
     {
         var ranks = Ranks(order, key);
@@ -81,11 +84,12 @@ internal static class StrategicListMerge
                 continue;
             }
 
-            throw ApiErrors.BadRequest($"the order in patch list doesn't match {directive} list: {KeyOf(change, key)} is missing there or stands elsewhere");
+            throw ApiErrors.BadRequest($"the order in patch list doesn't match {directive} list:"
+                + $" {KeyOf(change, key)} is missing or out of order");
         }
     }
 
-    /// <summary>Equal values have equal spellings.</summary>
+    /// <summary>Returns a comparison key that is equal for equal values.</summary>
     public static string Spelling(JsonNode? node) =>
         node.TextOrNull() is { } text ? $"\"{text}\"" : node?.ToJsonString() ?? "null";
 
@@ -117,7 +121,7 @@ internal static class StrategicListMerge
         return Arrange(elements, order, before, []);
     }
 
-    /// <param name="list">Empty; gets the elements.</param>
+    /// <param name="list">An empty list that receives the elements.</param>
     private static JsonArray Arrange(List<(string Key, JsonNode? Node)> elements,
         Dictionary<string, int> order, Dictionary<string, int> before, JsonArray list)
     {
@@ -149,7 +153,7 @@ internal static class StrategicListMerge
         return Arrange(new([.. both]), order, before, null);
     }
 
-    // The first place counts, should an element appear twice.
+    // If an element appears twice, its first position counts.
     private static Dictionary<string, int> Ranks(JsonArray list, string? key)
     {
         var ranks = new Dictionary<string, int>(StringComparer.Ordinal);
@@ -166,5 +170,6 @@ internal static class StrategicListMerge
             $"map: {Excerpt.Of(element.ToJsonString(), 120)} does not contain declared merge key: {key}");
 
     private static ApiException UnknownDirective(JsonObject element) =>
-        ApiErrors.BadRequest($"unknown patch type found: $patch is {Spelling(element[StrategicMergePatch.PatchDirective])}: use replace, delete or merge");
+        ApiErrors.BadRequest("unknown patch type found: $patch is"
+            + $" {Spelling(element[StrategicMergePatch.PatchDirective])}: use replace, delete or merge");
 }

@@ -5,12 +5,14 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Patches;
 
-/// <summary>Strategic merge patch: a merge patch that merges lists too, where the schema marks them so.</summary>
-/// <remarks>Directives, in objects of the patch:
-/// <c>$patch: replace</c> (this object as a whole), <c>$patch: delete</c> (this object, or the list element with this
-/// key),
-/// <c>$retainKeys: [a, b]</c> (drop every other field), <c>$setElementOrder/list: […]</c> (the order of the result),
-/// <c>$deleteFromPrimitiveList/list: […]</c> (drop these values).</remarks>
+/// <summary>
+/// Strategic merge patch: a merge patch that also merges the lists that the schema marks as mergeable.
+/// </summary>
+/// <remarks>
+/// Supported directives: <c>$patch: replace</c> replaces an object, <c>$patch: delete</c> deletes an object or list
+/// element, <c>$retainKeys</c> drops all unlisted fields, <c>$setElementOrder/list</c> orders a list, and
+/// <c>$deleteFromPrimitiveList/list</c> removes values from a list.
+/// </remarks>
 internal static class StrategicMergePatch
 {
     public const string PatchDirective = "$patch";
@@ -21,7 +23,7 @@ internal static class StrategicMergePatch
     public static JsonObject Apply(JsonObject document, JsonObject patch, SchemaNode schema) =>
         Merge((JsonObject)document.DeepClone(), (JsonObject)patch.DeepClone(), schema);
 
-    /// <summary>Merges and consumes both.</summary>
+    /// <summary>Merges a patch into a target. Both arguments are consumed and must not be used afterwards.</summary>
     public static JsonObject Merge(JsonObject target, JsonObject patch, SchemaNode? schema)
     {
         if (patch.TryGetPropertyValue(PatchDirective, out var directive))
@@ -36,7 +38,8 @@ internal static class StrategicMergePatch
                 case "merge":
                     break;
                 default:
-                    throw ApiErrors.BadRequest($"unknown patch type found: $patch is {directive?.ToJsonString() ?? "null"}: use replace, delete or merge");
+                    throw ApiErrors.BadRequest("unknown patch type found: $patch is"
+                        + $" {directive?.ToJsonString() ?? "null"}: use replace, delete or merge");
             }
         }
 
@@ -44,7 +47,7 @@ internal static class StrategicMergePatch
         var changes = patch.ToList();
         var merged = changes.Exists(change => IsDirective(change.Key))
             ? MergeOrderedLists(target, patch, schema) : null;
-        // Frees the values from their parent in one go.
+        // Detaches all values from their parent at once.
         patch.Clear();
         HashSet<string>? removed = null;
         foreach (var (name, value) in changes)
@@ -63,8 +66,9 @@ internal static class StrategicMergePatch
         return target;
     }
 
-    /// <summary>A patch value that meets nothing: without directives, nulls, and elements that were only there to
-    /// delete.</summary>
+    /// <summary>
+    /// Prepares a patch value that has nothing to merge into by removing directives, nulls and deletion markers.
+    /// </summary>
     public static JsonNode Plain(JsonNode value)
     {
         switch (value)
@@ -110,7 +114,8 @@ internal static class StrategicMergePatch
         if (!patch.TryGetPropertyValue(RetainKeysDirective, out var node)) return;
         if (node is not JsonArray list)
         {
-            throw ApiErrors.BadRequest($"invalid patch format of {RetainKeysDirective}: it is a list of field names");
+            throw ApiErrors.BadRequest(
+                $"invalid patch format of {RetainKeysDirective}: it must be a list of field names");
         }
 
         var kept = list.Texts().ToHashSet(StringComparer.Ordinal);
@@ -118,14 +123,15 @@ internal static class StrategicMergePatch
         {
             if (value is not null && !IsDirective(name) && !kept.Contains(name))
             {
-                throw ApiErrors.BadRequest($"invalid patch format of {RetainKeysDirective}: the patch sets \"{name}\", which the list does not name");
+                throw ApiErrors.BadRequest($"invalid patch format of {RetainKeysDirective}: the patch sets"
+                    + $" \"{name}\", which is not in the list");
             }
         }
 
         target.RemoveAll((name, _) => !kept.Contains(name));
     }
 
-    // The names of the lists that are done.
+    // Returns the names of the lists that it merged.
     private static HashSet<string> MergeOrderedLists(JsonObject target, JsonObject patch, SchemaNode? schema)
     {
         var done = new HashSet<string>(StringComparer.Ordinal);
@@ -135,7 +141,7 @@ internal static class StrategicMergePatch
             var name = directive[SetElementOrderPrefix.Length..];
             if (patch[directive] is not JsonArray order)
             {
-                throw ApiErrors.BadRequest($"invalid patch format of {directive}: it is a list");
+                throw ApiErrors.BadRequest($"invalid patch format of {directive}: it must be a list");
             }
 
             var field = FieldOf(schema, name);
@@ -172,7 +178,7 @@ internal static class StrategicMergePatch
         var name = directive[DeleteFromPrimitiveListPrefix.Length..];
         if (value is not JsonArray deleted)
         {
-            throw ApiErrors.BadRequest($"invalid patch format of {directive}: it is a list of values");
+            throw ApiErrors.BadRequest($"invalid patch format of {directive}: it must be a list of values");
         }
 
         if (target[name] is not JsonArray list) return;
@@ -192,7 +198,7 @@ internal static class StrategicMergePatch
         _ => null,
     };
 
-    // A node can have one parent: takes a field's value out of its object.
+    // Detaches a value from its object, because a JsonNode can have only one parent.
     private static JsonNode Detached(JsonNode node)
     {
         if (node.Parent is JsonObject members) members[node.GetPropertyName()] = null;

@@ -6,16 +6,18 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Patches;
 
-/// <summary>The merge for <c>apply</c>: the user's fields as the file has them now, without those the file had last
-/// time and has no more, and everything others wrote left alone. Lists with a merge key are merged element by element,
-/// as the schema says; other lists are one value.</summary>
+/// <summary>
+/// The three-way merge used by <c>apply</c>. It sets the fields in the new configuration, removes those dropped since
+/// the last one, and preserves fields set by other writers. Lists with a merge key are merged by element, and other
+/// lists are replaced.
+/// </summary>
 public static class ThreeWayMerge
 {
-    /// <summary>The document that should exist.</summary>
-    /// <param name="original">The user's file as it was applied last, or null.</param>
-    /// <param name="modified">The user's file now.</param>
-    /// <param name="current">What exists.</param>
-    /// <param name="resource">For merge keys; a resource without a built-in schema merges objects only.</param>
+    /// <summary>Returns the merged document.</summary>
+    /// <param name="original">The last applied configuration, or null.</param>
+    /// <param name="modified">The new configuration.</param>
+    /// <param name="current">The live object.</param>
+    /// <param name="resource">Supplies the merge keys. Without a built-in schema, only objects are merged.</param>
     public static JsonObject Merge(
         JsonObject? original, JsonObject modified, JsonObject current, ResourceDescriptor resource)
     {
@@ -24,7 +26,7 @@ public static class ThreeWayMerge
         return MergeObject(original, modified, current, node);
     }
 
-    /// <summary>The JSON merge patch from one document to another; empty when they are equal.</summary>
+    /// <summary>Returns the JSON merge patch from one document to another, which is empty if they are equal.</summary>
     public static JsonObject Difference(JsonObject from, JsonObject to)
     {
         var patch = new JsonObject();
@@ -57,8 +59,7 @@ public static class ThreeWayMerge
         var merged = (JsonObject)current.DeepClone();
         foreach (var (key, value) in modified)
         {
-            // A null in a file (creationTimestamp, as tools print it) asks for nothing unless something was there
-            // before.
+            // A null, such as a generated creationTimestamp, has no effect unless the field was applied before.
             if (value is null) continue;
             var field = FieldOf(node, key);
             merged[key] = (value, current[key]) switch
@@ -67,7 +68,7 @@ public static class ThreeWayMerge
                     MergeObject(original?[key] as JsonObject, inner, existing, field?.Node),
                 (JsonArray items, JsonArray existing) when field is { IsPatchMerged: true } =>
                     MergeList(original?[key] as JsonArray, items, existing, field),
-                // Written differently, meant the same (a quantity, 1 and 1.0): not a change.
+                // Equivalent representations, such as 1 and 1.0 or equal quantities, are not a change.
                 (_, { } existing) when SameValue(existing, value) || SameQuantity(field, existing, value) =>
                     existing.DeepClone(),
                 _ => value.DeepClone(),
@@ -101,7 +102,7 @@ public static class ThreeWayMerge
             return (key, merged);
         }).ToList();
 
-        // What others added keeps its place behind the element it followed.
+        // An element added by another writer stays after the element that preceded it.
         var at = 0;
         foreach (var existing in current)
         {

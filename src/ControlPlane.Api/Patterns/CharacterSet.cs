@@ -14,7 +14,7 @@ internal sealed class CharacterSet
     private static readonly string[] Categories =
         "Lu Ll Lt Lm Lo Mn Mc Me Nd Nl No Zs Zl Zp Cc Cf Cs Co Pc Pd Ps Pe Pi Pf Po Sm Sc Sk So".Split(' ');
 
-    // Pairs of first and last character.
+    // Each string holds pairs of first and last characters.
     private static readonly FrozenDictionary<string, CharacterSet> Ascii = new Dictionary<string, string>
     {
         ["alnum"] = "09AZaz",
@@ -51,10 +51,10 @@ internal sealed class CharacterSet
 
     public static CharacterSet Any { get; } = Of([(0, CodePointMax)]);
 
-    /// <summary><c>\s</c>, which unlike <c>[:space:]</c> lacks the vertical tab.</summary>
+    /// <summary>The class <c>\s</c>, which unlike <c>[:space:]</c> excludes the vertical tab.</summary>
     public static CharacterSet Whitespace { get; } = Of([('\t', '\n'), ('\f', '\r'), (' ', ' ')]);
 
-    /// <param name="ranges">Inclusive, in any order.</param>
+    /// <param name="ranges">Inclusive ranges, in any order.</param>
     public static CharacterSet Of(IEnumerable<(int First, int Last)> ranges)
     {
         var merged = new List<(int First, int Last)>();
@@ -67,10 +67,10 @@ internal sealed class CharacterSet
         return new([.. merged], 0);
     }
 
-    /// <summary>A POSIX class such as <c>alpha</c>, or null.</summary>
+    /// <summary>Returns a POSIX class such as <c>alpha</c>, or null.</summary>
     public static CharacterSet? Posix(string name) => Ascii.GetValueOrDefault(name);
 
-    /// <summary>A general category such as <c>Lu</c>, a script such as <c>Greek</c>, or null.</summary>
+    /// <summary>Returns a general category such as <c>Lu</c> or a script such as <c>Greek</c>, or null.</summary>
     public static CharacterSet? Unicode(string name) =>
         name == "Any" ? Any : ByCategory.GetValueOrDefault(name) ?? Scripts.Value.GetValueOrDefault(name);
 

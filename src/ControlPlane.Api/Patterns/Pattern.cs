@@ -20,11 +20,11 @@ internal sealed class Pattern
 
     private Pattern(string text, Regex legacy) => (_text, _legacy, Size) = (text, legacy, text.Length);
 
-    /// <summary>About the number of instructions.</summary>
+    /// <summary>The approximate number of instructions.</summary>
     public int Size { get; }
 
-    /// <summary>Parses a pattern. It is compiled at its first use.</summary>
-    /// <returns>Null if it is invalid; <paramref name="problem"/> says why.</returns>
+    /// <summary>Parses a pattern, which is compiled on first use.</summary>
+    /// <returns>Null if it is invalid, with the error in <paramref name="problem"/>.</returns>
     public static Pattern? Parse(string text, out string problem)
     {
         problem = "expression too large";
@@ -41,9 +41,11 @@ internal sealed class Pattern
         }
     }
 
-    /// <summary>Parses a pattern of a stored definition. Version 0.1 accepted .NET's syntax, so a pattern that is not
-    /// RE2 keeps that meaning.</summary>
-    /// <returns>Null if it is valid in neither dialect.</returns>
+    /// <summary>
+    /// Parses a pattern from a stored definition. Version 0.1 accepted .NET syntax, so a pattern that is not valid RE2
+    /// falls back to that.
+    /// </summary>
+    /// <returns>Null if it is invalid in both dialects.</returns>
     public static Pattern? ParseStored(string text)
     {
         if (Parse(text, out _) is { } pattern) return pattern;
@@ -57,10 +59,11 @@ internal sealed class Pattern
         }
     }
 
-    /// <returns>False also when the budget is spent.</returns>
+    /// <returns>False if there is no match or the budget is exhausted.</returns>
     public bool IsMatch(string text, Budget budget) => Find(text, 0, stopsEarly: true, budget) is not null;
 
-    /// <summary>The successive matches that do not overlap. As in Go, an empty match right after another is skipped.
+    /// <summary>
+    /// Enumerates the non-overlapping matches. As in Go, an empty match directly after another match is skipped.
     /// </summary>
     public IEnumerable<string> Matches(string text, Budget budget)
     {

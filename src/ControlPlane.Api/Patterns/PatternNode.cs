@@ -2,9 +2,9 @@ using System.Text;
 
 namespace ControlPlane.Api.Patterns;
 
-/// <summary>The syntax tree of a regular expression.</summary>
-/// <param name="Size">An upper bound of the instructions that it compiles to.</param>
-/// <param name="RepeatCount">The largest product of nested counted repetitions in it.</param>
+/// <summary>A node of a regular expression's syntax tree.</summary>
+/// <param name="Size">An upper bound on the number of instructions that it compiles to.</param>
+/// <param name="RepeatCount">The largest product of nested repetition counts in it.</param>
 internal abstract record PatternNode(long Size, int RepeatCount);
 
 /// <summary>Matches one code point.</summary>
@@ -25,7 +25,7 @@ internal sealed record ClassNode((CharacterSet Set, bool IsNegated)[] Parts, boo
         return IsNegated;
     }
 
-    // Two steps, for the third spelling that some letters have: the Kelvin sign, the final sigma.
+    // Fold case twice to reach the third form that some letters have, such as the Kelvin sign and final sigma.
     private static bool ContainsOtherCase(CharacterSet set, Rune rune)
     {
         var (lower, upper) = (Rune.ToLowerInvariant(rune), Rune.ToUpperInvariant(rune));
@@ -52,7 +52,7 @@ internal sealed record SequenceNode(PatternNode[] Parts)
 internal sealed record ChoiceNode(PatternNode[] Parts)
     : PatternNode(Parts.Sum(part => part.Size + 2), Parts.Max(part => part.RepeatCount));
 
-/// <param name="Max">Null: unbounded.</param>
+/// <param name="Max">Null if unbounded.</param>
 internal sealed record RepeatNode(PatternNode Body, int Min, int? Max, bool IsLazy)
     : PatternNode(
         (Math.Max(1, Max ?? Min) * (Body.Size + 1)) + 1, Math.Max(1, Max ?? Min) * Body.RepeatCount);

@@ -3,7 +3,7 @@ using System.Text;
 
 namespace ControlPlane.Api.Patterns;
 
-/// <summary>Parses RE2 syntax as Go's <c>regexp</c> package accepts it. One use per pattern.</summary>
+/// <summary>Parses RE2 syntax as Go's <c>regexp</c> package does. Use one instance per pattern.</summary>
 internal sealed class PatternParser(string text)
 {
     private const int RepeatCountMax = 1000, DepthMax = 200;
@@ -23,7 +23,7 @@ internal sealed class PatternParser(string text)
 
     private ReadOnlySpan<char> Rest => text.AsSpan(_position);
 
-    /// <exception cref="FormatException">The pattern is invalid; the message says why.</exception>
+    /// <exception cref="FormatException">The pattern is invalid.</exception>
     public PatternNode Parse()
     {
         var whole = ParseChoice(0);
@@ -81,7 +81,7 @@ internal sealed class PatternParser(string text)
         return true;
     }
 
-    // A brace that opens no valid count is a literal.
+    // A brace that does not start a valid count is a literal.
     private (int Min, int? Max)? ReadBounds()
     {
         if (Accept("*")) return (0, null);
@@ -150,7 +150,7 @@ internal sealed class PatternParser(string text)
         else if (Accept("?"))
         {
             ReadFlags(start);
-            // "(?i)" holds to the end of the enclosing group.
+            // "(?i)" applies until the end of the enclosing group.
             if (text[_position - 1] == ')') return;
         }
 
@@ -185,7 +185,7 @@ internal sealed class PatternParser(string text)
         var start = _position - 1;
         var isNegated = Accept("^");
         var (ranges, named) = (new List<(int, int)>(), new HashSet<(CharacterSet, bool)>());
-        // A bracket in first place is a literal.
+        // A closing bracket in the first position is a literal.
         for (var isFirst = true; isFirst || !Accept("]"); isFirst = false)
         {
             if (Rest.IsEmpty) throw Error("missing closing ]", start);

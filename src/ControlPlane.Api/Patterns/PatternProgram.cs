@@ -4,11 +4,13 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Patterns;
 
-/// <summary>A regular expression compiled to a nondeterministic automaton, run by advancing all its states in lockstep
-/// (a Pike VM). Time is at most the length of the text times the number of instructions. Thread-safe.</summary>
+/// <summary>
+/// A regular expression compiled to an NFA and run by advancing all states in lockstep (a Pike VM). The running time is
+/// at most the input length times the number of instructions. Thread-safe.
+/// </summary>
 internal sealed class PatternProgram
 {
-    // Following an instruction costs about a quarter of a budget step.
+    // Executing an instruction costs about a quarter of a budget step.
     private const int InstructionsPerStep = 4;
 
     private readonly List<Instruction> _code = [];
@@ -20,10 +22,13 @@ internal sealed class PatternProgram
         _code.TrimExcess();
     }
 
-    /// <summary>Finds the leftmost match at or after a position, preferring earlier alternatives as Perl does.
+    /// <summary>
+    /// Finds the leftmost match at or after a position, preferring earlier alternatives as Perl does.
     /// </summary>
-    /// <param name="stopsEarly">Any match will do; its bounds are not needed.</param>
-    /// <returns>Null if there is none, or the budget is spent.</returns>
+    /// <param name="stopsEarly">
+    /// Whether to return at the first match found, for callers that do not need its bounds.
+    /// </param>
+    /// <returns>Null if there is no match or the budget is exhausted.</returns>
     public (int Start, int End)? Find(string text, int from, bool stopsEarly, Budget budget)
     {
         var count = _code.Count;
@@ -133,10 +138,12 @@ internal sealed class PatternProgram
     private static Instruction Fork(int enter, int skip, bool isLazy) =>
         isLazy ? new(null, skip, enter, IsFork: true) : new(null, enter, skip, IsFork: true);
 
-    /// <summary>A test, a fork to two addresses in order of preference, or, as the default value, the match.</summary>
+    /// <summary>
+    /// A test, or a fork to two addresses in priority order. The default value is the match instruction.
+    /// </summary>
     private readonly record struct Instruction(PatternNode? Test, int First, int Second, bool IsFork);
 
-    /// <summary>The live states in order of priority, each with the position where its match began.</summary>
+    /// <summary>The live states in priority order, each with the position at which its match started.</summary>
     private ref struct Threads(Span<int> memory)
     {
         private readonly Span<int> _memory = memory;
@@ -163,7 +170,7 @@ internal sealed class PatternProgram
 
         public int Work { get; set; }
 
-        /// <summary>Adds the states that an address leads to without consuming a character.</summary>
+        /// <summary>Adds the epsilon closure of an address.</summary>
         public void Add(ref Threads threads, int address, int start, int position)
         {
             var depth = 0;

@@ -1,9 +1,13 @@
 namespace ControlPlane.Api.Quantities;
 
-/// <summary>A Kubernetes quantity such as <c>500m</c>, <c>1.5Gi</c>, <c>2e3</c>: an exact decimal (down to nano) with
-/// its family of suffixes.</summary>
-/// <remarks>Held in billionths in 128 bits; like a real server, amounts are capped at ±(2^63 - 1) units, and what is
-/// finer than a billionth is rounded away from zero, so that a request never becomes nothing.</remarks>
+/// <summary>
+/// A Kubernetes quantity such as <c>500m</c>, <c>1.5Gi</c> or <c>2e3</c>: an exact decimal with nano precision, and its
+/// suffix format.
+/// </summary>
+/// <remarks>
+/// Stored as a 128-bit count of billionths. As in Kubernetes, values are capped at ±(2^63 - 1), and smaller fractions
+/// are rounded away from zero so that a nonzero request never becomes zero.
+/// </remarks>
 public readonly struct Quantity : IEquatable<Quantity>, IComparable<Quantity>
 {
     private const long NanoPerUnit = 1_000_000_000;
@@ -19,30 +23,33 @@ public readonly struct Quantity : IEquatable<Quantity>, IComparable<Quantity>
         _format = format;
     }
 
-    /// <summary>Nothing; the default value.</summary>
+    /// <summary>Zero, which is the default value.</summary>
     public static Quantity Zero => default;
 
-    /// <summary>So many thousandths, spelled with decimal suffixes: millicores.</summary>
+    /// <summary>Creates a quantity from thousandths, such as millicores, with decimal suffixes.</summary>
     public static Quantity FromMilli(long milli) => new((Int128)milli * NanoPerMilli, QuantityFormat.DecimalSuffix);
 
-    /// <summary>So many whole units, spelled with decimal suffixes.</summary>
+    /// <summary>Creates a quantity from whole units, with decimal suffixes.</summary>
     public static Quantity FromValue(long value) => new((Int128)value * NanoPerUnit, QuantityFormat.DecimalSuffix);
 
-    /// <summary>So many bytes, spelled with binary suffixes.</summary>
+    /// <summary>Creates a quantity from bytes, with binary suffixes.</summary>
     public static Quantity FromBytes(long bytes) => new((Int128)bytes * NanoPerUnit, QuantityFormat.BinarySuffix);
 
     public static bool TryParse(string text, out Quantity quantity) => QuantityText.Read(text, out quantity) is null;
 
-    /// <exception cref="FormatException">Not a quantity; the message says what would be.</exception>
+    /// <summary>Parses a quantity.</summary>
+    /// <exception cref="FormatException">The string is not a valid quantity.</exception>
     public static Quantity Parse(string text) => QuantityText.Read(text, out var quantity) is { } refusal
         ? throw new FormatException(refusal) : quantity;
 
     internal static Quantity FromNano(Int128 nano, QuantityFormat format) => new(nano, format);
 
-    /// <summary>In thousandths, rounded up: millicores. At most <see cref="long.MaxValue"/>.</summary>
+    /// <summary>
+    /// The value in thousandths, such as millicores, rounded up and capped at <see cref="long.MaxValue"/>.
+    /// </summary>
     public long MilliValue => Scaled(NanoPerMilli);
 
-    /// <summary>In whole units, rounded up: bytes.</summary>
+    /// <summary>The value in whole units, such as bytes, rounded up.</summary>
     public long Value => Scaled(NanoPerUnit);
 
     public bool IsZero => _nano == 0;
@@ -53,11 +60,13 @@ public readonly struct Quantity : IEquatable<Quantity>, IComparable<Quantity>
 
     internal QuantityFormat Format => _format;
 
-    /// <summary>The sum, spelled like the left side (like the right one when the left is zero).</summary>
+    /// <summary>Adds two quantities. The result has the left operand's format unless that operand is zero.</summary>
     public static Quantity operator +(Quantity left, Quantity right) =>
         new(left._nano + right._nano, left.IsZero ? right._format : left._format);
 
-    /// <summary>The difference, spelled like the left side (like the right one when the left is zero).</summary>
+    /// <summary>
+    /// Subtracts two quantities. The result has the left operand's format unless that operand is zero.
+    /// </summary>
     public static Quantity operator -(Quantity left, Quantity right) =>
         new(left._nano - right._nano, left.IsZero ? right._format : left._format);
 
@@ -81,8 +90,10 @@ public readonly struct Quantity : IEquatable<Quantity>, IComparable<Quantity>
 
     public override int GetHashCode() => _nano.GetHashCode();
 
-    /// <summary>Canonical spelling: no fraction, the largest suffix that keeps it exact (<c>0.5</c> is <c>500m</c>,
-    /// <c>1024Mi</c> is <c>1Gi</c>).</summary>
+    /// <summary>
+    /// Returns the canonical form: an integer with the largest suffix that keeps it exact. For example, <c>0.5</c>
+    /// becomes <c>500m</c> and <c>1024Mi</c> becomes <c>1Gi</c>.
+    /// </summary>
     public override string ToString() => QuantityText.Write(this);
 
     private long Scaled(long nanoPerStep)
@@ -93,7 +104,7 @@ public readonly struct Quantity : IEquatable<Quantity>, IComparable<Quantity>
     }
 }
 
-/// <summary>The family of suffixes a quantity is spelled with.</summary>
+/// <summary>The suffix format of a quantity.</summary>
 internal enum QuantityFormat
 {
     /// <summary><c>m</c>, none, <c>k</c>, <c>M</c> …</summary>

@@ -3,11 +3,13 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Quantities;
 
-/// <summary>Spelling of quantities: sign, digits with an optional point, then nothing, a decimal suffix (<c>n u m k M G
-/// T P E</c>), a binary one (<c>Ki Mi Gi Ti Pi Ei</c>), or an exponent (<c>e3</c>, <c>E-2</c>).</summary>
+/// <summary>
+/// Parses and formats quantities: a sign, a decimal number, and optionally a decimal suffix (<c>n u m k M G T P E</c>),
+/// a binary suffix (<c>Ki Mi Gi Ti Pi Ei</c>) or an exponent (<c>e3</c>, <c>E-2</c>).
+/// </summary>
 internal static class QuantityText
 {
-    // A real server's words, so that people find them on the web.
+    // These match Kubernetes' messages, so that users can search for them.
     private const string WrongForm =
         "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'";
     private const string WrongNumber = "unable to parse numeric part of quantity";
@@ -20,7 +22,7 @@ internal static class QuantityText
     private static readonly string[] DecimalSuffixes = ["n", "u", "m", "", "k", "M", "G", "T", "P", "E"];
     private static readonly string[] BinarySuffixes = ["", "Ki", "Mi", "Gi", "Ti", "Pi", "Ei"];
 
-    /// <summary>Reads a quantity; returns null, or what is wrong.</summary>
+    /// <summary>Parses a quantity. Returns an error message, or null on success.</summary>
     public static string? Read(ReadOnlySpan<char> text, out Quantity quantity)
     {
         quantity = default;
@@ -43,7 +45,7 @@ internal static class QuantityText
         return null;
     }
 
-    /// <summary>The canonical spelling.</summary>
+    /// <summary>Formats a quantity in canonical form.</summary>
     public static string Write(Quantity quantity)
     {
         var nano = quantity.Nano;
@@ -113,7 +115,7 @@ internal static class QuantityText
             var digit = number[i] - '0';
             if (significantCount == 0 && digit == 0)
             {
-                // A leading zero has no weight, but after the point it still moves the next digit.
+                // A leading zero is not significant, but after the decimal point it still shifts the exponent.
                 if (point >= 0 && i > point) power--;
                 continue;
             }
@@ -139,7 +141,7 @@ internal static class QuantityText
     {
         for (; power < 0 && mantissa > 0; power++)
         {
-            // Binary factors go first where they fit, so that 0.1Gi keeps every digit.
+            // Apply binary factors first while they fit, so that 0.1Gi loses no precision.
             if (binaryPower > 0 && mantissa < ScalableMax)
             {
                 mantissa *= 1024;
@@ -157,7 +159,7 @@ internal static class QuantityText
         var factorCount = Math.Max(power, 0);
         while (factorCount > 0 || binaryPower > 0)
         {
-            // The cap of 2^63 - 1 units is applied by the caller; anything this large is beyond it.
+            // Anything this large exceeds the cap of 2^63 - 1 units, which the caller applies.
             if (mantissa > ScalableMax) return isNegative ? Int128.MinValue + 1 : Int128.MaxValue;
             if (binaryPower > 0)
             {

@@ -5,23 +5,27 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Records;
 
-/// <summary>An object of a kind that a plug-in describes as a record:
-/// <code>[Resource("example.dev/v1", "websites")]
-/// public sealed record Website : Custom&lt;Website, WebsiteSpec, WebsiteStatus&gt;;</code>
-/// The kind's CustomResourceDefinition is made from the records.</summary>
-/// <typeparam name="TSelf">The record itself.</typeparam>
-/// <typeparam name="TSpec">The fields that users write.</typeparam>
-/// <typeparam name="TStatus">The fields that the controller writes.</typeparam>
+/// <summary>
+/// The base record for a plug-in's custom kind. The CustomResourceDefinition is generated from the record types.
+/// <code>
+/// [Resource("example.dev/v1", "websites")]
+/// public sealed record Website : Custom&lt;Website, WebsiteSpec, WebsiteStatus&gt;;
+/// </code>
+/// </summary>
+/// <typeparam name="TSelf">The derived record.</typeparam>
+/// <typeparam name="TSpec">The fields that users set.</typeparam>
+/// <typeparam name="TStatus">The fields that the controller sets.</typeparam>
 public abstract record Custom<TSelf, TSpec, TStatus> : IResource<TSelf>
     where TSelf : Custom<TSelf, TSpec, TStatus>
     where TSpec : class
     where TStatus : class
 {
-    // Made on first use: an exception in a static initialiser would hide the message behind another one.
+    // Initialized lazily, because a TypeInitializationException would hide the real error message.
     private static ResourceDescriptor? _resource;
     private static Reading? _reading;
 
-    /// <exception cref="ArgumentException">The record does not say which kind it is.</exception>
+    /// <summary>The kind's descriptor.</summary>
+    /// <exception cref="ArgumentException">The record has no valid <c>[Resource]</c> attribute.</exception>
     public static ResourceDescriptor Resource => _resource ??= RecordDefinition.DescriptorOf(typeof(TSelf));
 
     public static JsonTypeInfo<TSelf> TypeInfo
@@ -38,14 +42,14 @@ public abstract record Custom<TSelf, TSpec, TStatus> : IResource<TSelf>
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 
-    /// <summary>Never null in an object from the server.</summary>
+    /// <summary>The desired state. Never null in an object returned by the server.</summary>
     public TSpec Spec { get; init; } = null!;
 
-    /// <summary>Null until a controller has written it.</summary>
+    /// <summary>The observed state, or null until a controller sets it.</summary>
     public TStatus? Status { get; init; }
 
-    /// <summary>The CustomResourceDefinition of the kind.</summary>
-    /// <exception cref="ArgumentException">A field's type has no meaning in JSON, or names are wrong.</exception>
+    /// <summary>Generates the kind's CustomResourceDefinition.</summary>
+    /// <exception cref="ArgumentException">A field's type has no JSON schema, or a name is invalid.</exception>
     public static Manifest Definition() => RecordDefinition.Of(typeof(TSelf), typeof(TSpec), typeof(TStatus));
 
     private sealed record Reading(int Edition, JsonTypeInfo<TSelf> TypeInfo);

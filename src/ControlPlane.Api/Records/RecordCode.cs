@@ -1,11 +1,12 @@
 namespace ControlPlane.Api.Records;
 
-/// <summary>Counts the changes of the program while it runs: under <c>dotnet watch</c> a record can gain a field, and
-/// is then read anew.</summary>
+/// <summary>
+/// Tracks hot reloads. Under <c>dotnet watch</c> a record can gain a field, which invalidates its JSON metadata.
+/// </summary>
 public static class RecordCode
 {
     internal static int Edition { get; private set; }
 
-    /// <summary>Forgets how records are read. Called after a change of the code.</summary>
+    /// <summary>Invalidates the cached JSON metadata of all records. Call this after a hot reload.</summary>
     public static void Changed() => Edition++;
 }

@@ -6,13 +6,13 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Records;
 
-/// <summary>The CustomResourceDefinition of a kind that records describe.</summary>
+/// <summary>Generates the CustomResourceDefinition of a kind that is declared as a record.</summary>
 internal static class RecordDefinition
 {
     private static readonly ImmutableArray<string> Verbs =
         ["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"];
 
-    /// <exception cref="ArgumentException">The record does not say which kind it is.</exception>
+    /// <exception cref="ArgumentException">The record has no valid <c>[Resource]</c> attribute.</exception>
     public static ResourceDescriptor DescriptorOf(Type kind)
     {
         var names = NamesOf(kind);
@@ -20,8 +20,8 @@ internal static class RecordDefinition
         if (groupVersion.Length != 2 || !groupVersion[0].Contains('.'))
         {
             throw new ArgumentException(
-                $"[Resource] of {kind.Name} says \"{names.ApiVersion}\": write a group with a dot and a version, such"
-                    + " as \"example.dev/v1\"");
+                $"[Resource] on {kind.Name} has the invalid API version \"{names.ApiVersion}\": write a group with a"
+                    + " dot and a version, such as \"example.dev/v1\"");
         }
 
         var gvk = new GroupVersionKind(groupVersion[0], groupVersion[1], kind.Name);
@@ -49,7 +49,7 @@ internal static class RecordDefinition
             whole["description"] = text.Description;
         }
 
-        // An object without a spec gets one of defaults only, where that is a whole spec.
+        // If no spec field is required, default a missing spec to {} so that its field defaults apply.
         if (wanted["required"] is null) wanted["default"] = new JsonObject();
         else whole["required"] = new JsonArray("spec");
         var version = new JsonObject
@@ -84,7 +84,7 @@ internal static class RecordDefinition
 
     private static ResourceAttribute NamesOf(Type kind) => kind.GetCustomAttribute<ResourceAttribute>()
         ?? throw new ArgumentException(
-            $"{kind.Name} does not say which kind it is: write [Resource(\"example.dev/v1\","
+            $"{kind.Name} has no [Resource] attribute: write [Resource(\"example.dev/v1\","
                 + $" \"{kind.Name.ToLowerInvariant()}s\")] above it");
 
     private static JsonObject Names(ResourceDescriptor resource)

@@ -4,12 +4,14 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Records;
 
-/// <summary>Finds the kinds that a program describes as records.</summary>
+/// <summary>Finds the custom kinds that an assembly declares as records.</summary>
 public static class RecordKinds
 {
-    /// <summary>The CustomResourceDefinition of each <see cref="Custom{TSelf,TSpec,TStatus}"/> of an assembly, in name
-    /// order.</summary>
-    /// <exception cref="ArgumentException">A record cannot be a kind; the message says which and why.</exception>
+    /// <summary>
+    /// Returns the CustomResourceDefinition of each <see cref="Custom{TSelf,TSpec,TStatus}"/> in an assembly, sorted by
+    /// type name.
+    /// </summary>
+    /// <exception cref="ArgumentException">A record is not a valid kind.</exception>
     public static ImmutableArray<Manifest> DefinitionsIn(Assembly assembly) =>
     [
         .. from type in assembly.GetTypes()

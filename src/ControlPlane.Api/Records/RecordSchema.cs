@@ -8,8 +8,10 @@ using System.Text.Json.Serialization;
 
 namespace ControlPlane.Api.Records;
 
-/// <summary>Turns records into the schema of a CustomResourceDefinition. A field is required when its type does not
-/// allow null and it has no default; a default in the record is a default in the schema.</summary>
+/// <summary>
+/// Generates a CustomResourceDefinition's schema from records. A field is required if it is not nullable and has no
+/// default. Parameter defaults become schema defaults.
+/// </summary>
 internal sealed class RecordSchema
 {
     private static readonly Dictionary<Type, (string Format, decimal? Min, decimal? Max)> WholeNumbers = new()
@@ -26,16 +28,18 @@ internal sealed class RecordSchema
     private readonly NullabilityInfoContext _nullability = new();
     private readonly Stack<Type> _around = [];
 
-    /// <summary>The schema of a record.</summary>
-    /// <param name="path">The place of the record in an object, for errors and columns: <c>spec</c>.</param>
-    /// <param name="isStatus">A controller writes it piece by piece, so nothing in it is required.</param>
+    /// <summary>Returns the schema of a record.</summary>
+    /// <param name="path">The record's path in the object, such as <c>spec</c>, for errors and columns.</param>
+    /// <param name="isStatus">
+    /// Whether this is the status, which is written incrementally and so has no required fields.
+    /// </param>
     public JsonObject Of(Type type, string path, bool isStatus)
     {
         if (_around.Contains(type))
         {
             throw new ArgumentException(
                 $"{path} is a {type.Name} inside a {type.Name}: a schema cannot contain itself. Use a list of names, or"
-                    + " JsonObject for free content");
+                    + " JsonObject for free-form content");
         }
 
         _around.Push(type);
@@ -55,7 +59,7 @@ internal sealed class RecordSchema
         return whole;
     }
 
-    /// <summary>The fields of a record as JSON has them, in the order of the code.</summary>
+    /// <summary>Returns a record's serialized fields, in declaration order.</summary>
     public IEnumerable<RecordField> FieldsOf(Type type)
     {
         var parameters = type.GetConstructors()
@@ -90,7 +94,7 @@ internal sealed class RecordSchema
             schema["default"] = type.IsEnum ? Enum.GetName(type, value) : JsonValueOf(value, path);
         }
 
-        // Code that enumerates a list need not ask whether it is there.
+        // Default non-nullable collections to empty, so that reconcilers need no null checks.
         else if (!field.IsNullable && schema["type"]!.ToString() == "array") schema["default"] = new JsonArray();
         else if (!field.IsNullable && schema["additionalProperties"] is not null) schema["default"] = new JsonObject();
         return schema;
@@ -114,7 +118,7 @@ internal sealed class RecordSchema
 
         if (WholeNumbers.TryGetValue(type, out var number))
         {
-            // Kubernetes takes the format for a remark: the bounds keep out what the record could not hold.
+            // Kubernetes does not enforce the format, so add bounds that match the .NET type.
             var whole = new JsonObject { ["type"] = "integer", ["format"] = number.Format };
             if (number.Min is { } min) whole["minimum"] = (long)min;
             if (number.Max is { } max) whole["maximum"] = (long)max;
@@ -144,7 +148,7 @@ internal sealed class RecordSchema
     {
         if (pair.GenericTypeArguments[0] != typeof(string))
         {
-            throw new ArgumentException($"{path} is a {type.Name}: keys of a dictionary are strings in JSON");
+            throw new ArgumentException($"{path} is a {type.Name}: dictionary keys must be strings");
         }
 
         var value = pair.GenericTypeArguments[1];
@@ -188,10 +192,10 @@ internal sealed class RecordSchema
         float or double => Convert.ToDouble(value, System.Globalization.CultureInfo.InvariantCulture),
         decimal number => number,
         _ => throw new ArgumentException(
-            $"{path}: a value of the type {value.GetType().Name} cannot stand in a schema"),
+            $"{path}: a value of type {value.GetType().Name} cannot be used in a schema"),
     };
 
-    // Arrays, lists, sets and the interfaces of all of them.
+    // Returns the type argument of a generic interface that the type is or implements.
     private static Type? ArgumentOf(Type type, Type contract) =>
         type.GetInterfaces().Append(type)
             .FirstOrDefault(one => one.IsGenericType && one.GetGenericTypeDefinition() == contract)
@@ -199,13 +203,14 @@ internal sealed class RecordSchema
 }
 
 /// <summary>One field of a record.</summary>
-/// <param name="Name">As JSON spells it.</param>
-/// <param name="Parameter">The parameter of the record that makes the property; null: it is declared in the
-/// body.</param>
+/// <param name="Name">The JSON name.</param>
+/// <param name="Parameter">
+/// The positional parameter that declares the property, or null if it is declared in the body.
+/// </param>
 internal sealed record RecordField(
     string Name, PropertyInfo Property, ParameterInfo? Parameter, bool IsNullable, bool IsRequired)
 {
-    /// <summary>An attribute of the property or of its parameter; null: it has none.</summary>
+    /// <summary>Returns an attribute of the property or its parameter, or null.</summary>
     public T? Find<T>() where T : Attribute =>
         Property.GetCustomAttribute<T>() ?? Parameter?.GetCustomAttribute<T>();
 }

@@ -1,9 +1,12 @@
 namespace ControlPlane.Api.Records;
 
-/// <summary>Names the kind that a record describes; the record's own name is the kind's name.</summary>
-/// <param name="apiVersion">Group and version, such as <c>example.dev/v1</c>. A group of your own: a domain that you
-/// have.</param>
-/// <param name="plural">In lower case, such as <c>websites</c>: the word of paths and of <c>kubectl get</c>.</param>
+/// <summary>Declares a record as a custom kind. The record's name is the kind's name.</summary>
+/// <param name="apiVersion">
+/// The group and version, such as <c>example.dev/v1</c>. Use a domain that you own as the group.
+/// </param>
+/// <param name="plural">
+/// The lowercase plural name used in URLs and by <c>kubectl get</c>, such as <c>websites</c>.
+/// </param>
 [AttributeUsage(AttributeTargets.Class)]
 public sealed class ResourceAttribute(string apiVersion, string plural) : Attribute
 {
@@ -11,18 +14,18 @@ public sealed class ResourceAttribute(string apiVersion, string plural) : Attrib
 
     public string Plural => plural;
 
-    /// <summary>Such as <c>web</c>.</summary>
+    /// <summary>Short names for kubectl, such as <c>web</c>.</summary>
     public string[] ShortNames { get; init; } = [];
 
-    /// <summary>Such as <c>all</c>, so that <c>kubectl get all</c> shows the objects.</summary>
+    /// <summary>The kind's categories. For example, <c>all</c> includes it in <c>kubectl get all</c>.</summary>
     public string[] Categories { get; init; } = [];
 
-    /// <summary>Objects belong to no namespace.</summary>
+    /// <summary>Whether the kind is cluster-scoped instead of namespaced.</summary>
     public bool IsClusterWide { get; init; }
 }
 
-/// <summary>Shows a field of the spec or the status as a column of <c>kubectl get</c>.</summary>
-/// <param name="name">The column's head; null: the field's name.</param>
+/// <summary>Shows a spec or status field as a column in <c>kubectl get</c>.</summary>
+/// <param name="name">The column header. Defaults to the field's name.</param>
 [AttributeUsage(AttributeTargets.Property | AttributeTargets.Parameter)]
 public sealed class ColumnAttribute(string? name = null) : Attribute
 {

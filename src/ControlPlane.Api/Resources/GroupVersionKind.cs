@@ -1,9 +1,9 @@
 namespace ControlPlane.Api.Resources;
 
-/// <summary>Names a kind: <c>batch/v1 Job</c>. The core group is the empty string.</summary>
+/// <summary>Identifies a kind, such as <c>batch/v1 Job</c>. The core group is the empty string.</summary>
 public readonly record struct GroupVersionKind(string Group, string Version, string Kind)
 {
-    /// <summary><c>v1</c> for the core group, else <c>group/version</c>: the spelling of <c>apiVersion</c>.</summary>
+    /// <summary>The <c>apiVersion</c> value: <c>v1</c> for the core group, otherwise <c>group/version</c>.</summary>
     public string ApiVersion => Group.Length == 0 ? Version : $"{Group}/{Version}";
 
     /// <summary>Parses <c>apiVersion</c> and <c>kind</c>.</summary>

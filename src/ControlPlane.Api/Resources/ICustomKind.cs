@@ -1,9 +1,11 @@
 namespace ControlPlane.Api.Resources;
 
-/// <summary>A kind that a CustomResourceDefinition in the cluster describes. All that is known of it hangs on its
-/// descriptor, so kinds come and go without a table that changes.</summary>
+/// <summary>
+/// A kind defined by a CustomResourceDefinition. All of its metadata is attached to its descriptor, so kinds can be
+/// added and removed without a mutable global table.
+/// </summary>
 public interface ICustomKind
 {
-    /// <summary>The kind in the version that its objects are stored in; itself, when that is the version.</summary>
+    /// <summary>The descriptor of the kind's storage version.</summary>
     ResourceDescriptor StoredAs { get; }
 }

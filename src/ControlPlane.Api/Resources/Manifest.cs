@@ -3,14 +3,18 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Api.Resources;
 
-/// <summary>A whole object to be created: a document, with fields that no typed view knows.</summary>
+/// <summary>
+/// A complete object to create, as a JSON document that may contain fields that no typed view models.
+/// </summary>
 /// <param name="resource">The object's kind.</param>
-/// <param name="document">With or without apiVersion and kind. Owned by the manifest from now on.</param>
+/// <param name="document">
+/// The document, in which <c>apiVersion</c> and <c>kind</c> are optional. The manifest takes ownership of it.
+/// </param>
 public sealed class Manifest(ResourceDescriptor resource, JsonObject document) : IResource
 {
     public ResourceDescriptor Resource => resource;
 
-    /// <summary>Not to be changed.</summary>
+    /// <summary>The document. Do not modify it.</summary>
     public JsonObject Document => document;
 
     public ObjectMeta Metadata => new()
@@ -21,7 +25,7 @@ public sealed class Manifest(ResourceDescriptor resource, JsonObject document) :
 
     Manifest IResource.ToManifest() => this;
 
-    /// <summary>The manifest of a typed view: apiVersion and kind first, then the fields of the view.</summary>
+    /// <summary>Serializes a typed view, with <c>apiVersion</c> and <c>kind</c> first.</summary>
     internal static Manifest From<T>(T view) where T : class, IResource<T>
     {
         var document = new JsonObject { ["apiVersion"] = T.Resource.Kind.ApiVersion, ["kind"] = T.Resource.Kind.Kind };

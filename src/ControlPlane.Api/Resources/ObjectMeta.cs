@@ -31,18 +31,18 @@ public sealed record ObjectMeta
 
     public ImmutableArray<string>? Finalizers { get; init; }
 
-    /// <summary>True from the first DELETE until the last finalizer is gone.</summary>
+    /// <summary>Whether <c>deletionTimestamp</c> is set, that is, the object is terminating.</summary>
     [System.Text.Json.Serialization.JsonIgnore]
     public bool IsBeingDeleted => DeletionTimestamp is not null;
 
-    /// <summary>The owner with <c>controller: true</c>, or null.</summary>
+    /// <summary>The owner reference with <c>controller: true</c>, or null.</summary>
     [System.Text.Json.Serialization.JsonIgnore]
     public OwnerReference? ControllerRef => OwnerReferences?.FirstOrDefault(owner => owner.Controller == true);
 }
 
 public sealed record OwnerReference
 {
-    /// <summary>The reference of an object to its controller.</summary>
+    /// <summary>Creates a controller owner reference to an object.</summary>
     public static OwnerReference To<T>(T controller) where T : class, IResource<T> => new()
     {
         ApiVersion = T.Resource.Kind.ApiVersion,

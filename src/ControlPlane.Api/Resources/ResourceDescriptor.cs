@@ -2,15 +2,15 @@ using System.Collections.Immutable;
 
 namespace ControlPlane.Api.Resources;
 
-/// <summary>One row of <c>resources.json</c>: how a kind is served.</summary>
-/// <param name="Kind">Group, version and kind.</param>
-/// <param name="Plural">Lower-case plural, the path segment: <c>jobs</c>.</param>
-/// <param name="Singular">Lower-case singular: <c>job</c>.</param>
-/// <param name="IsNamespaced">Whether objects live in a namespace.</param>
-/// <param name="ShortNames">Such as <c>po</c>; may be empty.</param>
-/// <param name="Categories">Such as <c>all</c>; may be empty.</param>
-/// <param name="Verbs">Such as <c>get</c>, <c>list</c>, <c>watch</c>.</param>
-/// <param name="Subresources">Such as <c>status</c>, <c>log</c>, <c>binding</c>.</param>
+/// <summary>Describes how a kind is served, as listed in API discovery.</summary>
+/// <param name="Kind">The group, version and kind.</param>
+/// <param name="Plural">The lowercase plural name used in paths, such as <c>jobs</c>.</param>
+/// <param name="Singular">The lowercase singular name, such as <c>job</c>.</param>
+/// <param name="IsNamespaced">Whether objects belong to a namespace.</param>
+/// <param name="ShortNames">Short names such as <c>po</c>. May be empty.</param>
+/// <param name="Categories">Categories such as <c>all</c>. May be empty.</param>
+/// <param name="Verbs">The supported verbs, such as <c>get</c>, <c>list</c> and <c>watch</c>.</param>
+/// <param name="Subresources">The subresources, such as <c>status</c>, <c>log</c> and <c>binding</c>.</param>
 public sealed record ResourceDescriptor(
     GroupVersionKind Kind,
     string Plural,
@@ -21,21 +21,22 @@ public sealed record ResourceDescriptor(
     ImmutableArray<string> Verbs,
     ImmutableArray<SubresourceDescriptor> Subresources)
 {
-    /// <summary>Schema, columns and rules of a kind that users have defined. Null: the kind is part of the
-    /// program.</summary>
+    /// <summary>The schema, columns and rules of a custom kind, or null for a built-in kind.</summary>
     public ICustomKind? Custom { get; init; }
 
     public string Group => Kind.Group;
 
     public string Version => Kind.Version;
 
-    /// <summary><c>jobs.batch</c>, or <c>pods</c> in the core group: the spelling of errors and of kubectl.</summary>
+    /// <summary>
+    /// The name used in errors and by kubectl, such as <c>jobs.batch</c>, or <c>pods</c> in the core group.
+    /// </summary>
     public string QualifiedName => Group.Length == 0 ? Plural : $"{Plural}.{Group}";
 
-    /// <summary><c>/api/v1</c> or <c>/apis/batch/v1</c>.</summary>
+    /// <summary>The group version's path, such as <c>/api/v1</c> or <c>/apis/batch/v1</c>.</summary>
     public string BasePath => Group.Length == 0 ? $"/api/{Version}" : $"/apis/{Group}/{Version}";
 
-    /// <summary>The path of a collection, or of one object when <paramref name="name"/> is given.</summary>
+    /// <summary>Returns the path of the collection, or of one object if <paramref name="name"/> is given.</summary>
     public string Path(string? @namespace, string? name = null, string? subresource = null)
     {
         var path = IsNamespaced && !string.IsNullOrEmpty(@namespace)
@@ -46,8 +47,7 @@ public sealed record ResourceDescriptor(
         return path;
     }
 
-    /// <summary>Descriptors are the same when they name the same kind by the same plural: they are keys of hot
-    /// dictionaries.</summary>
+    /// <summary>Compares only the kind and plural name, because descriptors are dictionary keys on hot paths.</summary>
     public bool Equals(ResourceDescriptor? other) =>
         ReferenceEquals(this, other) || (other is not null && Kind == other.Kind && Plural == other.Plural);
 
@@ -66,7 +66,10 @@ public sealed record ResourceDescriptor(
     }
 }
 
-/// <param name="Name">Without the resource: <c>status</c>.</param>
-/// <param name="Kind">The kind that travels, e.g. <c>autoscaling/v1 Scale</c> or <c>v1 Binding</c>.</param>
-/// <param name="Verbs">Such as <c>get</c>, <c>patch</c>, <c>update</c>.</param>
+/// <summary>Describes a subresource.</summary>
+/// <param name="Name">The name without the resource, such as <c>status</c>.</param>
+/// <param name="Kind">
+/// The kind that is sent or returned, such as <c>autoscaling/v1 Scale</c> or <c>v1 Binding</c>.
+/// </param>
+/// <param name="Verbs">The supported verbs, such as <c>get</c>, <c>patch</c> and <c>update</c>.</param>
 public sealed record SubresourceDescriptor(string Name, GroupVersionKind Kind, ImmutableArray<string> Verbs);

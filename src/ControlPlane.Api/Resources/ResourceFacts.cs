@@ -5,26 +5,28 @@ using ControlPlane.Api.Facts;
 
 namespace ControlPlane.Api.Resources;
 
-/// <summary>Every resource that Kubernetes has built in, those of its metrics server, and our own, served here or not,
-/// as <c>resources.json</c> lists them. Which of them are served, and which of their subresources, is the matter of
-/// <c>KindTable</c>.</summary>
+/// <summary>
+/// All known resources from <c>resources.json</c>: those of Kubernetes, metrics-server and ControlPlane.
+/// <c>KindTable</c> selects the resources and subresources that are actually served.
+/// </summary>
 public static class ResourceFacts
 {
     private static readonly FrozenDictionary<(string Group, string Version, string Plural), ResourceDescriptor> Known =
         Read().ToFrozenDictionary(resource => (resource.Group, resource.Version, resource.Plural));
 
-    private static readonly FrozenSet<GroupVersionKind> Kinds = Known.Values.Select(resource => resource.Kind).ToFrozenSet();
+    private static readonly FrozenSet<GroupVersionKind> Kinds =
+        Known.Values.Select(resource => resource.Kind).ToFrozenSet();
 
     private static readonly FrozenSet<string> Groups = Known.Values.Select(resource => resource.Group).ToFrozenSet();
 
-    /// <summary>Whether the kind is known, served or not.</summary>
+    /// <summary>Returns whether the kind is known, even if it is not served.</summary>
     public static bool Has(GroupVersionKind kind) => Kinds.Contains(kind);
 
-    /// <summary>Whether kinds of the group are known, served or not.</summary>
+    /// <summary>Returns whether the group is known, even if it is not served.</summary>
     public static bool HasGroup(string group) => Groups.Contains(group);
 
-    /// <summary>The resource of a kind that is part of the program.</summary>
-    /// <param name="group">The core group is "".</param>
+    /// <summary>Returns the descriptor of a built-in resource.</summary>
+    /// <param name="group">The API group, or "" for the core group.</param>
     internal static ResourceDescriptor Of(string group, string version, string plural)
     {
         var isKnown = Known.TryGetValue((group, version, plural), out var resource);
@@ -32,14 +34,15 @@ public static class ResourceFacts
         return resource!;
     }
 
-    // One row a resource or subresource, a subresource after its resource.
+    // The file has one row per resource, followed by one per subresource.
     private static List<ResourceDescriptor> Read()
     {
         var resources = new List<ResourceDescriptor>();
         using var rows = JsonDocument.Parse(EmbeddedFacts.Read("resources.json"));
         foreach (var row in rows.RootElement.EnumerateArray())
         {
-            var kind = GroupVersionKind.From(row.GetProperty("groupVersion").GetString()!, row.GetProperty("kind").GetString()!);
+            var kind = GroupVersionKind.From(
+                row.GetProperty("groupVersion").GetString()!, row.GetProperty("kind").GetString()!);
             var name = row.GetProperty("name").GetString()!;
             var slash = name.IndexOf('/');
             if (slash < 0)
@@ -71,5 +74,7 @@ public static class ResourceFacts
         []);
 
     private static ImmutableArray<string> Texts(JsonElement row, string property) =>
-        row.TryGetProperty(property, out var texts) ? [.. texts.EnumerateArray().Select(text => text.GetString()!)] : [];
+        row.TryGetProperty(property, out var texts)
+            ? [.. texts.EnumerateArray().Select(text => text.GetString()!)]
+            : [];
 }

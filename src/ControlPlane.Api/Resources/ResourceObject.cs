@@ -5,9 +5,9 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Resources;
 
-/// <summary>One object at one revision: its JSON as clients read it (resourceVersion included) and, on demand, its
-/// typed view. Immutable from outside; shared by all readers, also across threads (a typed view made twice is the same
-/// value).</summary>
+/// <summary>
+/// One object at one revision: its JSON and a lazily created typed view. Immutable and safe to share between threads.
+/// </summary>
 public sealed class ResourceObject(ResourceDescriptor resource, string? @namespace, string name, string uid,
     long resourceVersion, ReadOnlyMemory<byte> json)
 {
@@ -22,32 +22,38 @@ public sealed class ResourceObject(ResourceDescriptor resource, string? @namespa
         Present,
     }
 
-    /// <summary>An object that shares its bytes with the store, where they hold no resourceVersion.</summary>
+    /// <summary>
+    /// Creates an object that shares the store's bytes, which do not contain the <c>resourceVersion</c>.
+    /// </summary>
     public static ResourceObject FromStored(
         ResourceKey key, string uid, long resourceVersion, ReadOnlyMemory<byte> stored) =>
         new(key.Resource, key.Namespace, key.Name, uid, resourceVersion, stored) { _lacksVersion = true };
 
     public ResourceDescriptor Resource => resource;
 
-    /// <summary>Null for cluster-scoped kinds.</summary>
+    /// <summary>The namespace, or null for cluster-scoped kinds.</summary>
     public string? Namespace => @namespace;
 
     public string Name => name;
 
     public string Uid => uid;
 
-    /// <summary>The revision of the last change; <c>metadata.resourceVersion</c> in JSON.</summary>
+    /// <summary>The revision of the last change, which is <c>metadata.resourceVersion</c> in JSON.</summary>
     public long ResourceVersion => resourceVersion;
 
-    /// <summary>Compact UTF-8 JSON, resourceVersion included. In a server each call makes a copy.</summary>
+    /// <summary>
+    /// The compact UTF-8 JSON, including the <c>resourceVersion</c>. Inside a server, each access makes a copy.
+    /// </summary>
     public ReadOnlyMemory<byte> Json =>
         _lacksVersion ? StoredForm.WithResourceVersion(json.Span, resourceVersion) : json;
 
-    /// <summary>The JSON without a copy, for readers that need no resourceVersion: that may be missing.</summary>
+    /// <summary>The JSON without copying. It may lack the <c>resourceVersion</c>.</summary>
     public ReadOnlyMemory<byte> Content => json;
 
-    /// <summary>False: it certainly has no <c>ownerReferences</c>. Several controllers and indexes ask at each change,
-    /// and the bytes are searched once.</summary>
+    /// <summary>
+    /// False if the object definitely has no <c>ownerReferences</c>. The result is cached, because several controllers
+    /// and indexes check it on every change.
+    /// </summary>
     public bool MayHaveOwners
     {
         get
@@ -63,20 +69,23 @@ public sealed class ResourceObject(ResourceDescriptor resource, string? @namespa
 
     public ResourceKey Key => new(resource, @namespace, name);
 
-    /// <summary>This object with the texts of an earlier state, so that a cache keeps name and uid once.</summary>
+    /// <summary>
+    /// Returns this object with the name and UID strings of an earlier version, so that a cache holds them once.
+    /// </summary>
     public ResourceObject WithTextsOf(ResourceObject earlier) => earlier.Uid != uid || earlier.Name != name ? this
         : new(resource, @namespace, earlier.Name, earlier.Uid, resourceVersion, json) { _lacksVersion = _lacksVersion };
 
-    /// <summary>Writes <see cref="Json"/> without a copy of its own.</summary>
+    /// <summary>Writes <see cref="Json"/> without an intermediate copy.</summary>
     public void WriteJson(IBufferWriter<byte> output)
     {
         if (_lacksVersion) StoredForm.WriteWithResourceVersion(output, json.Span, resourceVersion);
         else output.Write(json.Span);
     }
 
-    /// <summary>The typed view, made once.</summary>
-    /// <exception cref="JsonException">The JSON does not fit the view; cannot happen for objects the server
-    /// validated.</exception>
+    /// <summary>Returns the typed view, which is cached.</summary>
+    /// <exception cref="JsonException">
+    /// The JSON does not match the view. This cannot happen for objects that the server validated.
+    /// </exception>
     public T As<T>() where T : class, IResource<T>
     {
         if (_view is T made) return made;
@@ -85,6 +94,6 @@ public sealed class ResourceObject(ResourceDescriptor resource, string? @namespa
         return view;
     }
 
-    /// <summary>A fresh mutable copy of the document.</summary>
+    /// <summary>Returns a new mutable copy of the document.</summary>
     public JsonObject ToDocument() => (JsonObject)JsonNode.Parse(Json.Span)!;
 }

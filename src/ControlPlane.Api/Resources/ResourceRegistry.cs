@@ -3,15 +3,17 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace ControlPlane.Api.Resources;
 
-/// <summary>Resources by path, by kind and by what a user types. Immutable.</summary>
+/// <summary>Looks up resources by path, kind or user input. Immutable.</summary>
 public sealed class ResourceRegistry
 {
     private readonly FrozenDictionary<(string Group, string Version, string Plural), ResourceDescriptor> _byPlural;
     private readonly FrozenDictionary<GroupVersionKind, ResourceDescriptor> _byKind;
     private readonly FrozenDictionary<string, ResourceDescriptor> _byUserInput;
 
-    /// <summary>A registry of the given resources. Where two answer to the same user input, the core group wins, then
-    /// the earlier one.</summary>
+    /// <summary>
+    /// Creates a registry. If user input matches several resources, the core group wins, followed by the first in sort
+    /// order.
+    /// </summary>
     public ResourceRegistry(IEnumerable<ResourceDescriptor> resources)
     {
         All = [.. resources.OrderBy(resource => resource.Group, StringComparer.Ordinal)
@@ -29,7 +31,7 @@ public sealed class ResourceRegistry
         _byUserInput = inputs.ToFrozenDictionary(StringComparer.OrdinalIgnoreCase);
     }
 
-    /// <summary>All resources, by group, version (the preferred first), plural.</summary>
+    /// <summary>All resources, sorted by group, version (preferred first) and plural name.</summary>
     public IReadOnlyList<ResourceDescriptor> All { get; }
 
     public bool TryFind(string group, string version, string plural,
@@ -39,15 +41,17 @@ public sealed class ResourceRegistry
     public bool TryFind(GroupVersionKind kind, [NotNullWhen(true)] out ResourceDescriptor? resource) =>
         _byKind.TryGetValue(kind, out resource);
 
-    /// <summary>The resource of a kind that must be there.</summary>
-    /// <exception cref="ArgumentException">It is not.</exception>
+    /// <summary>Returns the resource of a kind.</summary>
+    /// <exception cref="ArgumentException">The kind is not registered.</exception>
     public ResourceDescriptor Get(GroupVersionKind kind) =>
         _byKind.TryGetValue(kind, out var resource)
             ? resource
             : throw new ArgumentException($"no resource serves {kind}", nameof(kind));
 
-    /// <summary>Finds what a user may type: plural, singular, kind in any case, short name, each also with
-    /// <c>.group</c> or <c>.version.group</c>.</summary>
+    /// <summary>
+    /// Finds a resource by plural, singular, kind or short name, ignoring case. Each may be followed by <c>.group</c>
+    /// or <c>.version.group</c>.
+    /// </summary>
     public bool TryFindByUserInput(string typed, [NotNullWhen(true)] out ResourceDescriptor? resource) =>
         _byUserInput.TryGetValue(typed, out resource);
 

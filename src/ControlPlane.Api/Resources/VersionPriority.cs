@@ -3,8 +3,10 @@ using System.Text.RegularExpressions;
 
 namespace ControlPlane.Api.Resources;
 
-/// <summary>Orders the versions of a group as Kubernetes does, the preferred one first: v2, v1, v2beta1, v1beta2,
-/// v1alpha1, then names of another form by the alphabet.</summary>
+/// <summary>
+/// Orders API versions by Kubernetes' priority, highest first: v2, v1, v2beta1, v1beta2, v1alpha1, and then all other
+/// names alphabetically.
+/// </summary>
 public sealed partial class VersionPriority : IComparer<string>
 {
     public static VersionPriority Instance { get; } = new();
@@ -15,7 +17,7 @@ public sealed partial class VersionPriority : IComparer<string>
         return order != 0 ? order : string.CompareOrdinal(x, y);
     }
 
-    // Stage (3: final, 0: another form), then the numbers.
+    // Ranks by stage (3 for GA, 0 for a nonstandard name), then by the numbers.
     private static (int Stage, int Major, int Minor) RankOf(string version)
     {
         var parts = Form().Match(version);

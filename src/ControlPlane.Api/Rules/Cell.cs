@@ -6,7 +6,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Rules;
 
-/// <summary>Cells that several kinds show.</summary>
+/// <summary>Table cells shared by several kinds.</summary>
 internal static class Cell
 {
     public const string None = "<none>";
@@ -16,7 +16,7 @@ internal static class Cell
     public static TableCell Age(JsonObject document, DateTimeOffset now) =>
         Since(document, now, "metadata", "creationTimestamp");
 
-    /// <summary>The age of a time, or <c>&lt;unknown&gt;</c>.</summary>
+    /// <summary>Returns the time elapsed since a timestamp, or <c>&lt;unknown&gt;</c>.</summary>
     public static string Since(JsonNode? node, DateTimeOffset now, params ReadOnlySpan<string> path) =>
         node.TryGetTime(out var time, path) ? HumanDuration.Format(now - time) : "<unknown>";
 
@@ -28,21 +28,20 @@ internal static class Cell
     public static string Images(JsonNode? podSpec) =>
         string.Join(',', podSpec.Items("containers").Select(container => container.Text("image")));
 
-    /// <summary>The wide columns of a kind that makes pods: its containers, their images, and what selects the
-    /// pods.</summary>
+    /// <summary>Returns a workload's wide columns: containers, images and selector.</summary>
     public static ImmutableArray<TableCell> OfTemplate(JsonObject document)
     {
         var template = document.At("spec", "template", "spec");
         return [ContainerNames(template), Images(template), Selector(document.At("spec", "selector"))];
     }
 
-    /// <summary>A map of labels as <c>a=b,c=d</c>.</summary>
+    /// <summary>Formats a label map as <c>a=b,c=d</c>.</summary>
     public static string Labels(JsonNode? labels) => labels is JsonObject { Count: > 0 } map
         ? string.Join(
             ',', map.OrderBy(label => label.Key, StringComparer.Ordinal).Select(label => $"{label.Key}={label.Value}"))
         : None;
 
-    /// <summary>A <c>metav1.LabelSelector</c> as <c>-l</c> spells it.</summary>
+    /// <summary>Formats a <c>metav1.LabelSelector</c> in the syntax of <c>-l</c>.</summary>
     public static string Selector(JsonNode? selector) => selector is JsonObject given
         ? OrNone(LabelSelectorSpec.Spell(given)) : None;
 }

@@ -6,7 +6,7 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Rules;
 
-/// <summary>Checks that many kinds make, in a real server's words.</summary>
+/// <summary>Common field checks, with kube-apiserver's error messages.</summary>
 internal static class Checks
 {
     public static void NotNegative(JsonNode? node, string field, string path, FieldErrors errors)
@@ -17,7 +17,7 @@ internal static class Checks
         }
     }
 
-    /// <summary>A number between bounds; absent is fine.</summary>
+    /// <summary>Checks that an optional number is within inclusive bounds.</summary>
     public static void Between(JsonNode? node, string field, string path, long min, long max, FieldErrors errors)
     {
         if (node.Number(field) is { } number && (number < min || number > max))
@@ -26,7 +26,7 @@ internal static class Checks
         }
     }
 
-    /// <summary>A text of a closed set; absent is fine.</summary>
+    /// <summary>Checks that an optional string is one of the supported values.</summary>
     public static void OneOf(JsonNode? node, string field, string path, FieldErrors errors,
         params ReadOnlySpan<string> supported)
     {
@@ -37,8 +37,8 @@ internal static class Checks
     public static void Port(JsonNode? node, string field, string path, FieldErrors errors) =>
         Between(node, field, path, 1, 65535, errors);
 
-    /// <summary>A number or a percentage, not negative; absent is fine.</summary>
-    /// <returns>The number, or that of the percentage; null when it is neither, which is reported, or absent.</returns>
+    /// <summary>Checks that an optional field is a non-negative number or percentage.</summary>
+    /// <returns>The number or percentage, or null if the field is absent or has neither form.</returns>
     public static long? CountOrPercentage(JsonNode? node, string field, string path, FieldErrors errors)
     {
         if (node.At(field) is not { } value) return null;
@@ -59,8 +59,7 @@ internal static class Checks
         return null;
     }
 
-    /// <summary>The name of a program with the domain of its makers, such as <c>acme.io/foo</c>; absent is
-    /// fine.</summary>
+    /// <summary>Checks that an optional field is a domain-prefixed path such as <c>acme.io/foo</c>.</summary>
     public static void ProgramName(JsonNode? node, string field, string path, int lengthMax, FieldErrors errors)
     {
         if (node.TextOrNull(field) is not { } name) return;

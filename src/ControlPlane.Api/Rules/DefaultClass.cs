@@ -5,18 +5,20 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Rules;
 
-/// <summary>The class that an annotation makes the default: of volumes, or of ingresses.</summary>
+/// <summary>Finds the StorageClass or IngressClass that is annotated as the default.</summary>
 internal sealed class DefaultClass(ResourceDescriptor resource, string annotation)
 {
     private readonly byte[] _mark = Encoding.UTF8.GetBytes($"\"{annotation}\":\"true\"");
 
-    /// <summary>The name of the default class, or null. Of several, the newest, as in Kubernetes.</summary>
+    /// <summary>
+    /// Returns the default class's name, or null. If there are several, the newest wins, as in Kubernetes.
+    /// </summary>
     public string? In(Surroundings others) => others.Having(resource, _mark)
         .Where(Is)
         .OrderByDescending(one => one.Text("metadata", "creationTimestamp"), StringComparer.Ordinal)
         .ThenBy(one => one.Text("metadata", "name"), StringComparer.Ordinal)
         .FirstOrDefault()?.Text("metadata", "name");
 
-    /// <summary>Whether a class is marked as the default one.</summary>
+    /// <summary>Returns whether a class is annotated as the default.</summary>
     public bool Is(JsonObject document) => document.Text("metadata", "annotations", annotation) == "true";
 }

@@ -1,7 +1,8 @@
 namespace ControlPlane.Api.Rules;
 
-/// <summary>Durations as kubectl shows them: the two largest units that matter, <c>5s</c>, <c>2m30s</c>, <c>3h5m</c>,
-/// <c>2d4h</c>.</summary>
+/// <summary>
+/// Formats durations as kubectl does, with at most two units: <c>5s</c>, <c>2m30s</c>, <c>3h5m</c>, <c>2d4h</c>.
+/// </summary>
 public static class HumanDuration
 {
     private const long Minute = 60;

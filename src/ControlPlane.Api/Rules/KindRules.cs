@@ -7,26 +7,30 @@ using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Rules;
 
-/// <summary>Everything about a kind that its schema cannot say. One subclass a kind; the base class is right for a kind
-/// without peculiarities. Documents are mutable copies owned by the caller.</summary>
+/// <summary>
+/// The behavior of a kind beyond its schema, like a registry strategy in kube-apiserver. Each kind has one subclass,
+/// and the base class provides the defaults. Documents are mutable copies owned by the caller.
+/// </summary>
 public class KindRules
 {
     private static readonly KindRules Plain = new();
     private static readonly KindRules PlainWithStatus = new(hasStatus: true);
 
-    /// <param name="hasStatus">Status is written on its own path only.</param>
-    /// <param name="hasGeneration"><c>metadata.generation</c> counts changes of the spec.</param>
+    /// <param name="hasStatus">Whether the status is written only through the status subresource.</param>
+    /// <param name="hasGeneration">Whether <c>metadata.generation</c> counts spec changes.</param>
     protected KindRules(bool hasStatus = false, bool hasGeneration = false)
     {
         HasStatus = hasStatus;
         HasGeneration = hasGeneration;
     }
 
-    /// <summary>The metadata that the status of newer kinds leaves alone: all that a client can set.</summary>
+    /// <summary>
+    /// All client-settable metadata fields. In newer kinds, a status update cannot change any of them.
+    /// </summary>
     private protected static ImmutableArray<string> AllMetadata { get; } =
         ["annotations", "finalizers", "labels", "ownerReferences"];
 
-    /// <summary>The rules of a kind without peculiarities.</summary>
+    /// <summary>Returns the default rules for a kind that has no subclass.</summary>
     internal static KindRules PlainFor(ResourceDescriptor resource) => resource.HasSubresource("status")
         ? PlainWithStatus : Plain;
 
@@ -34,21 +38,24 @@ public class KindRules
 
     protected bool HasGeneration { get; }
 
-    /// <summary>Fills in absent fields as a real API server does (after pruning, before validation).
-    /// Idempotent.</summary>
+    /// <summary>Applies kube-apiserver's defaults. Runs after pruning and before validation. Idempotent.</summary>
     public virtual void Default(JsonObject document)
     {
     }
 
-    /// <summary>Completes and checks a document against other objects, before it is prepared and validated.</summary>
-    /// <param name="isNew">The object is created, not changed.</param>
-    /// <exception cref="ApiException">403: another object stands against it.</exception>
+    /// <summary>
+    /// Runs admission, which mutates and checks a document against other objects, before it is prepared and validated.
+    /// </summary>
+    /// <param name="isNew">True for a create, false for an update.</param>
+    /// <exception cref="ApiException">403 if admission denies the request.</exception>
     public virtual void Admit(JsonObject document, bool isNew, Surroundings others)
     {
     }
 
-    /// <summary>Before a create is validated: drops status where clients may not set it, adds generated labels and
-    /// selectors.</summary>
+    /// <summary>
+    /// Prepares a new object for validation: clears a status that clients may not set, and adds generated labels and
+    /// selectors.
+    /// </summary>
     public virtual void PrepareForCreate(JsonObject document, in WriteContext context)
     {
         if (HasStatus) document["status"] = new JsonObject();
@@ -57,9 +64,11 @@ public class KindRules
         else metadata.Remove("generation");
     }
 
-    /// <summary>Before an update is validated: restores what this path may not change (status on the main path, spec on
-    /// the status path) and raises <c>metadata.generation</c> when spec changed.</summary>
-    /// <param name="subresource">Null for the main path.</param>
+    /// <summary>
+    /// Prepares an update for validation: restores the fields that this endpoint may not change (the status on the main
+    /// resource, the spec on <c>/status</c>), and increments <c>metadata.generation</c> if the spec changed.
+    /// </summary>
+    /// <param name="subresource">Null for the main resource.</param>
     public virtual void PrepareForUpdate(
         JsonObject updated, JsonObject existing, string? subresource, in WriteContext context)
     {
@@ -83,18 +92,21 @@ public class KindRules
         }
     }
 
-    /// <summary>Checks everything but metadata and status: the kind's own rules, then those of the types that it
-    /// contains.</summary>
+    /// <summary>
+    /// Validates everything except metadata and status: first the kind's own rules, then those of its nested types.
+    /// </summary>
     public virtual void Validate(JsonObject document, FieldErrors errors)
     {
         ValidateKind(document, errors);
         TypeValidation?.Invoke(document, errors);
     }
 
-    /// <summary>Applies the <see cref="TypeRule"/>s to an object of the kind. Set by the kind's row.</summary>
+    /// <summary>Applies each <see cref="TypeRule"/> to an object of the kind. Set by the kind table.</summary>
     internal Action<JsonObject, FieldErrors>? TypeValidation { get; set; }
 
-    /// <summary>The rules that belong to this kind and not to a type that it shares with others.</summary>
+    /// <summary>
+    /// Validates the rules specific to this kind, as opposed to types that it shares with other kinds.
+    /// </summary>
     internal virtual void ValidateKind(JsonObject document, FieldErrors errors)
     {
     }
@@ -102,99 +114,111 @@ public class KindRules
     /// <summary>The fields of <c>metadata</c> that a write to <c>/status</c> cannot change.</summary>
     internal virtual ImmutableArray<string> MetadataFixedOnStatus => ["ownerReferences"];
 
-    /// <summary>Checks that hold for a new object only.</summary>
+    /// <summary>Validates the rules that apply only on create.</summary>
     public virtual void ValidateCreate(JsonObject document, FieldErrors errors)
     {
     }
 
-    /// <summary>Checks the status. A write through <c>/status</c> is checked by this alone: the rest is the stored
-    /// object, which was valid when it was written.</summary>
+    /// <summary>
+    /// Validates the status. A write to <c>/status</c> skips the spec rules, because the rest of the object was
+    /// validated when it was stored.
+    /// </summary>
     public virtual void ValidateStatus(JsonObject document, FieldErrors errors)
     {
     }
 
-    /// <summary>Checks a change: immutable fields and transitions.</summary>
+    /// <summary>Validates an update: immutable fields and allowed transitions.</summary>
     public virtual void ValidateUpdate(JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
     {
     }
 
-    /// <summary>Checks what the definition of a custom kind asks for, after everything else was checked.</summary>
-    /// <param name="existing">The object before. Null: it is new.</param>
+    /// <summary>Validates a custom object against its definition. Runs last.</summary>
+    /// <param name="existing">The stored object, or null on create.</param>
     public virtual void ValidateDefined(JsonObject document, JsonObject? existing, FieldErrors errors)
     {
     }
 
-    /// <summary>Warnings for accepted fields without effect here.</summary>
+    /// <summary>Adds warnings for fields that are accepted but have no effect.</summary>
     public virtual void Warn(JsonObject document, ICollection<string> warnings)
     {
     }
 
-    /// <summary>A PUT creates the object when it is absent.</summary>
+    /// <summary>Whether a PUT creates the object if it does not exist.</summary>
     public virtual bool IsCreatedByPut => false;
 
-    /// <summary>Objects are written again and again to show that their owner lives; such writes share log
-    /// entries.</summary>
+    /// <summary>
+    /// Whether objects are rewritten periodically as heartbeats. Such writes are batched into shared log entries.
+    /// </summary>
     public virtual bool IsRenewed => false;
 
-    /// <summary>The bounds of a namespace's LimitRanges that hold for the kind.</summary>
+    /// <summary>The LimitRange constraints that apply to the kind.</summary>
     public virtual LimitedAmounts Limited => LimitedAmounts.None;
 
-    /// <summary>Each object has a cluster address and node ports of its own. The server gives them out.</summary>
+    /// <summary>Whether the server allocates a cluster IP and node ports for each object.</summary>
     public virtual bool HasOwnAddress => false;
 
-    /// <summary>Each object has addresses for the pods on it. The server gives them out.</summary>
+    /// <summary>Whether the server allocates a pod CIDR for each object.</summary>
     public virtual bool HasPodRange => false;
 
-    /// <summary>The status says what the object's namespace uses. The server counts it with every write.</summary>
+    /// <summary>
+    /// Whether the status holds the namespace's quota usage, which the server updates on every write.
+    /// </summary>
     public virtual bool CountsItsNamespace => false;
 
-    /// <summary>Each object gives names to a kind, which no other may have. The server settles them with every
-    /// write.</summary>
+    /// <summary>
+    /// Whether each object claims unique names for a kind. The server resolves conflicts on every write.
+    /// </summary>
     public virtual bool NamesKinds => false;
 
-    /// <summary>A deletion is answered with the object instead of a Status.</summary>
+    /// <summary>Whether a delete returns the object instead of a <c>Status</c>.</summary>
     public virtual bool IsDeletionAnsweredWithObject => false;
 
-    /// <summary>Objects that the deleted one owns stay, unless the caller says otherwise.</summary>
+    /// <summary>Whether the default deletion policy orphans dependents.</summary>
     public virtual bool LeavesDependents => false;
 
-    /// <summary>A warning for a deletion that does not say what becomes of the dependents. Null: none.</summary>
+    /// <summary>The warning for a delete without a propagation policy, or null.</summary>
     public virtual string? DeletionWarning => null;
 
-    /// <exception cref="ApiException">403 for an object that the system needs.</exception>
+    /// <summary>Runs admission for a delete.</summary>
+    /// <exception cref="ApiException">403 for a protected system object.</exception>
     public virtual void AdmitDeletion(ResourceKey key)
     {
     }
 
-    /// <summary>The seconds for which an object stays after its deletion, so that its work can end.</summary>
-    /// <param name="asked">The seconds that the caller names. Null: none.</param>
+    /// <summary>Returns the grace period of a deletion, in seconds.</summary>
+    /// <param name="asked">The grace period in the request, or null.</param>
     public virtual long GraceSecondsOf(JsonObject document, long? asked) => 0;
 
-    /// <summary>Notes in the document, besides its deletionTimestamp, that it is being deleted.</summary>
+    /// <summary>Updates a document that has just been given its <c>deletionTimestamp</c>.</summary>
     public virtual void MarkDeleted(JsonObject document, long graceSeconds) =>
         document.Metadata()["deletionGracePeriodSeconds"] = graceSeconds;
 
-    /// <summary>Whether a deleted object without finalizers in its metadata has to stay.</summary>
+    /// <summary>
+    /// Returns whether a terminating object must be retained even though <c>metadata.finalizers</c> is empty.
+    /// </summary>
     public virtual bool IsHeld(JsonObject document) =>
         document.Number("metadata", "deletionGracePeriodSeconds") is not (null or 0);
 
-    /// <summary>Fields usable in <c>fieldSelector</c> besides <c>metadata.name</c> and
-    /// <c>metadata.namespace</c>.</summary>
+    /// <summary>
+    /// The fields allowed in a <c>fieldSelector</c> besides <c>metadata.name</c> and <c>metadata.namespace</c>.
+    /// </summary>
     public virtual ImmutableArray<string> SelectableFields => [];
 
-    /// <summary>Whether <see cref="SelectableField"/> is just the text at the path, so that it can be read from the
-    /// bytes without a document.</summary>
+    /// <summary>
+    /// Returns whether <see cref="SelectableField"/> is simply the string at the path, which can be read from the
+    /// stored bytes without parsing them.
+    /// </summary>
     public virtual bool IsPlainField(string path) => false;
 
-    /// <summary>The value of a selectable field, "" when absent.</summary>
+    /// <summary>Returns the value of a selectable field, or "" if it is absent.</summary>
     public virtual string SelectableField(JsonObject document, string path)
     {
         var node = document.At(path.Split('.'));
         return node is JsonValue value ? value.ToString() : "";
     }
 
-    /// <summary>The cells of one object, as many as the resource's columns in <c>table-columns.json</c>.</summary>
-    /// <param name="now">For ages and durations.</param>
+    /// <summary>Returns an object's table cells, one per column in <c>table-columns.json</c>.</summary>
+    /// <param name="now">The current time, for ages and durations.</param>
     public virtual ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), Cell.Age(document, now)];
 
@@ -213,8 +237,8 @@ public class KindRules
         [.. updated.Select(field => field.Key).Union(existing.Select(field => field.Key))];
 }
 
-/// <summary>Chance and time as inputs of a write.</summary>
-/// <param name="Now">The server's clock, whole seconds.</param>
-/// <param name="Uid">The uid of the object that is written.</param>
+/// <summary>The nondeterministic inputs of a write.</summary>
+/// <param name="Now">The server's time, truncated to seconds.</param>
+/// <param name="Uid">The UID of the object being written.</param>
 /// <param name="User">The authenticated user's name.</param>
 public readonly record struct WriteContext(DateTimeOffset Now, string Uid, string User);

@@ -1,13 +1,13 @@
 namespace ControlPlane.Api.Rules;
 
-/// <summary>The amounts of an object that the LimitRanges of its namespace bound.</summary>
+/// <summary>The quantities of an object that LimitRanges constrain.</summary>
 public enum LimitedAmounts
 {
     None,
 
-    /// <summary>What containers request and are limited to. Bounds hold for new objects.</summary>
+    /// <summary>Container requests and limits, checked on create.</summary>
     ContainerResources,
 
-    /// <summary>The storage that is asked for. Bounds hold for every change.</summary>
+    /// <summary>The storage request, checked on create and update.</summary>
     Storage,
 }

@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace ControlPlane.Api.Rules;
 
-/// <summary>An IP address as a number, read without a library that could open a socket.</summary>
+/// <summary>An IP address as an integer. It avoids System.Net, which this project must not use.</summary>
 /// <param name="BitCount">32 or 128.</param>
 internal readonly record struct NetworkAddress(UInt128 Value, int BitCount)
 {
@@ -18,7 +18,7 @@ internal readonly record struct NetworkAddress(UInt128 Value, int BitCount)
         return isValid;
     }
 
-    /// <summary>The canonical spelling: small letters, and "::" for the longest row of zeros (RFC 5952).</summary>
+    /// <summary>Returns the canonical form (RFC 5952): lowercase, with "::" for the longest run of zeros.</summary>
     public string ToText()
     {
         Span<byte> bytes = stackalloc byte[2 * WordCount];
@@ -46,7 +46,7 @@ internal readonly record struct NetworkAddress(UInt128 Value, int BitCount)
         foreach (var range in text.Split('.'))
         {
             var part = text[range];
-            // A leading zero would mean octal to some programs.
+            // Some parsers treat a leading zero as octal.
             if (part.Length > 1 && part[0] == '0') return false;
             if (!byte.TryParse(part, NumberStyles.None, CultureInfo.InvariantCulture, out var number)) return false;
             value = (value << 8) | number;
@@ -56,8 +56,7 @@ internal readonly record struct NetworkAddress(UInt128 Value, int BitCount)
         return count == 4;
     }
 
-    // Up to eight words of four hexadecimal digits. "::" stands for the zeros that are missing, and the last two words
-    // may be spelt as an IPv4 address.
+    // Parses up to eight hexadecimal groups. "::" expands to zeros, and the last two groups may be in IPv4 notation.
     private static bool TryReadSix(string text, out UInt128 value)
     {
         value = 0;

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace ControlPlane.Api.Rules;
 
-/// <summary>A range of addresses in CIDR notation, such as <c>10.0.0.0/8</c>.</summary>
+/// <summary>An address range in CIDR notation, such as <c>10.0.0.0/8</c>.</summary>
 internal readonly record struct NetworkRange(NetworkAddress Address, int PrefixLength)
 {
     public static bool TryParse(string text, out NetworkRange range)
@@ -20,23 +20,23 @@ internal readonly record struct NetworkRange(NetworkAddress Address, int PrefixL
         return true;
     }
 
-    /// <summary>Whether the other range is a part of this one, and not all of it.</summary>
+    /// <summary>Returns whether the other range is a strict subset of this one.</summary>
     public bool HasPart(NetworkRange other) => other.PrefixLength > PrefixLength && Has(other.Address);
 
-    /// <summary>Whether an address is in the range.</summary>
+    /// <summary>Returns whether the range contains an address.</summary>
     public bool Has(NetworkAddress address)
     {
         if (address.BitCount != Address.BitCount) return false;
-        // No bit is compared when the range is everything; a shift by all bits would compare them all.
+        // Handle /0 separately, because a shift by the full width is a no-op.
         return PrefixLength == 0
             || (Address.Value ^ address.Value) >> (Address.BitCount - PrefixLength) == UInt128.Zero;
     }
 
-    /// <summary>The range with its first address, such as 10.0.0.0/8 for 10.1.2.3/8.</summary>
+    /// <summary>Returns the range with its host bits cleared, such as 10.0.0.0/8 for 10.1.2.3/8.</summary>
     public NetworkRange Masked()
     {
         var freeBitCount = Address.BitCount - PrefixLength;
-        // A shift by all bits would shift none.
+        // A shift by the full width is a no-op.
         var first = PrefixLength == 0 ? UInt128.Zero : (Address.Value >> freeBitCount) << freeBitCount;
         return new(Address with { Value = first }, PrefixLength);
     }

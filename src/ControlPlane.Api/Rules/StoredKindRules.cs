@@ -5,9 +5,11 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Rules;
 
-/// <summary>A kind that is served because other programs wait for it. Nothing in this cluster acts on its objects, and
-/// every write gets a warning that states this.</summary>
-/// <param name="warning">What does not happen, as a sentence without the final period.</param>
+/// <summary>
+/// The rules for a kind that is served only because third-party software expects it. No component acts on its objects,
+/// so every write returns a warning.
+/// </summary>
+/// <param name="warning">The warning, without a final period.</param>
 internal abstract class StoredKindRules(string warning, bool hasStatus = false, bool hasGeneration = false)
     : KindRules(hasStatus, hasGeneration)
 {

@@ -3,14 +3,16 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Rules;
 
-/// <summary>The other objects that a write is judged by, at one revision, and the settings of the server.</summary>
-/// <param name="Find">The object of a kind, a namespace (null for a cluster-scoped kind) and a name. Null: there is
-/// none.</param>
-/// <param name="Having">The objects of a cluster-scoped kind whose stored JSON contains a text. The others are not
-/// parsed, which matters at every create. The text may stand anywhere, so look at the field too.</param>
-/// <param name="NotReadyTolerationSeconds">How long a pod stays on a node that is not ready, unless the pod says
-/// it.</param>
-/// <param name="UnreachableTolerationSeconds">The same for a silent node.</param>
+/// <summary>The admission context of a write: other objects at a single revision, and server settings.</summary>
+/// <param name="Find">
+/// Gets an object by kind, namespace (null if cluster-scoped) and name. Returns null if it does not exist.
+/// </param>
+/// <param name="Having">
+/// Lists the objects of a cluster-scoped kind whose stored JSON contains the given bytes, without parsing the others.
+/// The bytes may match anywhere, so the caller must still check the field.
+/// </param>
+/// <param name="NotReadyTolerationSeconds">The default time for which a pod tolerates a node that is not ready.</param>
+/// <param name="UnreachableTolerationSeconds">The default time for which a pod tolerates an unreachable node.</param>
 public sealed record Surroundings(
     Func<ResourceDescriptor, string?, string, JsonObject?> Find,
     Func<ResourceDescriptor, ReadOnlyMemory<byte>, IEnumerable<JsonObject>> Having,

@@ -6,7 +6,7 @@ namespace ControlPlane.Api.Rules;
 /// are in <see cref="ObjectNames"/>.</summary>
 internal static class ValueSyntax
 {
-    /// <summary>An IANA service name.</summary>
+    /// <summary>Checks an IANA service name.</summary>
     public static string? PortName(string name)
     {
         if (name.Length > 15) return "must be no more than 15 characters";
@@ -31,7 +31,7 @@ internal static class ValueSyntax
         ? null
         : "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)";
 
-    /// <summary>An address that other hosts can be sent to: not unspecified, loopback or link-local.</summary>
+    /// <summary>Checks that an address is routable, that is, not unspecified, loopback or link-local.</summary>
     public static string? RoutableAddress(string text)
     {
         if (!NetworkAddress.TryParse(text, out var address)) return IpAddress(text);
@@ -55,15 +55,15 @@ internal static class ValueSyntax
     public static string? PathWithoutBacksteps(string path) =>
         path.Split('/').Contains("..") ? "must not contain '..'" : null;
 
-    /// <summary>A path that stays below its base directory.</summary>
+    /// <summary>Checks that a path stays within its base directory.</summary>
     public static string? DescendingPath(string path) =>
         path.StartsWith('/') ? "must be a relative path" : PathWithoutBacksteps(path);
 
-    /// <summary>The path of a file in an API volume, where names starting with <c>..</c> are reserved.</summary>
+    /// <summary>Checks a file path in an API volume, where names that start with <c>..</c> are reserved.</summary>
     public static string? VolumeFilePath(string path) => DescendingPath(path)
         ?? (path.StartsWith("..", StringComparison.Ordinal) ? "must not start with '..'" : null);
 
-    /// <summary>A resource that a container can request.</summary>
+    /// <summary>Checks the name of a resource that a container can request.</summary>
     public static string? ContainerResourceName(string name) => ObjectNames.QualifiedNameProblem(name)
         ?? (name.Contains('/') || name is "cpu" or "memory" or "ephemeral-storage" || IsHugePages(name)
             ? null

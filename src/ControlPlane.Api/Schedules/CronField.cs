@@ -3,9 +3,9 @@ using System.Numerics;
 
 namespace ControlPlane.Api.Schedules;
 
-/// <summary>One field of a cron line as a set of numbers below 64.</summary>
-/// <param name="bits">Bit n is set when n is in the field.</param>
-/// <param name="isEvery">Written as <c>*</c>, <c>?</c> or <c>*/1</c>: does not restrict.</param>
+/// <summary>One field of a cron expression, as a set of numbers below 64.</summary>
+/// <param name="bits">Bit n is set if the field matches n.</param>
+/// <param name="isEvery">Whether the field is a wildcard: <c>*</c>, <c>?</c> or <c>*/1</c>.</param>
 internal readonly struct CronField(ulong bits, bool isEvery)
 {
     public static readonly Bounds Minutes = new(0, 59, []);
@@ -15,23 +15,24 @@ internal readonly struct CronField(ulong bits, bool isEvery)
         new(1, 12, ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"]);
     public static readonly Bounds DaysOfWeek = new(0, 6, ["sun", "mon", "tue", "wed", "thu", "fri", "sat"]);
 
-    /// <param name="Names">The first one is <paramref name="Min"/>.</param>
+    /// <param name="Names">The names of the values, starting at <paramref name="Min"/>.</param>
     public sealed record Bounds(int Min, int Max, string[] Names);
 
     public bool IsEvery => isEvery;
 
     public bool Has(int number) => (bits >> number & 1) != 0;
 
-    /// <summary>The next number of the set above <paramref name="number"/>.</summary>
+    /// <summary>Returns the smallest number in the set that is greater than <paramref name="number"/>.</summary>
     public int NextAfter(int number, int otherwise)
     {
         var above = bits >> number >> 1;
         return above == 0 ? otherwise : number + 1 + BitOperations.TrailingZeroCount(above);
     }
 
-    /// <summary>Parses a comma-separated list of <c>*</c>, <c>n</c>, <c>n-m</c>, each with an optional
-    /// <c>/step</c>.</summary>
-    /// <exception cref="FormatException">In Kubernetes' words.</exception>
+    /// <summary>
+    /// Parses a comma-separated list of <c>*</c>, <c>n</c> or <c>n-m</c>, each with an optional <c>/step</c>.
+    /// </summary>
+    /// <exception cref="FormatException">The field is invalid. The message matches Kubernetes'.</exception>
     public static CronField Parse(string text, Bounds bounds)
     {
         ulong bits = 0;
@@ -43,7 +44,7 @@ internal readonly struct CronField(ulong bits, bool isEvery)
             isEvery |= itemIsEvery;
         }
 
-        // Kubernetes takes a lone comma and never runs; nobody can mean that.
+        // Kubernetes accepts a lone comma and never runs the job, which cannot be intended.
         return bits == 0 ? throw new FormatException($"empty list: {text}") : new(bits, isEvery);
     }
 
@@ -75,7 +76,7 @@ internal readonly struct CronField(ulong bits, bool isEvery)
                 break;
             case 2:
                 step = ParseNumber(slashed[1], new(0, int.MaxValue, []));
-                // "5/10" starts at five and goes to the end.
+                // "5/10" means from 5 to the maximum, in steps of 10.
                 if (hyphened.Length == 1) end = bounds.Max;
                 if (step > 1) isEvery = false;
                 break;

@@ -2,16 +2,17 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace ControlPlane.Api.Schedules;
 
-/// <summary>When a cron job runs: five fields (minute, hour, day of month, month, day of week), a name such as
-/// <c>@hourly</c>, or <c>@every 90m</c>, by the rules of Kubernetes' parser. Immutable.</summary>
+/// <summary>
+/// A cron schedule in Kubernetes' syntax: five fields (minute, hour, day of month, month, day of week), a macro such as
+/// <c>@hourly</c>, or <c>@every 90m</c>. Immutable.
+/// </summary>
 /// <remarks>
-/// Where both days restrict, either matches (<c>0 0 13 * 5</c>: every 13th and every Friday); <c>*</c>, <c>?</c> and
-/// <c>*/1</c> do not restrict, <c>*/2</c> does.
+/// If both day fields are restricted, either may match, so <c>0 0 13 * 5</c> runs on every 13th and every Friday.
+/// <c>*</c>, <c>?</c> and <c>*/1</c> count as unrestricted, but <c>*/2</c> does not.
 /// </remarks>
 public sealed class CronSchedule
 {
-    // A day like 29 February of a leap year comes within five years except around 2100; whatever is rarer does not
-    // come.
+    // February 29 occurs within five years, except around 2100. Anything rarer is treated as never.
     private const int SearchYears = 5;
 
     private readonly CronField _minutes;
@@ -21,27 +22,35 @@ public sealed class CronSchedule
     private readonly CronField _daysOfWeek;
     private readonly TimeSpan? _every;
 
-    private CronSchedule(CronField minutes, CronField hours, CronField daysOfMonth, CronField months, CronField daysOfWeek)
+    private CronSchedule(
+        CronField minutes, CronField hours, CronField daysOfMonth, CronField months, CronField daysOfWeek)
     {
         (_minutes, _hours, _daysOfMonth, _months, _daysOfWeek) = (minutes, hours, daysOfMonth, months, daysOfWeek);
     }
 
     private CronSchedule(TimeSpan every) => _every = every;
 
-    /// <summary>The distance of two times of an <c>@every</c>, which looks at no clock. Null: fields.</summary>
+    /// <summary>The interval of an <c>@every</c> schedule, or null for a calendar schedule.</summary>
     public TimeSpan? Interval => _every;
 
-    /// <exception cref="FormatException">Not a schedule; the message says which part and why, in Kubernetes'
-    /// words.</exception>
+    /// <summary>Parses a schedule.</summary>
+    /// <exception cref="FormatException">The schedule is invalid. The message matches Kubernetes'.</exception>
     public static CronSchedule Parse(string text)
     {
-        // Kubernetes refuses the letters anywhere: the prefixes of other crons would silently fight with spec.timeZone.
-        if (text.Contains("TZ", StringComparison.Ordinal)) throw new FormatException("cannot use TZ or CRON_TZ in schedule, use timeZone field instead");
+        // Kubernetes rejects "TZ" anywhere, because a TZ= or CRON_TZ= prefix would conflict with spec.timeZone.
+        if (text.Contains("TZ", StringComparison.Ordinal))
+        {
+            throw new FormatException("cannot use TZ or CRON_TZ in schedule, use timeZone field instead");
+        }
         if (text.Length == 0) throw new FormatException("empty spec string");
         if (text[0] == '@') return ParseName(text);
 
         var fields = text.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
-        if (fields.Length != 5) throw new FormatException($"expected exactly 5 fields, found {fields.Length}: [{string.Join(' ', fields)}]");
+        if (fields.Length != 5)
+        {
+            throw new FormatException(
+                $"expected exactly 5 fields, found {fields.Length}: [{string.Join(' ', fields)}]");
+        }
         return new(
             CronField.Parse(fields[0], CronField.Minutes),
             CronField.Parse(fields[1], CronField.Hours),
@@ -50,7 +59,8 @@ public sealed class CronSchedule
             CronField.Parse(fields[4], CronField.DaysOfWeek));
     }
 
-    public static bool TryParse(string text, [NotNullWhen(true)] out CronSchedule? schedule, [NotNullWhen(false)] out string? error)
+    public static bool TryParse(
+        string text, [NotNullWhen(true)] out CronSchedule? schedule, [NotNullWhen(false)] out string? error)
     {
         try
         {
@@ -64,15 +74,20 @@ public sealed class CronSchedule
         }
     }
 
-    /// <summary>The first time strictly after <paramref name="after"/>, in UTC, or null when there is none within five
-    /// years (30 February). A time that a spring change skips does not come that day; a time that an autumn change
-    /// repeats comes twice.</summary>
-    /// <param name="zone">Whose clock the fields speak of; <see cref="TimeZoneInfo.Utc"/> when the cron job names
-    /// none.</param>
+    /// <summary>
+    /// Returns the first run strictly after <paramref name="after"/>, in UTC, or null if there is none within five
+    /// years. A local time that daylight saving time skips does not run that day, and one that it repeats runs twice.
+    /// </summary>
+    /// <param name="zone">
+    /// The schedule's time zone. Pass <see cref="TimeZoneInfo.Utc"/> if the CronJob has none.
+    /// </param>
     public DateTimeOffset? Next(DateTimeOffset after, TimeZoneInfo zone)
     {
         var start = after.UtcDateTime;
-        if (_every is { } every) return new DateTimeOffset(start.AddTicks(-(start.Ticks % TimeSpan.TicksPerSecond)) + every, TimeSpan.Zero);
+        if (_every is { } every)
+        {
+            return new DateTimeOffset(start.AddTicks(-(start.Ticks % TimeSpan.TicksPerSecond)) + every, TimeSpan.Zero);
+        }
 
         var instant = start.AddTicks(TimeSpan.TicksPerMinute - start.Ticks % TimeSpan.TicksPerMinute);
         var yearLast = Local(instant, zone).Year + SearchYears;
@@ -81,24 +96,31 @@ public sealed class CronSchedule
             var local = Local(instant, zone);
             if (local.Year > yearLast) return null;
             DateTime next;
-            if (!_months.Has(local.Month)) next = FirstInstant(new DateTime(local.Year, local.Month, 1).AddMonths(1), zone);
+            if (!_months.Has(local.Month))
+            {
+                next = FirstInstant(new DateTime(local.Year, local.Month, 1).AddMonths(1), zone);
+            }
             else if (!MatchesDay(local)) next = FirstInstant(local.Date.AddDays(1), zone);
             else if (!_hours.Has(local.Hour)) next = instant.AddMinutes(60 - local.Minute);
-            else if (!_minutes.Has(local.Minute)) next = instant.AddMinutes(_minutes.NextAfter(local.Minute, otherwise: 60) - local.Minute);
+            else if (!_minutes.Has(local.Minute))
+            {
+                next = instant.AddMinutes(_minutes.NextAfter(local.Minute, otherwise: 60) - local.Minute);
+            }
             else return new DateTimeOffset(instant, TimeSpan.Zero);
 
-            // Around a change of the clocks the next local day may map back; going on by an hour finds the way out.
+            // Near a DST transition the next local day can map to an earlier instant, so advance by an hour instead.
             instant = next > instant ? next : instant.AddHours(1);
         }
     }
 
-    /// <summary>The same with every time of the local clock once: a time that a change skips comes at the moment of the
-    /// change, and of a time that a change repeats only the first comes.</summary>
+    /// <summary>
+    /// Like <c>Next</c>, but runs each local time exactly once. A skipped time runs at the DST transition, and a
+    /// repeated time runs only on its first occurrence.
+    /// </summary>
     public DateTimeOffset? NextOnce(DateTimeOffset after, TimeZoneInfo zone)
     {
         if (_every is not null) return Next(after, zone);
-        // The times of a clock that never changes, each looked up in the zone. After a change back the first of them
-        // are over already.
+        // Iterate over wall-clock times and map each to the zone. After clocks go back, the first few are in the past.
         DateTimeOffset? wall = new DateTimeOffset(Local(after.UtcDateTime, zone), TimeSpan.Zero);
         while ((wall = Next(wall.Value, TimeZoneInfo.Utc)) is { } next)
         {
@@ -139,12 +161,12 @@ public sealed class CronSchedule
 
     private static DateTime Local(DateTime instant, TimeZoneInfo zone) => instant + zone.GetUtcOffset(instant);
 
-    // The first instant whose local time is not before the given one: of a time that comes twice the first, for a time
-    // that a change skips the moment of the change.
+    // Returns the first instant whose local time is at or after the given one: the first occurrence of a repeated time,
+    // or the transition for a skipped time.
     private static DateTime FirstInstant(DateTime local, TimeZoneInfo zone)
     {
         var wall = DateTime.SpecifyKind(local, DateTimeKind.Utc);
-        // No offset reaches a day, so these two hold before and after a change that is near.
+        // UTC offsets are less than a day, so these are the offsets before and after any nearby transition.
         var one = wall - zone.GetUtcOffset(wall.AddDays(-1));
         var other = wall - zone.GetUtcOffset(wall.AddDays(1));
         var (early, late) = one < other ? (one, other) : (other, one);

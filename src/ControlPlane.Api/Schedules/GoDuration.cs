@@ -3,11 +3,13 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Api.Schedules;
 
-/// <summary>Durations as <c>@every</c> spells them: <c>90m</c>, <c>1h30m</c>, <c>1.5h</c>, <c>300ms</c>.</summary>
+/// <summary>
+/// Parses the Go durations used by <c>@every</c>, such as <c>90m</c>, <c>1h30m</c>, <c>1.5h</c> and <c>300ms</c>.
+/// </summary>
 internal static class GoDuration
 {
-    /// <param name="whole">The schedule, for the message.</param>
-    /// <exception cref="FormatException">Not a duration.</exception>
+    /// <param name="whole">The whole schedule, for the error message.</param>
+    /// <exception cref="FormatException">The duration is invalid.</exception>
     public static TimeSpan Parse(string text, string whole)
     {
         var rest = text.AsSpan();
@@ -42,7 +44,7 @@ internal static class GoDuration
             rest = rest[unit.Length..];
         }
 
-        // A hundred years: longer than any schedule, shorter than any overflow.
+        // 100 years exceeds any real schedule and cannot overflow.
         if (seconds > 100 * 366 * 86400.0) throw Refusal();
         return Saturating.Seconds(isNegative ? -seconds : seconds);
 

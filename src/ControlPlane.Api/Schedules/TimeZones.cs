@@ -2,10 +2,10 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace ControlPlane.Api.Schedules;
 
-/// <summary>Finds time zones by IANA name, from the machine's zone data.</summary>
+/// <summary>Looks up time zones by IANA name in the host's tz database.</summary>
 public static class TimeZones
 {
-    /// <summary>The zone of <c>spec.timeZone</c>; UTC for null.</summary>
+    /// <summary>Finds the zone for a <c>spec.timeZone</c> value. Null means UTC.</summary>
     public static bool TryFind(string? name, [NotNullWhen(true)] out TimeZoneInfo? zone)
     {
         zone = null;
@@ -15,14 +15,14 @@ public static class TimeZones
             return true;
         }
 
-        // Names are file names below; nothing may climb out, and the spellings of other systems are not IANA's.
+        // Names become file paths, so reject path traversal, and also non-IANA names such as Windows IDs.
         if (name.Length == 0 || name[0] is '/' or '.' || name.Contains("..") || name.Contains('\\')
             || name.Contains(' '))
         {
             return false;
         }
 
-        // .NET's cache ignores case, so a misspelt name would be found once the right one has been looked up.
+        // .NET's cache ignores case, so a wrongly cased name would be found after the correct one has been used.
         if (TimeZoneInfo.TryFindSystemTimeZoneById(name, out var found) && found.Id == name) zone = found;
         return zone is not null;
     }

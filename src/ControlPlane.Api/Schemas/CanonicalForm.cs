@@ -5,17 +5,21 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Schemas;
 
-/// <summary>Gives a document the form that it has after a round trip through Kubernetes' Go types, so that a client
-/// which reads an object and writes it back changes nothing. Empty values of <c>omitempty</c> fields are dropped.
-/// Outside <c>status</c>, fields that Go always serializes are added, and so are the schema's defaults.</summary>
-/// <remarks>Idempotent. Keeps the order of members, and leaves unknown fields and values of the wrong type alone.
-/// Objects stored by version 0.1 are not canonical: apply this to both sides before comparing.</remarks>
+/// <summary>
+/// Normalizes a document as a round trip through Kubernetes' Go types would, so that a client that reads an object and
+/// writes it back changes nothing. Empty <c>omitempty</c> fields are dropped. Outside <c>status</c>, fields that Go
+/// always serializes are added, as are the schema's defaults.
+/// </summary>
+/// <remarks>
+/// Idempotent. Preserves member order, unknown fields and values of the wrong type. Objects stored by version 0.1 are
+/// not canonical, so apply this to both sides before comparing.
+/// </remarks>
 public static class CanonicalForm
 {
     private static readonly SchemaNode Metadata =
         SchemaCatalog.BuiltIn.Get("io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta");
 
-    /// <summary>Canonicalizes an object in place. For a custom resource, only its metadata.</summary>
+    /// <summary>Canonicalizes an object in place. For a custom resource, this affects only the metadata.</summary>
     public static void Apply(JsonObject document, ResourceDescriptor resource)
     {
         if (resource.Custom is null) Visit(document, SchemaCatalog.BuiltIn.Of(resource), fills: true, isRoot: true);

@@ -7,30 +7,35 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Schemas;
 
-/// <summary>Walks a document beside its schema: prunes unknown fields, drops nulls, checks types, writes canonical
-/// spellings. One use a document.</summary>
-/// <param name="kind">For refusals.</param>
-/// <param name="patch">The patch that made the document, if it was one: then that is refused, as a real server
-/// does.</param>
+/// <summary>
+/// Cleans a document against its schema: prunes unknown fields, drops nulls, checks types and canonicalizes values. Use
+/// one instance per document.
+/// </summary>
+/// <param name="kind">The kind, for error messages.</param>
+/// <param name="patch">
+/// The patch that produced the document, if any. Errors then refer to the patch, as in kube-apiserver.
+/// </param>
 internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = null)
 {
-    // Room in a message for a value that is wrong.
+    // The maximum length of a value quoted in an error message.
     private const int ShownLengthMax = 60;
 
     private readonly FieldPath _path = new();
 
-    /// <summary>The unknown fields that were pruned, in document order; the first 100.</summary>
+    /// <summary>The first 100 pruned unknown fields, in document order.</summary>
     public List<UnknownField> Unknown { get; } = [];
 
-    /// <summary>The opening of every refusal.</summary>
+    /// <summary>Returns the prefix of every error message.</summary>
     public static string CannotBeHandled(GroupVersionKind kind) =>
         $"{kind.Kind} in version \"{kind.Version}\" cannot be handled as a {kind.Kind}";
 
-    /// <exception cref="ApiException">400: a value of the wrong type; 422 when a patch brought it.</exception>
+    /// <exception cref="ApiException">400 for a value of the wrong type, or 422 if it came from a patch.</exception>
     public void Clean(JsonObject document, SchemaNode schema) => CleanObject(document, schema);
 
-    /// <summary>Cleans one member of a document whose other members have no compiled type. A null leaves.</summary>
-    /// <exception cref="ApiException">As for a whole document.</exception>
+    /// <summary>
+    /// Cleans one member of a document whose other members have no compiled schema. A null member is removed.
+    /// </summary>
+    /// <exception cref="ApiException">400 for a value of the wrong type, or 422 if it came from a patch.</exception>
     public void CleanMember(JsonObject document, string name, SchemaNode schema)
     {
         if (document[name] is not { } node)
@@ -45,7 +50,7 @@ internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = n
         _path.Pop();
     }
 
-    // The value to keep in place of the node; the same node where nothing changes.
+    // Returns the node's replacement, or the same node if it is unchanged.
     private JsonNode CleanValue(JsonNode node, SchemaNode schema)
     {
         switch (schema.Type)
@@ -184,7 +189,11 @@ internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = n
     private JsonValue CleanTime(JsonValue value, bool isMicro)
     {
         var text = value.GetValue<string>();
-        if (!Timestamps.TryParse(text, out var time)) throw Refuse($"parsing time \"{Excerpt.Of(text, ShownLengthMax)}\" as \"{Timestamps.Example(isMicro)}\" in field {_path}: write it in that form (RFC 3339)");
+        if (!Timestamps.TryParse(text, out var time))
+        {
+            throw Refuse($"parsing time \"{Excerpt.Of(text, ShownLengthMax)}\" as"
+                + $" \"{Timestamps.Example(isMicro)}\" in field {_path}: write it in that form (RFC 3339)");
+        }
         var canonical = isMicro ? Timestamps.FormatMicro(time) : Timestamps.Format(time);
         return canonical == text ? value : JsonValue.Create(canonical);
     }
@@ -192,7 +201,11 @@ internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = n
     private JsonValue CleanQuantity(JsonValue value, JsonValueKind given)
     {
         var text = given == JsonValueKind.String ? value.GetValue<string>() : value.ToJsonString();
-        if (QuantityText.Read(text.AsSpan().Trim(), out var quantity) is { } problem) throw Refuse($"{problem}: {_path} is \"{Excerpt.Of(text, ShownLengthMax)}\", write for instance \"500m\", \"2\" or \"1.5Gi\"");
+        if (QuantityText.Read(text.AsSpan().Trim(), out var quantity) is { } problem)
+        {
+            throw Refuse($"{problem}: {_path} is \"{Excerpt.Of(text, ShownLengthMax)}\","
+                + " write for instance \"500m\", \"2\" or \"1.5Gi\"");
+        }
         var canonical = quantity.ToString();
         return given == JsonValueKind.String && canonical == text ? value : JsonValue.Create(canonical);
     }
@@ -251,8 +264,8 @@ internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = n
     }
 }
 
-/// <summary>A field that no schema knows.</summary>
-/// <param name="Nearest">A known field beside it that may have been meant, or null.</param>
+/// <summary>A field that is not in the schema.</summary>
+/// <param name="Nearest">A similarly named sibling field to suggest, or null.</param>
 internal sealed record UnknownField(string Path, string? Nearest)
 {
     public string Text => $"unknown field \"{Path}\"";

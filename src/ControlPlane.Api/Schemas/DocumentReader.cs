@@ -7,7 +7,7 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Schemas;
 
-/// <summary>What <c>?fieldValidation=</c> asks for.</summary>
+/// <summary>The values of the <c>fieldValidation</c> query parameter.</summary>
 public enum FieldValidation
 {
     Ignore,
@@ -15,38 +15,49 @@ public enum FieldValidation
     Strict,
 }
 
-/// <summary>From the bytes of a request to a clean document: parsed with limits, duplicate keys seen, typed against the
-/// schema, unknown fields pruned.</summary>
+/// <summary>
+/// Decodes request bodies: parses them with limits, detects duplicate keys, checks types against the schema and prunes
+/// unknown fields.
+/// </summary>
 public static class DocumentReader
 {
-    /// <summary>Deeper documents are refused. No kind needs it, and readers of System.Text.Json stop at 64 unless told
-    /// otherwise; this leaves room for the list or event around an object.</summary>
+    /// <summary>
+    /// The maximum nesting depth. System.Text.Json's default limit is 64, so this leaves room for an enclosing list or
+    /// watch event.
+    /// </summary>
     public const int DepthMax = 60;
 
-    /// <summary>Bodies with more values are refused: a value of two bytes takes about a hundred in memory, and its
-    /// checks keep a processor busy that other clients wait for. Objects of real clusters have some thousands.</summary>
+    /// <summary>
+    /// The maximum number of values in a body. A two-byte value takes about 100 bytes of memory, and validating it uses
+    /// CPU that other clients need. Real objects have at most a few thousand.
+    /// </summary>
     public const int ValueCountMax = 100_000;
 
-    /// <summary>How many mistakes of one kind are told in one answer, as by a real server; the rest is found by
-    /// correcting these.</summary>
+    /// <summary>The maximum number of errors of one type in a response, as in kube-apiserver.</summary>
     internal const int ComplaintCountMax = 100;
 
-    /// <summary>Parses JSON. Depth at most <see cref="DepthMax"/>; duplicate keys are reported to
-    /// <paramref name="duplicates"/> by path, each once and at most 100; the last value wins.</summary>
-    /// <param name="expectedKind">For the message: what was hoped for, such as <c>Job</c>; null when anything would
-    /// do.</param>
-    /// <exception cref="ApiException">400 with position and remedy for what is not JSON or not an object.</exception>
+    /// <summary>
+    /// Parses a JSON object of at most <see cref="DepthMax"/> levels. For a duplicate key the last value wins, and up
+    /// to 100 distinct paths are added to <paramref name="duplicates"/>.
+    /// </summary>
+    /// <param name="expectedKind">The expected kind, such as <c>Job</c>, for error messages. May be null.</param>
+    /// <exception cref="ApiException">
+    /// 400 if the input is not a JSON object. The message includes the position.
+    /// </exception>
     public static JsonObject Parse(
         ReadOnlySpan<byte> utf8, ICollection<string> duplicates, string? expectedKind = null) =>
         new JsonDocumentParser(duplicates, expectedKind).ParseObject(utf8);
 
     /// <summary>Parses any JSON value.</summary>
-    /// <exception cref="ApiException">400 with position and remedy for what is not JSON.</exception>
+    /// <exception cref="ApiException">
+    /// 400 if the input is not valid JSON. The message includes the position.
+    /// </exception>
     public static JsonNode? ParseAny(ReadOnlySpan<byte> utf8) => new JsonDocumentParser([], null).ParseAny(utf8);
 
-    /// <summary>Parses a patch: an object, or a list of operations.</summary>
-    /// <exception cref="ApiException">400 for what is not JSON, for null, and for a key that is set twice: which of the
-    /// two is meant cannot be told.</exception>
+    /// <summary>Parses a patch, which is an object or a list of operations.</summary>
+    /// <exception cref="ApiException">
+    /// 400 for invalid JSON, null, or a duplicate key, which would be ambiguous.
+    /// </exception>
     public static JsonNode ParsePatch(ReadOnlySpan<byte> utf8)
     {
         var duplicates = new List<string>();
@@ -62,13 +73,15 @@ public static class DocumentReader
                 "error decoding patch: it is null; send a JSON object, or a list of operations");
     }
 
-    /// <summary>Parses patches with the same checks as <see cref="ParsePatch"/>, for a reader that changes nothing in
-    /// them. The result points into the bytes; the caller disposes it.</summary>
-    /// <exception cref="ApiException">400, 413.</exception>
+    /// <summary>
+    /// Parses patches for read-only use, with the same checks as <see cref="ParsePatch"/>. The result references the
+    /// input bytes, and the caller must dispose it.
+    /// </summary>
+    /// <exception cref="ApiException">400 for invalid JSON, or 413 for too many values.</exception>
     public static JsonDocument ParsePatchesToRead(ReadOnlyMemory<byte> utf8)
     {
         JsonDocumentParser.RequireFewValues(utf8.Span);
-        // JsonDocument checks a text only when it is asked for it.
+        // JsonDocument validates a string's encoding only on access.
         if (!Ascii.IsValid(utf8.Span) || utf8.Span.IndexOf("\\u"u8) >= 0) ParsePatch(utf8.Span);
         try
         {
@@ -76,42 +89,48 @@ public static class DocumentReader
         }
         catch (JsonException broken)
         {
-            // Says better what is wrong, and where.
+            // Parse again for a better error message with a position.
             ParsePatch(utf8.Span);
             throw ApiErrors.BadRequest($"error decoding patch: {broken.Message}");
         }
     }
 
-    /// <summary>Types, prunes and reports: wrong types are refused, unknown and duplicate fields are refused (Strict),
-    /// warned about (Warn) or dropped (Ignore).</summary>
-    /// <param name="document">Changed in place: unknown fields leave, nulls that mean "absent" leave, quantities and
-    /// times get their canonical spelling,
-    /// <c>apiVersion</c> and <c>kind</c> are filled in, and fields get canonical order (apiVersion, kind, metadata,
-    /// then as sent).</param>
-    /// <param name="warnings">Out: texts for <c>Warning:</c> headers, in a real server's words (<c>unknown field
-    /// "spec.x"</c>).</param>
-    /// <exception cref="ApiException">400, in a real server's words.</exception>
+    /// <summary>
+    /// Checks types and prunes a document. Wrong types are rejected. Unknown and duplicate fields are rejected
+    /// (<c>Strict</c>), reported as warnings (<c>Warn</c>) or dropped silently (<c>Ignore</c>).
+    /// </summary>
+    /// <param name="document">
+    /// Modified in place: unknown fields and nulls are removed, quantities and times are canonicalized, and
+    /// <c>apiVersion</c> and <c>kind</c> are filled in and moved to the front, followed by <c>metadata</c>.
+    /// </param>
+    /// <param name="warnings">
+    /// Receives the messages for <c>Warning</c> headers, such as <c>unknown field "spec.x"</c>.
+    /// </param>
+    /// <exception cref="ApiException">400, with kube-apiserver's message.</exception>
     public static void Clean(JsonObject document, ResourceDescriptor resource, FieldValidation validation,
         ICollection<string> duplicates, ICollection<string> warnings) =>
         Clean(document, new DocumentCleaner(resource.Kind), resource.Kind, SchemaCatalog.BuiltIn.Of(resource),
             validation, duplicates, warnings);
 
-    /// <summary>The same for a document that a patch has changed.</summary>
-    /// <exception cref="ApiException">422 for a value of the wrong type, which the patch must have brought, and for
-    /// unknown fields when they are refused.</exception>
+    /// <summary>Cleans a document after a patch has been applied to it.</summary>
+    /// <exception cref="ApiException">
+    /// 422 for a value of the wrong type, or for unknown fields under strict validation.
+    /// </exception>
     public static void CleanPatched(JsonObject document, ResourceDescriptor resource, JsonNode patch,
         FieldValidation validation, ICollection<string> warnings) =>
         Clean(document, new DocumentCleaner(resource.Kind, patch), resource.Kind, SchemaCatalog.BuiltIn.Of(resource),
             validation, [], warnings);
 
-    /// <summary>The same for kinds without a resource of their own that travel on subresources and as options:
-    /// <c>Binding</c>, <c>Scale</c>, <c>DeleteOptions</c>.</summary>
-    /// <exception cref="ApiException">400, in a real server's words.</exception>
+    /// <summary>
+    /// Cleans a subresource body or options object that has no resource of its own, such as <c>Binding</c>,
+    /// <c>Scale</c> or <c>DeleteOptions</c>.
+    /// </summary>
+    /// <exception cref="ApiException">400, with kube-apiserver's message.</exception>
     public static void Clean(JsonObject document, GroupVersionKind kind, FieldValidation validation,
         ICollection<string> duplicates, ICollection<string> warnings)
     {
         var catalog = SchemaCatalog.BuiltIn;
-        // Option types belong to every group version, so no kind names them in the facts.
+        // Options types exist in every group version, so the catalog does not list them by kind.
         var name = catalog.NameOf(kind) ?? $"io.k8s.apimachinery.pkg.apis.meta.v1.{kind.Kind}";
         if (!catalog.Contains(name))
         {
@@ -122,7 +141,8 @@ public static class DocumentReader
     }
 
     private static void Clean(
-        JsonObject document, DocumentCleaner cleaner, GroupVersionKind kind, SchemaNode schema, FieldValidation validation, ICollection<string> duplicates, ICollection<string> warnings)
+        JsonObject document, DocumentCleaner cleaner, GroupVersionKind kind, SchemaNode schema,
+        FieldValidation validation, ICollection<string> duplicates, ICollection<string> warnings)
     {
         RequireKind(document, kind);
         var sent = duplicates.Count > 0 ? document.DeepClone() : null;
@@ -130,11 +150,11 @@ public static class DocumentReader
         Report(cleaner.Unknown, kind, validation, duplicates, warnings, cleaner, sent);
     }
 
-    /// <summary>Refuses unknown and duplicate fields, or warns about them.</summary>
-    /// <param name="sent">The document before pruning, to report fields in its order. Null: duplicates come first.
+    /// <summary>Rejects or warns about unknown and duplicate fields.</summary>
+    /// <param name="sent">
+    /// The document before pruning, which determines the order of the messages. If null, duplicates come first.
     /// </param>
-    /// <exception cref="ApiException">400 when they are to be refused; 422 if the cleaner is of a patch.
-    /// </exception>
+    /// <exception cref="ApiException">400 under strict validation, or 422 if the cleaner is for a patch.</exception>
     internal static void Report(IReadOnlyCollection<UnknownField> unknownFields, GroupVersionKind kind,
         FieldValidation validation, ICollection<string> duplicates, ICollection<string> warnings,
         DocumentCleaner? cleaner = null, JsonNode? sent = null)
@@ -154,8 +174,8 @@ public static class DocumentReader
         throw (cleaner ?? new(kind)).Refuse($"strict decoding error: {string.Join(", ", texts)}");
     }
 
-    /// <summary>Checks <c>apiVersion</c> and <c>kind</c>, and fills in those that are absent or empty.</summary>
-    /// <exception cref="ApiException">400 when the document is of another kind.</exception>
+    /// <summary>Checks <c>apiVersion</c> and <c>kind</c>, filling them in if they are absent or empty.</summary>
+    /// <exception cref="ApiException">400 if the document is of another kind.</exception>
     public static void RequireKind(JsonObject document, GroupVersionKind expected)
     {
         RequireText(document, "apiVersion", expected.ApiVersion, expected);

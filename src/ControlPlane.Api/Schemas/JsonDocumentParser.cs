@@ -6,19 +6,19 @@ using ControlPlane.Api.Errors;
 
 namespace ControlPlane.Api.Schemas;
 
-/// <summary>JSON text to nodes in one pass, noting duplicate keys; refusals say line, column and what was
-/// expected.</summary>
-/// <param name="duplicates">Gets the path of each key that is repeated.</param>
-/// <param name="expectedKind">The kind that refusals name, or null.</param>
-/// <param name="opening">How refusals begin.</param>
-internal sealed class JsonDocumentParser(ICollection<string> duplicates, string? expectedKind, string opening = "the object provided is unrecognized")
+/// <summary>A single-pass JSON parser that detects duplicate keys and reports errors with a line and column.</summary>
+/// <param name="duplicates">Receives the path of each duplicate key.</param>
+/// <param name="expectedKind">The kind to name in error messages, or null.</param>
+/// <param name="opening">The prefix of error messages.</param>
+internal sealed class JsonDocumentParser(
+    ICollection<string> duplicates, string? expectedKind, string opening = "the object provided is unrecognized")
 {
-    // Room in a message for the text it is about.
+    // The maximum length of the input quoted in an error message.
     private const int ExcerptLengthMax = 80;
 
     private readonly FieldPath _path = new();
 
-    // The same key under the same parent is told once, however often it is repeated.
+    // Each duplicate path is reported only once.
     private readonly HashSet<string> _repeated = new(StringComparer.Ordinal);
 
     public JsonObject ParseObject(ReadOnlySpan<byte> utf8)
@@ -37,7 +37,7 @@ internal sealed class JsonDocumentParser(ICollection<string> duplicates, string?
         {
             reader.Read();
             var node = Node(ref reader);
-            // Reads over white space; anything else throws.
+            // Throws unless only whitespace follows.
             reader.Read();
             return node;
         }
@@ -47,15 +47,16 @@ internal sealed class JsonDocumentParser(ICollection<string> duplicates, string?
         }
         catch (InvalidOperationException)
         {
-            // The reader's way to say that a string is not text.
-            throw Refuse($"json parse error: a string near byte {reader.TokenStartIndex} is not valid UTF-8 or has half a surrogate pair");
+            // Utf8JsonReader throws this for a string with an invalid encoding.
+            throw Refuse($"json parse error: a string near byte {reader.TokenStartIndex} is not valid UTF-8 or has"
+                + " an unpaired surrogate");
         }
     }
 
-    // Counted before the first node is made: a reader alone is fifty times as fast, and takes no memory.
+    // Count values before allocating any node. A bare reader is 50 times faster and does not allocate.
     public static void RequireFewValues(ReadOnlySpan<byte> utf8)
     {
-        // A value takes a byte, and another one parts it from the next.
+        // Each value takes at least two bytes, including its separator.
         if (utf8.Length / 2 < DocumentReader.ValueCountMax) return;
         var reader = new Utf8JsonReader(utf8, new JsonReaderOptions { MaxDepth = DocumentReader.DepthMax });
         var count = 0;
@@ -63,16 +64,23 @@ internal sealed class JsonDocumentParser(ICollection<string> duplicates, string?
         {
             while (count <= DocumentReader.ValueCountMax && reader.Read())
             {
-                if (reader.TokenType is not (JsonTokenType.PropertyName or JsonTokenType.EndObject or JsonTokenType.EndArray)) count++;
+                if (reader.TokenType
+                    is not (JsonTokenType.PropertyName or JsonTokenType.EndObject or JsonTokenType.EndArray))
+                {
+                    count++;
+                }
             }
         }
         catch (JsonException)
         {
-            // The parser meets the same mistake, and says where it is.
+            // The parser hits the same error and reports its position.
             return;
         }
 
-        if (count > DocumentReader.ValueCountMax) throw ApiErrors.TooLarge($"the body holds more than {DocumentReader.ValueCountMax} values; split it up");
+        if (count > DocumentReader.ValueCountMax)
+        {
+            throw ApiErrors.TooLarge($"the body holds more than {DocumentReader.ValueCountMax} values; split it up");
+        }
     }
 
     private JsonNode? Node(ref Utf8JsonReader reader)
@@ -93,7 +101,7 @@ internal sealed class JsonDocumentParser(ICollection<string> duplicates, string?
                 return null;
             default:
                 if (reader.TryGetInt64(out var number)) return JsonNumbers.Create(number);
-                // Kept with its digits, so that a refusal can show them and a free-form field loses nothing.
+                // Keep the original digits, for error messages and so that free-form fields lose no precision.
                 return JsonValue.Create(JsonElement.ParseValue(ref reader));
         }
     }
@@ -113,7 +121,7 @@ internal sealed class JsonDocumentParser(ICollection<string> duplicates, string?
                     && _repeated.Add(path))
                 {
                     duplicates.Add(path);
-                    // The field takes the position of its repetition, where it is reported.
+                    // Move the field to the position of the duplicate, where it is reported.
                     result.Remove(name);
                 }
 
@@ -147,12 +155,13 @@ internal sealed class JsonDocumentParser(ICollection<string> duplicates, string?
     {
         if (depth >= DocumentReader.DepthMax) return $"nested more than {DocumentReader.DepthMax} levels deep";
         if (Offset(error, utf8) >= utf8.TrimEnd(" \t\r\n"u8).Length) return "unexpected end of JSON input";
-        // The reader's message ends with the place, which is said in our own way.
+        // Strip the position from the reader's message, because Position formats it separately.
         var place = error.Message.IndexOf(" LineNumber:", StringComparison.Ordinal);
         return (place < 0 ? error.Message : error.Message[..place]).TrimEnd('.');
     }
 
-    private static string Place(JsonException error) => $" at line {(error.LineNumber ?? 0) + 1}, column {(error.BytePositionInLine ?? 0) + 1}";
+    private static string Place(JsonException error) =>
+        $" at line {(error.LineNumber ?? 0) + 1}, column {(error.BytePositionInLine ?? 0) + 1}";
 
     private static long Offset(JsonException error, ReadOnlySpan<byte> utf8)
     {

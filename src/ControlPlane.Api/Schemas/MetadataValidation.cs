@@ -6,20 +6,20 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Schemas;
 
-/// <summary>The rules of <c>metadata</c>, the same for every kind but for the spelling of names.</summary>
+/// <summary>Validates <c>metadata</c>. The rules are the same for every kind, except for the syntax of names.</summary>
 public static class MetadataValidation
 {
-    /// <summary>Keys and values of all annotations together, in UTF-8 bytes.</summary>
+    /// <summary>The maximum total size of all annotation keys and values, in UTF-8 bytes.</summary>
     public const int AnnotationsSizeBytesMax = 256 * 1024;
 
     private static readonly string[] StandardFinalizers = ["kubernetes", "orphan", "foregroundDeletion"];
 
-    // What an update may leave out, and then stays as it was.
+    // Fields that keep their stored value if an update omits them.
     private static readonly string[] Kept = ["name", "namespace", "uid", "creationTimestamp", "generation"];
     private static readonly string[] Immutable =
         ["name", "namespace", "uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"];
 
-    /// <summary>The reason why a name does not fit this resource; null when it does.</summary>
+    /// <summary>Returns the error for a name that is invalid for this resource, otherwise null.</summary>
     public static string? NameProblem(ResourceDescriptor resource, string name) =>
         (resource.Group, resource.Plural) switch
         {
@@ -34,7 +34,7 @@ public static class MetadataValidation
     internal static void Validate(JsonObject metadata, ResourceDescriptor resource, FieldErrors errors)
     {
         var generateName = metadata.Text("generateName");
-        // A dash at the end is fine, because letters follow it.
+        // A trailing dash is allowed, because a suffix is appended.
         var prefix = generateName.Length > 1 && generateName.EndsWith('-')
             ? string.Concat(generateName.AsSpan(0, generateName.Length - 1), "a") : generateName;
         if (prefix.Length > 0 && NameProblem(resource, prefix) is { } prefixProblem)
@@ -61,7 +61,7 @@ public static class MetadataValidation
         ValidateFinalizers(metadata.Texts("finalizers"), errors);
     }
 
-    /// <summary>Labels of an object or of a template.</summary>
+    /// <summary>Validates the labels of an object or template.</summary>
     public static void ValidateLabels(JsonObject? labels, string field, FieldErrors errors)
     {
         if (labels is null) return;
@@ -76,14 +76,14 @@ public static class MetadataValidation
         }
     }
 
-    /// <summary>Annotations of an object or of a template.</summary>
+    /// <summary>Validates the annotations of an object or template.</summary>
     public static void ValidateAnnotations(JsonObject? annotations, string field, FieldErrors errors)
     {
         if (annotations is null) return;
         long sizeBytes = 0;
         foreach (var (key, node) in annotations)
         {
-            // Annotation keys may be in any case.
+            // Annotation keys may contain uppercase letters.
             if (ObjectNames.QualifiedNameProblem(key.ToLowerInvariant()) is { } problem)
             {
                 errors.Invalid(field, Quote(key), problem);
@@ -96,9 +96,10 @@ public static class MetadataValidation
         if (sizeBytes > AnnotationsSizeBytesMax) errors.TooLong(field, AnnotationsSizeBytesMax);
     }
 
-    /// <summary>Before an update is compared: gives <paramref name="updated"/> what the client left out and may not
-    /// change (name, namespace, uid, creationTimestamp, generation), and the deletion mark, which no client can take
-    /// back.</summary>
+    /// <summary>
+    /// Copies into <paramref name="updated"/> the immutable metadata that the client omitted (name, namespace, UID,
+    /// creation time and generation), and restores the deletion fields, which an update cannot change.
+    /// </summary>
     public static void CarryOver(JsonObject updated, JsonObject existing)
     {
         if (existing["metadata"] is not JsonObject source) return;
@@ -110,7 +111,7 @@ public static class MetadataValidation
 
         if (source["deletionTimestamp"] is null)
         {
-            // Only DELETE sets it.
+            // Only a DELETE request can set these.
             target.Remove("deletionTimestamp");
             target.Remove("deletionGracePeriodSeconds");
             return;
@@ -131,7 +132,9 @@ public static class MetadataValidation
             var added = updated.Texts("finalizers").Except(before).ToList();
             if (added.Count > 0)
             {
-                errors.Forbidden("metadata.finalizers", $"no new finalizers can be added if the object is being deleted, found new finalizers [{string.Join(", ", added.Select(Quote))}]");
+                errors.Forbidden("metadata.finalizers",
+                    "no new finalizers can be added if the object is being deleted, found new finalizers"
+                    + $" [{string.Join(", ", added.Select(Quote))}]");
             }
         }
 
@@ -188,7 +191,11 @@ public static class MetadataValidation
             }
 
             var label = Excerpt.Of($"{kind}/{owner.Text("name")}", 320);
-            if (controller is not null) errors.Invalid(field, Quote(label), $"Only one reference can have Controller set to true. Found \"true\" in references for {controller} and {label}");
+            if (controller is not null)
+            {
+                errors.Invalid(field, Quote(label), "Only one reference can have Controller set to true."
+                    + $" Found \"true\" in references for {controller} and {label}");
+            }
             controller ??= label;
         }
     }

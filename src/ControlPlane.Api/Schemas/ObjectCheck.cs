@@ -28,10 +28,10 @@ internal sealed class ObjectCheck
 
     public JsonObject Value { get; }
 
-    /// <summary>The enclosing object. Null for the document.</summary>
+    /// <summary>The enclosing object, or null for the root.</summary>
     public ObjectCheck? Parent { get; }
 
-    /// <summary>The field of <see cref="Parent"/> that holds this object, or the list that it is in.</summary>
+    /// <summary>The field of <see cref="Parent"/> that holds this object or its list.</summary>
     public string Name { get; }
 
     public FieldErrors Errors { get; }
@@ -46,14 +46,14 @@ internal sealed class ObjectCheck
         return own.Length == 0 ? field : field.Length == 0 ? own : $"{own}.{field}";
     }
 
-    /// <summary>The object in a field. Null: the field is absent.</summary>
+    /// <summary>Returns the object in a field, or null if the field is absent.</summary>
     public ObjectCheck? Child(string field) =>
         Value[field] is JsonObject child ? new(child, this, field, -1, Errors) : null;
 
-    /// <summary>The object in a field; an absent one is checked as an empty one.</summary>
+    /// <summary>Returns the object in a field, or an empty object if the field is absent.</summary>
     public ObjectCheck ChildOrEmpty(string field) => Child(field) ?? new([], this, field, -1, Errors);
 
-    /// <summary>The object in a map, under a key.</summary>
+    /// <summary>Wraps the object under a key of a map field.</summary>
     public ObjectCheck Entry(string field, string key, JsonObject entry) =>
         new(entry, this, $"{field}[{key}]", -1, Errors);
 
@@ -94,7 +94,7 @@ internal sealed class ObjectCheck
     public void NotFound(string field) => Errors.NotFound(PathOf(field), Show(field));
 
     /// <summary>Reports each field that is absent, an empty string or an empty list.</summary>
-    /// <returns>True: all are present.</returns>
+    /// <returns>True if all are present.</returns>
     public bool Require(params ReadOnlySpan<string> fields)
     {
         var isComplete = true;
@@ -126,7 +126,7 @@ internal sealed class ObjectCheck
         if (Require(field)) Syntax(field, rule);
     }
 
-    /// <summary>Checks a string, or each string of a list, against a closed set.</summary>
+    /// <summary>Checks a string, or each string of a list, against the supported values.</summary>
     public void OneOf(string field, params ReadOnlySpan<string> supported)
     {
         if (Value[field] is JsonArray items)
@@ -181,14 +181,14 @@ internal sealed class ObjectCheck
         }
     }
 
-    /// <summary>Limits the items of a list or map, or the characters of a string.</summary>
+    /// <summary>Limits the number of items in a list or map, or the length of a string.</summary>
     public void AtMost(string field, int max)
     {
         if (Count(field) > max) Errors.TooMany(PathOf(field), Count(field), max);
         else if (Text(field).Length > max) Errors.TooLong(PathOf(field), max);
     }
 
-    /// <summary>Checks that the strings of a list differ.</summary>
+    /// <summary>Checks that the strings in a list are unique.</summary>
     public void Unique(string field)
     {
         if (Value[field] is not JsonArray { Count: > 1 } items) return;
@@ -199,7 +199,7 @@ internal sealed class ObjectCheck
         }
     }
 
-    /// <summary>Checks that the objects of a list differ in a string field, where it is present.</summary>
+    /// <summary>Checks that the objects in a list have unique values in an optional string field.</summary>
     public void UniqueBy(string field, string key)
     {
         if (Count(field) < 2) return;

@@ -1,43 +1,55 @@
 namespace ControlPlane.Api.Schemas;
 
-/// <summary>The spelling rules of names, label keys and label values. Each check returns null when the text is fine,
-/// else the sentence a real server would say, which names the rule and shows an example.</summary>
+/// <summary>
+/// The syntax rules for names, label keys and label values. Each check returns null for a valid string, and otherwise
+/// kube-apiserver's error message.
+/// </summary>
 public static class ObjectNames
 {
     public const int Dns1123LabelLengthMax = 63;
     public const int Dns1123SubdomainLengthMax = 253;
 
     private const string Dns1123Label =
-        "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with an alphanumeric character"
+        "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end"
+        + " with an alphanumeric character"
         + " (e.g. 'my-name',  or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')";
 
     private const string Dns1123Subdomain =
-        "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character"
-        + " (e.g. 'example.com', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')";
+        "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must start"
+        + " and end with an alphanumeric character"
+        + " (e.g. 'example.com', regex used for validation is"
+        + " '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')";
 
     private const string Dns1035Label =
-        "a DNS-1035 label must consist of lower case alphanumeric characters or '-', start with an alphabetic character, and end with an alphanumeric character"
+        "a DNS-1035 label must consist of lower case alphanumeric characters or '-', start with an alphabetic"
+        + " character, and end with an alphanumeric character"
         + " (e.g. 'my-name',  or 'abc-123', regex used for validation is '[a-z]([-a-z0-9]*[a-z0-9])?')";
 
     private const string QualifiedNamePart =
-        "must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character"
-        + " (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')";
+        "must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric"
+        + " character"
+        + " (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is"
+        + " '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')";
 
     private const string QualifiedName =
-        "a qualified name must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character"
-        + " (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')"
+        "a qualified name must consist of alphanumeric characters, '-', '_' or '.', and must start and end with an"
+        + " alphanumeric character"
+        + " (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is"
+        + " '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')"
         + " with an optional DNS subdomain prefix and '/' (e.g. 'example.com/MyName')";
 
     private const string LabelValue =
-        "a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character"
-        + " (e.g. 'MyValue',  or 'my_value',  or '12345', regex used for validation is '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')";
+        "a valid label must be an empty string or consist of alphanumeric characters, '-', '_' or '.', and must start"
+        + " and end with an alphanumeric character"
+        + " (e.g. 'MyValue',  or 'my_value',  or '12345', regex used for validation is"
+        + " '(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])?')";
 
-    /// <summary>Names of containers, ports, namespaces.</summary>
+    /// <summary>Checks an RFC 1123 label, as used for containers, ports and namespaces.</summary>
     public static string? Dns1123LabelProblem(string name) => !IsDnsLabel(name)
         ? Dns1123Label
         : TooLong(name, Dns1123LabelLengthMax);
 
-    /// <summary>Names of most objects.</summary>
+    /// <summary>Checks an RFC 1123 subdomain, as used for most object names.</summary>
     public static string? Dns1123SubdomainProblem(string name)
     {
         foreach (var range in name.AsSpan().Split('.'))
@@ -48,15 +60,15 @@ public static class ObjectNames
         return TooLong(name, Dns1123SubdomainLengthMax);
     }
 
-    /// <summary>Names of services.</summary>
+    /// <summary>Checks an RFC 1035 label, as used for service names.</summary>
     public static string? Dns1035LabelProblem(string name) =>
         !IsDnsLabel(name) || !char.IsAsciiLetter(name[0]) ? Dns1035Label : TooLong(name, Dns1123LabelLengthMax);
 
-    /// <summary>Names of CSI and device drivers: a domain name in any case, of at most 63 characters.</summary>
+    /// <summary>Checks a CSI or device driver name: a case-insensitive domain name of at most 63 characters.</summary>
     public static string? DriverNameProblem(string name) =>
         Dns1123SubdomainProblem(name.ToLowerInvariant()) ?? TooLong(name, Dns1123LabelLengthMax);
 
-    /// <summary>Names that only must fit a path: roles, bindings.</summary>
+    /// <summary>Checks a name that only has to be a valid URL path segment, as used for roles and bindings.</summary>
     public static string? PathSegmentProblem(string name) => name switch
     {
         "." => "may not be '.'",
@@ -66,7 +78,9 @@ public static class ObjectNames
         _ => null,
     };
 
-    /// <summary>Keys of labels and annotations, finalizers, resource names: <c>[prefix/]name</c>.</summary>
+    /// <summary>
+    /// Checks a <c>[prefix/]name</c>, as used for label and annotation keys, finalizers and resource names.
+    /// </summary>
     public static string? QualifiedNameProblem(string key)
     {
         var slash = key.IndexOf('/');
@@ -83,7 +97,7 @@ public static class ObjectNames
         return IsNamePart(name) ? null : $"name part {QualifiedNamePart}";
     }
 
-    /// <summary>Values of labels.</summary>
+    /// <summary>Checks a label value.</summary>
     public static string? LabelValueProblem(string value)
     {
         if (value.Length == 0) return null;

@@ -5,8 +5,9 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Schemas;
 
-/// <summary>The types of <c>schemas.json</c> by name. Start-up only notes where each type lies; a type is compiled when
-/// it is first asked for.</summary>
+/// <summary>
+/// The types in <c>schemas.json</c>, by name. Startup only indexes them, and each is compiled on first use.
+/// </summary>
 internal sealed class SchemaCatalog
 {
     private readonly FactTable _types;
@@ -24,27 +25,27 @@ internal sealed class SchemaCatalog
         foreach (var name in types.Names) NoteKinds(name);
     }
 
-    /// <summary>The type of a kind, or null.</summary>
+    /// <summary>Returns the name of a kind's type, or null.</summary>
     public string? NameOf(GroupVersionKind kind) => _names.GetValueOrDefault(kind);
 
-    /// <summary>Every kind with a type of its own, and the type's name.</summary>
+    /// <summary>Every kind that has its own type, with that type's name.</summary>
     public IEnumerable<KeyValuePair<GroupVersionKind, string>> Kinds => _names;
 
-    /// <summary>The compiled type.</summary>
-    /// <exception cref="KeyNotFoundException">The file has no such type.</exception>
-    // Two threads may compile the same type at once; both results are equal and either may stay.
+    /// <summary>Returns a compiled type.</summary>
+    /// <exception cref="KeyNotFoundException">There is no such type.</exception>
+    // A race is harmless: both threads compile equivalent nodes.
     public SchemaNode Get(string name) => _slots[name].Node ??= new SchemaCompiler(this).Compile(name, TextOf(name));
 
-    /// <summary>The compiled type of a resource's objects.</summary>
+    /// <summary>Returns the compiled type of a resource's objects.</summary>
     public SchemaNode Of(ResourceDescriptor resource) => Get(_names[resource.Kind]);
 
-    /// <summary>Whether there is such a type.</summary>
+    /// <summary>Returns whether the type exists.</summary>
     public bool Contains(string name) => _types.Contains(name);
 
-    /// <summary>The type's JSON text as in the file.</summary>
+    /// <summary>Returns a type's raw JSON.</summary>
     public ReadOnlyMemory<byte> TextOf(string name) => _types.TextOf(name);
 
-    /// <summary>The scalar fields of a type whose zero value Kubernetes does not store.</summary>
+    /// <summary>Returns a type's scalar <c>omitempty</c> fields, whose zero values Kubernetes does not store.</summary>
     public HashSet<string> OmittedScalarsOf(string? name)
     {
         if (name is null || !_omittedWhenEmpty.Contains(name)) return [];
@@ -60,7 +61,7 @@ internal sealed class SchemaCatalog
         {
             var isKinds = reader.ValueTextEquals("x-kubernetes-group-version-kind"u8);
             reader.Read();
-            // Types shared by all groups (DeleteOptions) carry a remark instead of a list.
+            // Types shared by all groups, such as DeleteOptions, have a placeholder instead of a list.
             if (!isKinds || reader.TokenType != JsonTokenType.StartArray)
             {
                 reader.Skip();

@@ -5,14 +5,14 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Schemas;
 
-/// <summary>From the JSON of a type to a <see cref="SchemaNode"/>.</summary>
+/// <summary>Compiles a type's JSON schema into a <see cref="SchemaNode"/>.</summary>
 internal sealed class SchemaCompiler(SchemaCatalog catalog)
 {
     private const string Prefix = "io.k8s.apimachinery.pkg.";
 
     public SchemaNode Compile(string name, ReadOnlyMemory<byte> text)
     {
-        // Types whose JSON form is not what their schema says, or says too loosely.
+        // Types whose JSON form differs from their schema or is stricter than it.
         SchemaType? special = name switch
         {
             Prefix + "api.resource.Quantity" => SchemaType.Quantity,
@@ -66,7 +66,8 @@ internal sealed class SchemaCompiler(SchemaCatalog catalog)
         var required = schema.TryGetProperty("required", out var names)
             ? names.EnumerateArray().Select(item => item.GetString()!).ToHashSet() : [];
         var omitted = catalog.OmittedScalarsOf(name);
-        // Go cannot tell an empty slice or map from an absent one. Our own kinds have no Go types.
+        // In Go's JSON encoding, empty and absent slices and maps are equivalent. ControlPlane's kinds have no Go
+        // types.
         var omitsCollections = name?.StartsWith("io.k8s.", StringComparison.Ordinal) == true;
         var fields = properties.EnumerateObject().Select(property =>
         {

@@ -5,19 +5,19 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Api.Schemas;
 
-/// <summary>The form of a type's JSON values.</summary>
+/// <summary>The JSON representation of a type.</summary>
 internal enum SchemaType
 {
-    /// <summary>Any JSON value, left as it is.</summary>
+    /// <summary>Any JSON value, preserved as is.</summary>
     Any,
 
-    /// <summary>A JSON object with unknown members, left as it is: <c>FieldsV1</c>, <c>RawExtension</c>.</summary>
+    /// <summary>A free-form object that is preserved as is, such as <c>FieldsV1</c> or <c>RawExtension</c>.</summary>
     FreeObject,
 
-    /// <summary>Named fields.</summary>
+    /// <summary>An object with named fields.</summary>
     Object,
 
-    /// <summary>Free keys, values of one type.</summary>
+    /// <summary>An object with arbitrary keys and values of one type.</summary>
     Map,
 
     Array,
@@ -27,13 +27,13 @@ internal enum SchemaType
     Double,
     Boolean,
 
-    /// <summary>Base64 text.</summary>
+    /// <summary>A base64 string.</summary>
     Bytes,
 
-    /// <summary>RFC 3339 with whole seconds.</summary>
+    /// <summary>An RFC 3339 time with second precision.</summary>
     Time,
 
-    /// <summary>RFC 3339 with six digits of a second.</summary>
+    /// <summary>An RFC 3339 time with microsecond precision.</summary>
     MicroTime,
 
     /// <summary>A string or a number, stored as a canonical string.</summary>
@@ -42,39 +42,42 @@ internal enum SchemaType
     IntOrString,
 }
 
-/// <summary>A compiled type of <c>schemas.json</c>. Immutable; references to other types are followed when first asked
-/// for, because types refer to themselves and most are never needed.</summary>
+/// <summary>
+/// A compiled type from <c>schemas.json</c>. Immutable. References are resolved lazily, because types can be recursive
+/// and most are never used.
+/// </summary>
 internal sealed class SchemaNode
 {
-    /// <summary>The type's name in the file, or null for a type written in place.</summary>
+    /// <summary>The type's name, or null for an inline type.</summary>
     public string? Name { get; init; }
 
     public required SchemaType Type { get; init; }
 
-    /// <summary>For <see cref="SchemaType.Object"/>; by JSON name.</summary>
+    /// <summary>The fields of a <see cref="SchemaType.Object"/>, by JSON name.</summary>
     public FrozenDictionary<string, SchemaField> Fields { get; init; } = FrozenDictionary<string, SchemaField>.Empty;
 
     /// <summary>The fields in the file's order, which is alphabetical.</summary>
     public ImmutableArray<SchemaField> OrderedFields { get; init; } = [];
 
-    /// <summary>Those of <see cref="OrderedFields"/> that are required.</summary>
+    /// <summary>The required subset of <see cref="OrderedFields"/>.</summary>
     public SchemaField[] RequiredFields => field ??= [.. OrderedFields.Where(one => one.IsRequired)];
 
-    /// <summary>Those of <see cref="OrderedFields"/> that are strings of a closed set.</summary>
+    /// <summary>The subset of <see cref="OrderedFields"/> that are string enums.</summary>
     public SchemaField[] FieldsWithEnums => field ??= [.. OrderedFields.Where(one => !one.EnumValues.IsEmpty)];
 
-    /// <summary>Those of <see cref="OrderedFields"/> that have a value even when a client leaves them out.</summary>
+    /// <summary>The subset of <see cref="OrderedFields"/> that have a default.</summary>
     public SchemaField[] FieldsWithDefaults => field ??= [.. OrderedFields.Where(one => one.Default is not null)];
 
-    /// <summary>For <see cref="SchemaType.Array"/> and <see cref="SchemaType.Map"/>: the element's place.</summary>
+    /// <summary>The element of a <see cref="SchemaType.Array"/> or <see cref="SchemaType.Map"/>.</summary>
     public SchemaField? Element { get; init; }
 
-    /// <summary>Whether the type as a whole is one value for patches and field ownership (<c>x-kubernetes-map-type:
-    /// atomic</c>).</summary>
+    /// <summary>
+    /// Whether patches and field ownership treat the type as a single value (<c>x-kubernetes-map-type: atomic</c>).
+    /// </summary>
     public bool IsAtomic { get; init; }
 }
 
-/// <summary>A place where a value may stand: a field of an object, or the element of an array or map.</summary>
+/// <summary>A field of an object, or the element of an array or map.</summary>
 internal sealed class SchemaField
 {
     private readonly SchemaCatalog _catalog;
@@ -90,19 +93,20 @@ internal sealed class SchemaField
         Name = name;
     }
 
-    /// <summary>The JSON name; "" for elements.</summary>
+    /// <summary>The JSON name, or "" for an element.</summary>
     public string Name { get; }
 
     public bool IsRequired { get; init; }
 
-    /// <summary>Whether <c>false</c>, <c>0</c>, <c>""</c>, <c>[]</c> or an empty map means the same as absence.
+    /// <summary>
+    /// Whether <c>false</c>, <c>0</c>, <c>""</c>, <c>[]</c> or an empty map is equivalent to an absent field.
     /// </summary>
     public bool IsOmittedWhenEmpty { get; init; }
 
-    /// <summary>The value of an absent field: a scalar, or an empty object. Null: the field stays absent.</summary>
+    /// <summary>The default, which is a scalar or an empty object, or null if there is none.</summary>
     public JsonElement? Default { get; init; }
 
-    /// <summary>The allowed values of a string. Empty: any.</summary>
+    /// <summary>The allowed values of a string. Empty if any value is allowed.</summary>
     public ImmutableArray<string> EnumValues { get; init; } = [];
 
     /// <summary><c>atomic</c>, <c>set</c>, <c>map</c>, or "".</summary>
@@ -110,20 +114,20 @@ internal sealed class SchemaField
 
     public ImmutableArray<string> ListMapKeys { get; init; } = [];
 
-    /// <summary>The key strategic merge patches match elements by, or null.</summary>
+    /// <summary>The key by which strategic merge patches match elements, or null.</summary>
     public string? PatchMergeKey { get; init; }
 
-    /// <summary>Whether <c>x-kubernetes-patch-strategy</c> names <c>merge</c>.</summary>
+    /// <summary>Whether <c>x-kubernetes-patch-strategy</c> includes <c>merge</c>.</summary>
     public bool IsPatchMerged { get; init; }
 
-    /// <summary>Whether <c>x-kubernetes-patch-strategy</c> names <c>retainKeys</c>.</summary>
+    /// <summary>Whether <c>x-kubernetes-patch-strategy</c> includes <c>retainKeys</c>.</summary>
     public bool RetainsKeys { get; init; }
 
     /// <summary>The type of the value.</summary>
-    // Two threads may compile the same type at once; both results are equal and either may stay.
+    // A race is harmless: both threads compile equivalent nodes.
     public SchemaNode Node => _node ??= _catalog.Get(_reference!);
 
-    /// <summary>A new node that holds <see cref="Default"/>.</summary>
+    /// <summary>Returns a new node with the value of <see cref="Default"/>.</summary>
     public JsonNode? NewDefault() => Default switch
     {
         null => null,

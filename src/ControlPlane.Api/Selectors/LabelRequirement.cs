@@ -13,14 +13,14 @@ internal enum LabelOperator
     LessThan,
 }
 
-/// <summary>One condition on one label.</summary>
+/// <summary>A requirement on one label.</summary>
 internal sealed record LabelRequirement(string Key, LabelOperator Operator, ImmutableArray<string> Values)
 {
-    /// <param name="value">The label's value, null when the object has no such label.</param>
+    /// <param name="value">The label's value, or null if the object lacks the label.</param>
     public bool Accepts(string? value) => Operator switch
     {
         LabelOperator.In => value is not null && Values.Contains(value),
-        // An object without the label is not in the set either: "!=" selects it.
+        // "notin" and "!=" also match objects that lack the label.
         LabelOperator.NotIn => value is null || !Values.Contains(value),
         LabelOperator.Exists => value is not null,
         LabelOperator.DoesNotExist => value is null,
@@ -41,7 +41,7 @@ internal sealed record LabelRequirement(string Key, LabelOperator Operator, Immu
         _ => $"{Key}<{Values[0]}",
     };
 
-    // 0 for what is not a number: neither greater nor less.
+    // Returns 0 for a non-numeric value, so that neither > nor < matches.
     private int Compare(string? value) =>
         long.TryParse(value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var actual)
         && long.TryParse(Values[0], NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var bound)

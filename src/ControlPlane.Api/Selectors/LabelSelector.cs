@@ -5,7 +5,7 @@ using ControlPlane.Api.Errors;
 
 namespace ControlPlane.Api.Selectors;
 
-/// <summary>A label selector: requirements ANDed. Immutable.</summary>
+/// <summary>A label selector, whose requirements are ANDed. Immutable.</summary>
 public sealed class LabelSelector
 {
     private readonly ImmutableArray<LabelRequirement> _requirements;
@@ -14,7 +14,7 @@ public sealed class LabelSelector
     /// <summary>Matches everything.</summary>
     public static LabelSelector Everything { get; } = new([]);
 
-    /// <summary>Matches nothing: what an absent selector of a workload means.</summary>
+    /// <summary>Matches nothing, like a workload's absent selector.</summary>
     public static LabelSelector Nothing { get; } = new([], matchesNothing: true);
 
     private LabelSelector(ImmutableArray<LabelRequirement> requirements, bool matchesNothing = false)
@@ -23,8 +23,8 @@ public sealed class LabelSelector
         _matchesNothing = matchesNothing;
     }
 
-    /// <summary>Parses <c>a=b,c!=d,e in (f,g),h notin (i),j,!k,n>1</c>.</summary>
-    /// <exception cref="ApiException">400 that shows the place.</exception>
+    /// <summary>Parses a selector such as <c>a=b,c!=d,e in (f,g),h notin (i),j,!k,n&gt;1</c>.</summary>
+    /// <exception cref="ApiException">400 for invalid syntax.</exception>
     public static LabelSelector Parse(string text)
     {
         if (string.IsNullOrWhiteSpace(text)) return Everything;
@@ -32,8 +32,8 @@ public sealed class LabelSelector
         return new(parser.Parse());
     }
 
-    /// <summary>From <c>matchLabels</c> and <c>matchExpressions</c>. Null matches nothing.</summary>
-    /// <exception cref="ApiException">400 for an unknown operator or values that do not suit it.</exception>
+    /// <summary>Creates a selector from <c>matchLabels</c> and <c>matchExpressions</c>. Null matches nothing.</summary>
+    /// <exception cref="ApiException">400 for an unknown operator.</exception>
     public static LabelSelector FromDocument(JsonObject? selector)
     {
         if (selector is null) return Nothing;
@@ -53,7 +53,8 @@ public sealed class LabelSelector
 
     public bool IsEverything => _requirements.IsEmpty && !_matchesNothing;
 
-    /// <param name="labels">Null is no labels.</param>
+    /// <summary>Returns whether the labels match.</summary>
+    /// <param name="labels">Null is treated as empty.</param>
     public bool Matches(IReadOnlyDictionary<string, string>? labels)
     {
         if (_matchesNothing) return false;
@@ -67,7 +68,7 @@ public sealed class LabelSelector
         return true;
     }
 
-    /// <summary>Matches the labels of a document's metadata.</summary>
+    /// <summary>Returns whether a document's <c>metadata.labels</c> match.</summary>
     public bool Matches(JsonObject document)
     {
         if (_matchesNothing) return false;
@@ -83,7 +84,7 @@ public sealed class LabelSelector
         return true;
     }
 
-    /// <summary>As a query would spell it.</summary>
+    /// <summary>Returns the selector in query syntax.</summary>
     public override string ToString() => _matchesNothing ? "<none>" : string.Join(",", _requirements);
 
     private static LabelRequirement Requirement(JsonObject expression)

@@ -5,12 +5,14 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Selectors;
 
-/// <summary>The grammar of label selectors in queries, with a real server's words for what it does not
-/// understand.</summary>
-/// <remarks><code>
+/// <summary>Parses label selectors in query syntax, with kube-apiserver's error messages.</summary>
+/// <remarks>
+/// <code>
 /// selector    = requirement { "," requirement }
-/// requirement = [ "!" ] key | key ( "=" | "==" | "!=" ) [ value ] | key ( "in" | "notin" ) "(" values ")" | key ( "&gt;" | "&lt;" ) integer
-/// </code></remarks>
+/// requirement = [ "!" ] key | key ( "=" | "==" | "!=" ) [ value ]
+///             | key ( "in" | "notin" ) "(" values ")" | key ( "&gt;" | "&lt;" ) integer
+/// </code>
+/// </remarks>
 internal struct LabelSelectorParser(string text)
 {
     private const string Operators = "in, notin, =, ==, !=, gt, lt";
@@ -95,14 +97,14 @@ internal struct LabelSelectorParser(string text)
                 token = Take();
                 if (token == ")") return values.ToImmutable();
                 if (token != ",") throw Unparsable($"found '{token}', expected: ',' or ')'");
-                // "(a,)" ends with the empty value.
+                // "(a,)" ends with an empty value.
                 if (Peek() != ")") continue;
                 Take();
                 values.Add("");
                 return values.ToImmutable();
             }
 
-            // "()" and "(,b)": the empty value is a value.
+            // "()" and "(,b)" contain an empty value.
             if (token is not (")" or ",")) throw Unparsable($"found '{token}', expected: ',', ')' or identifier");
             values.Add("");
             if (token == ")") return values.ToImmutable();
@@ -121,7 +123,7 @@ internal struct LabelSelectorParser(string text)
         return token;
     }
 
-    // The next token, "" at the end.
+    // Consumes the next token. Returns "" at the end of the input.
     private string Take()
     {
         while (_at < text.Length && IsSpace(text[_at])) _at++;

@@ -1,6 +1,6 @@
 namespace ControlPlane.Api.Tables;
 
-/// <summary>One cell: a string, an integer, a boolean, or nothing (null in JSON).</summary>
+/// <summary>A table cell: a string, an integer, a boolean, or empty (null in JSON).</summary>
 public readonly record struct TableCell(string? Text, long? Number, bool? Flag)
 {
     public static implicit operator TableCell(string? text) => new(text, null, null);

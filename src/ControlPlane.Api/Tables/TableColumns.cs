@@ -6,11 +6,13 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Tables;
 
-/// <param name="Priority">0 is always shown, higher only with <c>-o wide</c>.</param>
+/// <summary>A column of a <c>Table</c> response.</summary>
+/// <param name="Priority">0 is always shown. Higher values are shown only with <c>-o wide</c>.</param>
 public sealed record TableColumn(string Name, string Type, string Format, int Priority);
 
-/// <summary>The columns of <c>as=Table</c> answers, read from the embedded <c>table-columns.json</c>; Name and Age for
-/// kinds without a row.</summary>
+/// <summary>
+/// The columns of <c>Table</c> responses, from the embedded <c>table-columns.json</c>. Unlisted kinds get Name and Age.
+/// </summary>
 public static class TableColumns
 {
     private static readonly ImmutableArray<TableColumn> NameAndAge =
@@ -18,7 +20,7 @@ public static class TableColumns
 
     private static readonly FrozenDictionary<string, ImmutableArray<TableColumn>> ByResource = Read();
 
-    /// <summary>In the order of the cells; never empty, the first is the name.</summary>
+    /// <summary>Returns a resource's columns in cell order. The first is always the name.</summary>
     public static ImmutableArray<TableColumn> For(ResourceDescriptor resource) =>
         ByResource.TryGetValue($"{resource.Kind.ApiVersion}/{resource.Plural}", out var columns) ? columns : NameAndAge;
 

@@ -3,12 +3,13 @@ using System.Text.Json.Serialization;
 
 namespace ControlPlane.Api.Views;
 
-/// <summary>One observation about an object; conditions are keyed by type. One view for the conditions of all kinds: a
-/// kind uses the times it has.</summary>
+/// <summary>
+/// A status condition, keyed by type. This view is shared by all kinds, and each kind uses only some of the timestamps.
+/// </summary>
 public sealed record Condition
 {
-    // Ticks of UTC and one; 0: null. Every pod has five conditions, and a null time takes as much room as a time: this
-    // way it is a third.
+    // UTC ticks plus one, with 0 for null. This takes a third of the memory of nullable times, and every pod has five
+    // conditions.
     private readonly (long Heartbeat, long Probe, long Update, long Transition) _times;
 
     public string Type { get; init => field = value ?? ""; } = "";
@@ -16,28 +17,28 @@ public sealed record Condition
     /// <summary><c>True</c>, <c>False</c> or <c>Unknown</c>.</summary>
     public string Status { get; init => field = value ?? ""; } = "";
 
-    /// <summary>Nodes only.</summary>
+    /// <summary>Set only on nodes.</summary>
     public DateTimeOffset? LastHeartbeatTime
     {
         get => TimeOf(_times.Heartbeat);
         init => _times.Heartbeat = TicksOf(value);
     }
 
-    /// <summary>Pods and jobs only.</summary>
+    /// <summary>Set only on pods and Jobs.</summary>
     public DateTimeOffset? LastProbeTime
     {
         get => TimeOf(_times.Probe);
         init => _times.Probe = TicksOf(value);
     }
 
-    /// <summary>Deployments only: when it last said something new, also without turning.</summary>
+    /// <summary>The time of the last update, even if the status did not change. Set only on Deployments.</summary>
     public DateTimeOffset? LastUpdateTime
     {
         get => TimeOf(_times.Update);
         init => _times.Update = TicksOf(value);
     }
 
-    /// <summary>Disruption budgets only: the generation of the spec that it speaks of.</summary>
+    /// <summary>The generation that the condition refers to. Set only on disruption budgets.</summary>
     public long? ObservedGeneration { get; init; }
 
     public DateTimeOffset? LastTransitionTime
@@ -58,10 +59,10 @@ public sealed record Condition
     private static long TicksOf(DateTimeOffset? time) => time is { } known ? known.UtcTicks + 1 : 0;
 }
 
-/// <summary>Reading lists of conditions.</summary>
+/// <summary>Extension methods for lists of conditions.</summary>
 public static class Conditions
 {
-    /// <summary>The condition of a type, or null.</summary>
+    /// <summary>Returns the condition of a type, or null.</summary>
     public static Condition? Find(this ImmutableArray<Condition> conditions, string type)
     {
         foreach (var condition in conditions)
@@ -75,8 +76,10 @@ public static class Conditions
     public static bool IsTrue(this ImmutableArray<Condition> conditions, string type) =>
         conditions.Find(type) is { IsTrue: true };
 
-    /// <summary>The list with one condition set: replaced where it stood, else appended. The transition time stays when
-    /// the status did not change.</summary>
+    /// <summary>
+    /// Returns the list with a condition replaced in place or appended. The transition time is preserved if the status
+    /// is unchanged.
+    /// </summary>
     public static ImmutableArray<Condition> Set(this ImmutableArray<Condition> conditions, Condition condition)
     {
         for (var i = 0; i < conditions.Length; i++)

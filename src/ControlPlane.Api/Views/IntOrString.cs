@@ -4,8 +4,8 @@ using System.Text.Json.Serialization;
 
 namespace ControlPlane.Api.Views;
 
-/// <summary>A number or a name: a port, a count or a percentage.</summary>
-/// <param name="Text">Null when it is a number.</param>
+/// <summary>An integer or a string, such as a port number or name, or a count or percentage.</summary>
+/// <param name="Text">Null if the value is an integer.</param>
 [JsonConverter(typeof(IntOrStringConverter))]
 public readonly record struct IntOrString(int Number, string? Text)
 {
@@ -13,7 +13,9 @@ public readonly record struct IntOrString(int Number, string? Text)
 
     public static implicit operator IntOrString(string text) => new(0, text);
 
-    /// <summary>The number, or so many percent of a whole. Text that is no percentage is 0.</summary>
+    /// <summary>
+    /// Returns the integer, or the percentage of a total. A string that is not a percentage yields 0.
+    /// </summary>
     public int CountOf(int whole, bool roundsUp)
     {
         if (Text is null) return Number;
@@ -29,7 +31,7 @@ public readonly record struct IntOrString(int Number, string? Text)
     public override string ToString() => Text ?? Number.ToString(CultureInfo.InvariantCulture);
 }
 
-/// <summary>Keeps a number a number and a string a string.</summary>
+/// <summary>Preserves whether the value is a JSON number or a string.</summary>
 public sealed class IntOrStringConverter : JsonConverter<IntOrString>
 {
     public override IntOrString Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>

@@ -8,17 +8,20 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Views;
 
-/// <summary>Reads and writes typed views: camelCase, no nulls, no empty lists and maps, times in RFC 3339 with whole
-/// seconds.</summary>
-/// <remarks>Source generation sets every init property, with the type's default where JSON says nothing: what must
-/// never be null has an initialiser
-/// <b>and</b> an init accessor that replaces null.</remarks>
+/// <summary>
+/// The JSON settings for typed views: camelCase names, no nulls or empty collections, and RFC 3339 times with second
+/// precision.
+/// </summary>
+/// <remarks>
+/// Source-generated code sets every init property, using the type's default if the JSON omits it. A non-nullable
+/// property therefore needs both an initializer and an init accessor that replaces null.
+/// </remarks>
 public static class KindJson
 {
     private static readonly SharedPartConverter<ImmutableDictionary<string, string>> SharedMaps = new();
     private static readonly SharedPartConverter<ImmutableArray<OwnerReference>?> SharedOwners = new();
 
-    // What source generation would bake into one context, set for the contexts of all kinds.
+    // The options shared by the source-generated contexts of all kinds.
     private static readonly JsonSerializerOptions Shared = new()
     {
         PropertyNamingPolicy = JsonNamingPolicy.CamelCase,
@@ -27,16 +30,17 @@ public static class KindJson
         Converters = { new TimeConverter(), new SharedTextConverter() },
     };
 
-    /// <summary>Reads and writes the owners of an object.</summary>
+    /// <summary>The serialization metadata for owner references.</summary>
     public static JsonTypeInfo<OwnerReference> OwnerReference { get; } = TypeInfo<OwnerReference>(new PartsJson());
 
-    /// <summary>Reads the metadata of an object of any kind.</summary>
+    /// <summary>The serialization metadata for the <c>metadata</c> of any kind.</summary>
     public static JsonTypeInfo<ObjectMeta> Metadata => field ??= TypeInfo<ObjectMeta>(new PartsJson());
 
-    /// <summary>The (de)serialisation of a view, or of a part of one.</summary>
-    /// <param name="resolver">The source-generated context in which the type is declared: each kind has its own.
-    /// Records of plug-ins are read by reflection.</param>
-    /// <param name="converters">For types that only this view has.</param>
+    /// <summary>Creates the serialization metadata for a view or part of one.</summary>
+    /// <param name="resolver">
+    /// The kind's source-generated context, or a reflection-based resolver for plug-in records.
+    /// </param>
+    /// <param name="converters">Additional converters for this view.</param>
     internal static JsonTypeInfo<T> TypeInfo<T>(
         IJsonTypeInfoResolver resolver, params ReadOnlySpan<JsonConverter> converters)
     {
@@ -50,10 +54,12 @@ public static class KindJson
         return (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T));
     }
 
-    /// <summary>A document a client may create from a view: <c>apiVersion</c> and <c>kind</c> first.</summary>
+    /// <summary>
+    /// Serializes a view to a document for a create request, with <c>apiVersion</c> and <c>kind</c> first.
+    /// </summary>
     public static JsonObject ToDocument<T>(T view) where T : class, IResource<T> => view.ToManifest().Document;
 
-    // Siblings have the same labels and owners.
+    // Sibling objects have the same labels and owners.
     private static void ShareMetadata(JsonTypeInfo type)
     {
         if (type.Type != typeof(ObjectMeta)) return;
@@ -64,8 +70,7 @@ public static class KindJson
         }
     }
 
-    // Kubernetes writes neither empty lists nor empty maps nor zero times; views hold them so that readers need not
-    // test for null.
+    // Kubernetes omits empty lists, empty maps and zero times. Views use them in place of null for convenience.
     private static void LeaveOutWhatIsEmpty(JsonTypeInfo type)
     {
         if (type.Kind != JsonTypeInfoKind.Object) return;
@@ -81,7 +86,7 @@ public static class KindJson
                 property.ShouldSerialize = (_, value) => value is DateTimeOffset time && time != default;
             }
 
-            // A new object has neither name (when it is to be generated) nor uid nor generation yet.
+            // A new object has no UID or generation yet, and no name if it uses generateName.
             else if (type.Type == typeof(ObjectMeta) && propertyType == typeof(string))
             {
                 property.ShouldSerialize = (_, value) => value is string { Length: > 0 };
@@ -105,7 +110,7 @@ public static class KindJson
             var unset = Activator.CreateInstance(list)!;
             property.ShouldSerialize = (_, value) => !unset.Equals(value) && HasAny((IEnumerable)value!);
 
-            // Built-in views replace the default in their init accessors. The records of plug-ins need not.
+            // Built-in views replace the default value in their init accessors, but plug-in records may not.
             if (type.Type.Assembly == typeof(KindJson).Assembly) continue;
             if (property is not { Get: { } read, Set: { } write }) continue;
             var empty = list.GetField(nameof(ImmutableArray<>.Empty))!.GetValue(null);

@@ -5,8 +5,10 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Views;
 
-/// <summary>The view of a <c>metav1.LabelSelector</c> in a spec: requirements ANDed; empty matches everything, an
-/// absent selector nothing.</summary>
+/// <summary>
+/// The typed view of a <c>metav1.LabelSelector</c>. Its requirements are ANDed. An empty selector matches everything,
+/// and an absent one matches nothing.
+/// </summary>
 public sealed record LabelSelectorSpec
 {
     public static JsonTypeInfo<LabelSelectorSpec> TypeInfo { get; } =
@@ -14,13 +16,17 @@ public sealed record LabelSelectorSpec
 
     public IReadOnlyDictionary<string, string>? MatchLabels { get; init; }
 
-    public ImmutableArray<LabelSelectorRequirement> MatchExpressions { get; init => field = value.IsDefault ? [] : value; } = [];
+    public ImmutableArray<LabelSelectorRequirement> MatchExpressions
+    {
+        get;
+        init => field = value.IsDefault ? [] : value;
+    } = [];
 
-    /// <summary>A selector of an object as <c>-l</c> spells it: <c>a=b,c in (d,e)</c>.</summary>
+    /// <summary>Formats a selector in the syntax of <c>-l</c>, such as <c>a=b,c in (d,e)</c>.</summary>
     public static string Spell(JsonObject selector)
     {
         var parts = new List<string>();
-        // The oldest kinds have a plain map of labels instead.
+        // Services and ReplicationControllers use a plain label map instead.
         var isPlain = selector.All(member => member.Value is JsonValue);
         if ((isPlain ? selector : selector.Object("matchLabels")) is { } labels)
         {
@@ -64,6 +70,7 @@ public sealed record LabelSelectorSpec
     }
 }
 
+/// <summary>A set-based label requirement.</summary>
 /// <param name="Operator"><c>In</c>, <c>NotIn</c>, <c>Exists</c> or <c>DoesNotExist</c>.</param>
 public sealed record LabelSelectorRequirement(
     string Key = "", string Operator = "", ImmutableArray<string> Values = default)

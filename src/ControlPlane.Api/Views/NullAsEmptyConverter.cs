@@ -4,9 +4,11 @@ using System.Text.Json.Serialization;
 
 namespace ControlPlane.Api.Views;
 
-/// <summary>Reads <c>null</c> as an empty list. Go writes a nil slice as <c>null</c>, which the serializer rejects for
-/// a value type.</summary>
-/// <remarks>For properties only: as the converter of the type it would call itself.</remarks>
+/// <summary>
+/// Reads <c>null</c> as an empty list. Go writes a nil slice as <c>null</c>, which the serializer rejects for a value
+/// type.
+/// </summary>
+/// <remarks>Apply it to properties only. Registered for the type, it would recurse infinitely.</remarks>
 internal sealed class NullAsEmptyConverter<T> : JsonConverter<ImmutableArray<T>>
 {
     public override ImmutableArray<T> Read(

@@ -1,6 +1,6 @@
 namespace ControlPlane.Api.Views;
 
-/// <summary>Points at any object.</summary>
+/// <summary>A reference to an object of any kind.</summary>
 public sealed record ObjectReference
 {
     public string? Kind { get; init; }

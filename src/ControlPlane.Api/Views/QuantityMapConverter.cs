@@ -4,8 +4,10 @@ using System.Text.Json;
 
 namespace ControlPlane.Api.Views;
 
-/// <summary>A map from resource name to quantity, each in the spelling it was sent; <c>cpu: 2</c> reads as
-/// "2".</summary>
+/// <summary>
+/// Converts a map of resource names to quantities, preserving each quantity's original form. <c>cpu: 2</c> is read as
+/// "2".
+/// </summary>
 public sealed class QuantityMapConverter : SharedPartConverter<IReadOnlyDictionary<string, string>>
 {
     protected override IReadOnlyDictionary<string, string> Parse(
@@ -28,7 +30,7 @@ public sealed class QuantityMapConverter : SharedPartConverter<IReadOnlyDictiona
                     Encoding.UTF8.GetString(reader.HasValueSequence
                         ? reader.ValueSequence.ToArray()
                         : reader.ValueSpan),
-                _ => throw new JsonException($"{name}: a quantity is a string or a number"),
+                _ => throw new JsonException($"{name}: a quantity must be a string or a number"),
             };
         }
 

@@ -6,9 +6,11 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace ControlPlane.Api.Views;
 
-/// <summary>Reads an immutable part of a view through a small table of recent ones, by its bytes. The containers of a
-/// pod are the same in all its states and in all its siblings; shared, they are parsed and kept once.</summary>
-/// <remarks>For properties only: as the converter of a type it would call itself.</remarks>
+/// <summary>
+/// Deduplicates an immutable part of a view through a small cache keyed by its JSON. For example, a pod's containers
+/// are identical across its versions and siblings, so they are parsed and stored once.
+/// </summary>
+/// <remarks>Apply it to properties only. Registered for a type, it would recurse infinitely.</remarks>
 public class SharedPartConverter<T> : JsonConverter<T>
 {
     private readonly SharedParts<T> _parts = new();
@@ -29,11 +31,11 @@ public class SharedPartConverter<T> : JsonConverter<T>
     protected virtual T? Parse(ref Utf8JsonReader reader, JsonSerializerOptions options) =>
         JsonSerializer.Deserialize(ref reader, (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T)));
 
-    /// <returns>The bytes of the object or list that begins here. Empty: it is neither, or lies in pieces.</returns>
+    /// <returns>The bytes of the current object or array. Empty for other tokens or non-contiguous input.</returns>
     private static ReadOnlySpan<byte> SkipOver(scoped ref Utf8JsonReader reader)
     {
         if (reader.TokenType is not (JsonTokenType.StartObject or JsonTokenType.StartArray)) return [];
-        // The reader does not hand out its input, but each bracket is a span of it.
+        // The reader does not expose its input, but each bracket's ValueSpan is a slice of it.
         var opening = reader.ValueSpan;
         var start = reader.TokenStartIndex;
         if (reader.Position.GetObject() is not null || !reader.TrySkip()) return [];

@@ -4,8 +4,10 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Views;
 
-/// <summary>A small table of immutable parts of views that were read lately, by their bytes. Safe from any thread: a
-/// slot holds one part or another, and what is returned was compared.</summary>
+/// <summary>
+/// A small cache of recently deserialized immutable values, keyed by their JSON. Thread-safe, because slots are
+/// replaced atomically and keys are compared on every hit.
+/// </summary>
 internal sealed class SharedParts<T>
 {
     private const int SlotCount = 1024, SizeMaxBytes = 8 * 1024;
@@ -26,12 +28,14 @@ internal sealed class SharedParts<T>
         return part;
     }
 
-    /// <summary>The part that the bytes hold, parsed only if it is not in the table. Of no bytes: none.</summary>
+    /// <summary>
+    /// Returns the cached value for the JSON, or deserializes it. Empty input yields the default value.
+    /// </summary>
     public T? Read(ReadOnlySpan<byte> json, JsonTypeInfo<T> type) => json.IsEmpty ? default
         : TryFind(json, out var part) ? part : Keep(json, JsonSerializer.Deserialize(json, type));
 
-    /// <summary>The same for an object without the members that set it apart from its siblings.</summary>
-    /// <param name="values">Gets the places of those members' values.</param>
+    /// <summary>Like <c>Read</c>, but first removes the members that differ between sibling objects.</summary>
+    /// <param name="values">Receives the ranges of the removed members' values.</param>
     public T? ReadWithout(ReadOnlySpan<byte> json, ReadOnlySpan<byte[]> names, Span<Range> values, JsonTypeInfo<T> type)
     {
         var copy = json.Length <= SizeMaxBytes ? stackalloc byte[json.Length] : new byte[json.Length];

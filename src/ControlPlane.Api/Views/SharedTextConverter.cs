@@ -4,12 +4,12 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Views;
 
-/// <summary>Reads the texts of views through <see cref="SharedTexts"/>.</summary>
+/// <summary>Interns the strings of views through <see cref="SharedTexts"/>.</summary>
 internal sealed class SharedTextConverter : JsonConverter<string>
 {
     public override string? Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)
     {
-        // GetString knows null, and refuses what is no text.
+        // GetString returns null for a JSON null and throws for other non-string tokens.
         return reader.TokenType == JsonTokenType.String ? SharedTexts.Read(ref reader) : reader.GetString();
     }
 

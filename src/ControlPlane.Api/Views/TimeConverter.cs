@@ -4,8 +4,9 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Views;
 
-/// <summary><c>metav1.Time</c>: RFC 3339 in UTC, whole seconds, <c>2026-01-02T03:04:05Z</c>. Null and "" read as the
-/// zero time.</summary>
+/// <summary>
+/// Converts a <c>metav1.Time</c>, such as <c>2026-01-02T03:04:05Z</c>. Null and "" are read as the zero time.
+/// </summary>
 public sealed class TimeConverter : JsonConverter<DateTimeOffset>
 {
     public override bool HandleNull => true;
@@ -27,8 +28,9 @@ public sealed class TimeConverter : JsonConverter<DateTimeOffset>
     }
 }
 
-/// <summary><c>metav1.MicroTime</c>: as <see cref="TimeConverter"/> with six digits of fraction,
-/// <c>2026-01-02T03:04:05.000000Z</c>.</summary>
+/// <summary>
+/// Converts a <c>metav1.MicroTime</c>. Like <see cref="TimeConverter"/>, but with six fractional digits.
+/// </summary>
 public sealed class MicroTimeConverter : JsonConverter<DateTimeOffset>
 {
     public override DateTimeOffset Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>

@@ -2,75 +2,88 @@ using System.Text.Json.Serialization;
 
 namespace ControlPlane.Api.Wire;
 
-/// <summary>The stream an agent keeps open to every server, so that logs and figures flow though the agent only dials
-/// out. WebSocket at <see cref="Path"/>; text frames are one <see cref="AgentStreamMessage"/> in JSON, binary
-/// frames are the little-endian 32-bit id of a request followed by its bytes (agent to server).</summary>
+/// <summary>
+/// The WebSocket at <see cref="Path"/> that an agent keeps open to every server, so that servers can fetch logs and
+/// metrics without dialing the agent. Each text frame is one <see cref="AgentStreamMessage"/> in JSON. Binary frames go
+/// from agent to server and hold a little-endian 32-bit request ID followed by data.
+/// </summary>
 public static class AgentStream
 {
     public const string Path = "/controlplane/v1/agent-stream";
 }
 
-/// <summary>Exactly one member is set.</summary>
+/// <summary>A control message on the agent stream. Exactly one member is set.</summary>
 public sealed record AgentStreamMessage
 {
-    /// <summary>Agent, first: the nodes it speaks for, in several messages when they are many. Sent again when they
-    /// change.</summary>
+    /// <summary>
+    /// The agent's first message, which lists its nodes. A long list spans several messages, and it is resent on
+    /// change.
+    /// </summary>
     public AgentHello? Hello { get; init; }
 
-    /// <summary>Server, first: how agents are to behave here.</summary>
+    /// <summary>The server's first message, which configures the agent.</summary>
     public AgentSettings? Settings { get; init; }
 
-    /// <summary>Agent, four times within the grace: these nodes are alive.</summary>
+    /// <summary>A heartbeat from the agent, sent four times per grace period.</summary>
     public NodeBeat? Beat { get; init; }
 
-    /// <summary>Server: it leads a large cluster, and takes a beat in the place of renewed leases.</summary>
+    /// <summary>
+    /// The server's acknowledgment of a heartbeat. The leader of a large cluster accepts heartbeats in place of lease
+    /// renewals.
+    /// </summary>
     public BeatAnswer? Heard { get; init; }
 
-    /// <summary>Server: start sending a log.</summary>
+    /// <summary>A request from the server to start streaming a log.</summary>
     public LogRequest? OpenLog { get; init; }
 
-    /// <summary>Server: send a <see cref="UsageReport"/>.</summary>
+    /// <summary>A request from the server for a <see cref="UsageReport"/>.</summary>
     public UsageRequest? ReadUsage { get; init; }
 
-    /// <summary>Server: dial <see cref="PodSession.Path"/> with this key.</summary>
+    /// <summary>A request from the server to dial <see cref="PodSession.Path"/> with this key.</summary>
     public string? DialSession { get; init; }
 
-    /// <summary>Server: the reader has gone; stop.</summary>
+    /// <summary>A request from the server to stop a stream whose client has disconnected.</summary>
     public StreamReference? Close { get; init; }
 
-    /// <summary>Agent: all bytes of a request were sent, or it was refused.</summary>
+    /// <summary>A notice from the agent that a request has completed or was rejected.</summary>
     public StreamEnd? End { get; init; }
 }
 
-/// <param name="IsMore">These are nodes besides those of the hello before; false: these are all.</param>
+/// <summary>The nodes that an agent manages.</summary>
+/// <param name="IsMore">Whether the nodes extend the previous message's list instead of replacing it.</param>
 public sealed record AgentHello(IReadOnlyList<string> Nodes, bool IsMore = false);
 
-/// <param name="NodeGraceSeconds">Silence after which this server calls a node lost. Agents renew four times within
-/// it.</param>
+/// <summary>The server's settings for agents.</summary>
+/// <param name="NodeGraceSeconds">
+/// The time without a heartbeat after which the server considers a node lost. Agents renew four times per period.
+/// </param>
 public sealed record AgentSettings(double NodeGraceSeconds);
 
-/// <summary>A sign of life that is not written to the store (ADR 53).</summary>
-/// <param name="SentAt">By the agent's clock. The server only gives it back.</param>
-/// <param name="First">The place of the first of these among the agent's nodes. The server only gives it back.</param>
+/// <summary>A node heartbeat that is not written to the store (ADR 53).</summary>
+/// <param name="SentAt">The send time on the agent's clock. The server only echoes it.</param>
+/// <param name="First">The index of the first listed node among the agent's nodes. The server only echoes it.</param>
 public sealed record NodeBeat(DateTimeOffset SentAt, int First, IReadOnlyList<string> Nodes);
 
-/// <param name="Count">The number of nodes in the beat.</param>
-/// <param name="Refused">Places in the beat of nodes that must renew their lease all the same.</param>
-/// <param name="LeaseSeconds">The mean time after which the others renew theirs.</param>
+/// <summary>The acknowledgment of a heartbeat.</summary>
+/// <param name="Count">The number of nodes in the heartbeat.</param>
+/// <param name="Refused">The indexes, within the heartbeat, of nodes that must still renew their lease.</param>
+/// <param name="LeaseSeconds">The mean lease renewal interval for the other nodes.</param>
 public sealed record BeatAnswer(
     DateTimeOffset SentAt, int First, int Count, IReadOnlyList<int> Refused, double LeaseSeconds);
 
 public sealed record StreamReference(int Id);
 
-/// <param name="Node">Null: every node of the agent.</param>
+/// <summary>A request for resource metrics.</summary>
+/// <param name="Node">The node, or null for all of the agent's nodes.</param>
 public sealed record UsageRequest(int Id, string? Node);
 
-/// <param name="Status">Null when the stream ended well.</param>
+/// <summary>The end of a request's stream.</summary>
+/// <param name="Status">The error, or null on success.</param>
 public sealed record StreamEnd(int Id, AgentRefusal? Status);
 
 public sealed record AgentRefusal(int Code, string Reason, string Message);
 
-/// <summary>The query of <c>pods/log</c>.</summary>
+/// <summary>The parameters of a <c>pods/log</c> request.</summary>
 public sealed record LogRequest
 {
     public required int Id { get; init; }

@@ -3,20 +3,22 @@ using System.Text.Json.Serialization;
 
 namespace ControlPlane.Api.Wire;
 
-/// <summary>A WebSocket for one program or one connection in a pod, which the agent dials when a server asks it to.
-/// Each has its own, so that a reader who pauses holds up no other.</summary>
+/// <summary>
+/// A WebSocket for one exec, attach or port-forward session, which the agent dials at the server's request. Each
+/// session has its own socket, so that a slow reader cannot block others.
+/// </summary>
 /// <remarks>
-/// The server begins with a <see cref="SessionRequest"/>, the agent answers with a <see cref="SessionAnswer"/>, both
-/// as text. Bytes follow in binary messages. Those of a port are its own, and an empty message is the end of one
-/// direction. Those of a program begin with the number of a channel, as in Kubernetes' <c>v5.channel.k8s.io</c>:
-/// <see cref="Input"/> and <see cref="Resize"/> from the server, the others from the agent, which ends with a
+/// The server sends a <see cref="SessionRequest"/> and the agent replies with a <see cref="SessionAnswer"/>, both as
+/// text. Data follows in binary messages. For a port they carry raw bytes, and an empty message half-closes the
+/// connection. For a process they start with a channel number, as in Kubernetes' <c>v5.channel.k8s.io</c>. The server
+/// sends <see cref="Input"/> and <see cref="Resize"/>. The agent sends the other channels and finishes with a
 /// <c>Status</c> object on <see cref="Status"/>.
 /// </remarks>
 public static class PodSession
 {
     public const string Path = "/controlplane/v1/agent-session";
 
-    /// <summary>The query parameter with the key of a session.</summary>
+    /// <summary>The query parameter that holds the session key.</summary>
     public const string Key = "key";
 
     public const byte Input = 0;
@@ -24,14 +26,14 @@ public static class PodSession
     public const byte Errors = 2;
     public const byte Status = 3;
 
-    /// <summary>A <see cref="TerminalSize"/> follows.</summary>
+    /// <summary>The channel that carries <see cref="TerminalSize"/> messages.</summary>
     public const byte Resize = 4;
 
-    /// <summary>The number of a channel follows, which has ended.</summary>
+    /// <summary>The channel for close signals. The payload is the number of the closed channel.</summary>
     public const byte End = 255;
 }
 
-/// <summary>A program to run in a pod, or a port of it to connect to.</summary>
+/// <summary>A request to run a command in a pod, attach to a container, or connect to a port.</summary>
 public sealed record SessionRequest
 {
     public required string Namespace { get; init; }
@@ -40,30 +42,35 @@ public sealed record SessionRequest
 
     public required string PodUid { get; init; }
 
-    /// <summary>Empty for a port.</summary>
+    /// <summary>The container's name. Empty for a port.</summary>
     public string Container { get; init; } = "";
 
-    /// <summary>The program to run in the container. Empty: the client attaches to the container's own.</summary>
+    /// <summary>
+    /// The command to run in the container. If empty, the client attaches to the container's main process.
+    /// </summary>
     public ImmutableArray<string> Command { get; init; } = [];
 
-    /// <summary>Whether the program reads; without it, it finds the end of its input at once.</summary>
+    /// <summary>Whether stdin is connected. If not, the process reads EOF immediately.</summary>
     public bool HasInput { get; init; }
 
-    /// <summary>Whether the program has a terminal, and so no output of its own for errors.</summary>
+    /// <summary>Whether the process has a TTY, in which case stderr is merged into stdout.</summary>
     public bool HasTerminal { get; init; }
 
-    /// <summary>The port to connect to; null: a program is asked for.</summary>
+    /// <summary>The port to connect to, or null for exec and attach.</summary>
     public int? Port { get; init; }
 
-    /// <summary>The IP address to connect to: the pod's, or the node's if <see cref="PodUid"/> is empty. Null: the
-    /// pod's loopback interface, which older agents always use.</summary>
+    /// <summary>
+    /// The IP address to connect to: the pod's, or the node's if <see cref="PodUid"/> is empty. Null selects the pod's
+    /// loopback interface, which older agents always use.
+    /// </summary>
     public string? Address { get; init; }
 }
 
-/// <param name="Refusal">Null: the session is open.</param>
+/// <summary>The agent's response to a session request.</summary>
+/// <param name="Refusal">The error, or null if the session is open.</param>
 public sealed record SessionAnswer(AgentRefusal? Refusal);
 
-/// <summary>Columns and rows of a terminal, in the form in which kubectl sends them.</summary>
+/// <summary>A terminal's columns and rows, in the format that kubectl sends.</summary>
 public sealed record TerminalSize(
     [property: JsonPropertyName("Width")] int Width, [property: JsonPropertyName("Height")] int Height);
 

@@ -6,8 +6,9 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Wire;
 
-/// <summary>The messages of <c>protobuf.json</c>, compiled when first asked for and joined with the JSON names of
-/// <c>schemas.json</c>.</summary>
+/// <summary>
+/// The messages in <c>protobuf.json</c>, compiled on first use and matched with the JSON names in <c>schemas.json</c>.
+/// </summary>
 internal sealed class ProtobufCatalog
 {
     private const string MetaPackage = "k8s.io.apimachinery.pkg.apis.meta.v1.";
@@ -24,25 +25,31 @@ internal sealed class ProtobufCatalog
         _slots = _messages.Names.ToDictionary(name => name, _ => new Slot(), StringComparer.Ordinal);
         foreach (var (kind, schema) in SchemaCatalog.BuiltIn.Kinds)
         {
-            // "io.k8s.api.batch.v1.Job" is "k8s.io.api.batch.v1.Job" here; meta types are listed under v1 and must not
-            // name core's package.
+            // "io.k8s.api.batch.v1.Job" maps to "k8s.io.api.batch.v1.Job". Meta types are also listed under v1, and
+            // must not determine the core group's package.
             if (schema.StartsWith("io.k8s.apimachinery.", StringComparison.Ordinal)) continue;
             _packages.TryAdd((kind.Group, kind.Version),
                 Renamed(schema[..(schema.LastIndexOf('.') + 1)], "io.k8s.", "k8s.io."));
         }
     }
 
-    /// <summary>The message of a kind (lists, Status and options too), or null when it has none.</summary>
+    /// <summary>
+    /// Returns the message of a kind, including lists, <c>Status</c> and options, or null if there is none.
+    /// </summary>
     public ProtobufMessage? Find(GroupVersionKind kind)
     {
-        if (_packages.TryGetValue((kind.Group, kind.Version), out var package) && _messages.Contains(package + kind.Kind)) return Get(package + kind.Kind);
+        if (_packages.TryGetValue((kind.Group, kind.Version), out var package)
+            && _messages.Contains(package + kind.Kind))
+        {
+            return Get(package + kind.Kind);
+        }
         return _messages.Contains(MetaPackage + kind.Kind) ? Get(MetaPackage + kind.Kind) : null;
     }
 
     /// <exception cref="KeyNotFoundException">The file has no such message.</exception>
     public ProtobufMessage Get(string name) => _slots[name].Message ??= Compile(name);
 
-    // Kubernetes names a type differently in its two descriptions. Our own have one name.
+    // Kubernetes uses different type prefixes in OpenAPI and protobuf. ControlPlane's own types have one name.
     private static string Renamed(string name, string from, string to) =>
         name.StartsWith(from, StringComparison.Ordinal) ? to + name[from.Length..] : name;
 
@@ -60,7 +67,9 @@ internal sealed class ProtobufCatalog
         };
         using var rows = JsonDocument.Parse(_messages.TextOf(name));
         var schemaName = Renamed(name, "k8s.io.", "io.k8s.");
-        var schema = form == ProtobufForm.Fields && SchemaCatalog.BuiltIn.Contains(schemaName) ? SchemaCatalog.BuiltIn.Get(schemaName) : null;
+        var schema = form == ProtobufForm.Fields && SchemaCatalog.BuiltIn.Contains(schemaName)
+            ? SchemaCatalog.BuiltIn.Get(schemaName)
+            : null;
         return new(name, form, [.. rows.RootElement.EnumerateObject().Select(row => Field(name, row, schema))]);
     }
 
@@ -70,8 +79,9 @@ internal sealed class ProtobufCatalog
         var isRepeated = type.StartsWith("repeated ", StringComparison.Ordinal);
         if (isRepeated) type = type["repeated ".Length..];
         var number = row.Value[0].GetInt32();
-        // Go's code generator spells a few fields with other capitals than JSON does.
-        var known = schema?.OrderedFields.FirstOrDefault(field => string.Equals(field.Name, row.Name, StringComparison.OrdinalIgnoreCase));
+        // Go's code generator capitalizes a few field names differently from JSON.
+        var known = schema?.OrderedFields.FirstOrDefault(
+            field => string.Equals(field.Name, row.Name, StringComparison.OrdinalIgnoreCase));
         var name = known?.Name ?? row.Name;
         if (type.StartsWith("map<string, ", StringComparison.Ordinal))
         {
@@ -79,14 +89,16 @@ internal sealed class ProtobufCatalog
             return new(this, null) { Number = number, Name = name, Kind = ProtobufKind.Map, Value = value };
         }
 
-        // A message that JSON has no field for lends its fields to its parent.
+        // A message field without a JSON counterpart is inlined into its parent.
         var isInline = schema is { Type: SchemaType.Object } && known is null && ScalarKind(type) is null;
-        // Go always sends a field that is no pointer, so its zero means absence.
+        // Go always sends non-pointer fields, so their zero value means absent.
         var keepsZero = isRepeated || known is not { IsOmittedWhenEmpty: true };
         return Typed(message, type, number, name, isRepeated, isInline, keepsZero);
     }
 
-    private ProtobufField Typed(string message, string type, int number, string name, bool isRepeated, bool isInline, bool keepsZero) => new(this, ScalarKind(type) is null ? Resolve(message, type) : null)
+    private ProtobufField Typed(
+        string message, string type, int number, string name, bool isRepeated, bool isInline,
+        bool keepsZero) => new(this, ScalarKind(type) is null ? Resolve(message, type) : null)
     {
         Number = number,
         Name = name,
@@ -107,10 +119,12 @@ internal sealed class ProtobufCatalog
         _ => null,
     };
 
-    // Absolute names have dots, all others live in the message's own package.
+    // A name with dots is fully qualified. Any other is relative to the message's package.
     private string Resolve(string message, string type)
     {
-        var name = type.Contains('.') ? type.TrimStart('.') : string.Create(CultureInfo.InvariantCulture, $"{message.AsSpan(0, message.LastIndexOf('.') + 1)}{type}");
+        var name = type.Contains('.')
+            ? type.TrimStart('.')
+            : string.Create(CultureInfo.InvariantCulture, $"{message.AsSpan(0, message.LastIndexOf('.') + 1)}{type}");
         Invariant.That(_messages.Contains(name));
         return name;
     }

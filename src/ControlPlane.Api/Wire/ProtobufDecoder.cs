@@ -7,8 +7,10 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Wire;
 
-/// <summary>From Kubernetes protobuf to a document. One use a body; depth and the number of values are bounded, because
-/// two bytes can ask for a whole object.</summary>
+/// <summary>
+/// Decodes Kubernetes protobuf into a JSON document. Use one instance per body. Depth and value count are limited,
+/// because two bytes of input can produce a whole object.
+/// </summary>
 internal sealed class ProtobufDecoder
 {
 
@@ -16,10 +18,18 @@ internal sealed class ProtobufDecoder
 
     public JsonObject DecodeEnvelope(ReadOnlySpan<byte> body)
     {
-        if (!body.StartsWith(ProtobufTranscoder.Magic)) throw ApiErrors.BadRequest("the body is not valid Kubernetes protobuf: it must start with the bytes 6b 38 73 00; send application/json otherwise");
+        if (!body.StartsWith(ProtobufTranscoder.Magic))
+        {
+            throw ApiErrors.BadRequest("the body is not valid Kubernetes protobuf: it must start with the bytes"
+                + " 6b 38 73 00; send application/json otherwise");
+        }
         var (apiVersion, kind, raw) = ReadEnvelope(body[ProtobufTranscoder.Magic.Length..]);
         var named = GroupVersionKind.From(apiVersion, kind);
-        if (ProtobufCatalog.BuiltIn.Find(named) is not { Form: ProtobufForm.Fields } message) throw ApiErrors.BadRequest($"no kind \"{kind}\" is registered for version \"{apiVersion}\" in protobuf; send application/json");
+        if (ProtobufCatalog.BuiltIn.Find(named) is not { Form: ProtobufForm.Fields } message)
+        {
+            throw ApiErrors.BadRequest(
+                $"no kind \"{kind}\" is registered for version \"{apiVersion}\" in protobuf; send application/json");
+        }
         var document = new JsonObject { ["apiVersion"] = apiVersion, ["kind"] = kind };
         ReadFields(raw, message, document, 1);
         return document;
@@ -49,10 +59,16 @@ internal sealed class ProtobufDecoder
                     raw = reader.ReadBytes();
                     break;
                 case 3:
-                    if (reader.ReadBytes().Length > 0) reader.Fail("names a content encoding; send the bytes as they are");
+                    if (reader.ReadBytes().Length > 0)
+                    {
+                        reader.Fail("specifies a content encoding; send the bytes unencoded");
+                    }
                     break;
                 default:
-                    if (reader.ReadString() is not ("" or "application/vnd.kubernetes.protobuf")) reader.Fail("holds another content type");
+                    if (reader.ReadString() is not ("" or "application/vnd.kubernetes.protobuf"))
+                    {
+                        reader.Fail("has an unsupported content type");
+                    }
                     break;
             }
         }
@@ -77,19 +93,26 @@ internal sealed class ProtobufDecoder
 
     private void ReadFields(ReadOnlySpan<byte> bytes, ProtobufMessage message, JsonObject target, int depth)
     {
-        if (depth > DocumentReader.DepthMax) throw ApiErrors.BadRequest($"the body is not valid Kubernetes protobuf: nested more than {DocumentReader.DepthMax} levels deep");
+        if (depth > DocumentReader.DepthMax)
+        {
+            throw ApiErrors.BadRequest(
+                $"the body is not valid Kubernetes protobuf: nested more than {DocumentReader.DepthMax} levels deep");
+        }
         var reader = new ProtobufReader(bytes, message.Name);
         while (!reader.IsAtEnd)
         {
             var number = reader.ReadTag(out var wireType);
             if (!message.ByNumber.TryGetValue(number, out var field))
             {
-                // A newer client's field: pruned, as unknown JSON fields are.
+                // Skip fields from newer clients, just as unknown JSON fields are pruned.
                 reader.Skip(wireType);
                 continue;
             }
 
-            if (++_valueCount > DocumentReader.ValueCountMax) throw ApiErrors.TooLarge($"the body holds more than {DocumentReader.ValueCountMax} values");
+            if (++_valueCount > DocumentReader.ValueCountMax)
+            {
+                throw ApiErrors.TooLarge($"the body holds more than {DocumentReader.ValueCountMax} values");
+            }
             ReadField(ref reader, wireType, field, target, depth);
         }
     }
@@ -113,7 +136,7 @@ internal sealed class ProtobufDecoder
         }
         else if (field is { Kind: ProtobufKind.Message, Message.Form: ProtobufForm.Fields } && wireType == 2)
         {
-            // Parts of one message may come apart; they add up.
+            // Repeated occurrences of a message field are merged.
             ReadFields(reader.ReadBytes(), field.Message, Inner(target, field.Name), depth + 1);
         }
         else if (ReadValue(ref reader, wireType, field, depth) is { } value)
@@ -137,11 +160,14 @@ internal sealed class ProtobufDecoder
             return;
         }
 
-        // Numbers may be packed into one value.
+        // Repeated numbers may be packed.
         var packed = new ProtobufReader(reader.ReadBytes(), field.Name);
         while (!packed.IsAtEnd)
         {
-            if (++_valueCount > DocumentReader.ValueCountMax) throw ApiErrors.TooLarge($"the body holds more than {DocumentReader.ValueCountMax} values");
+            if (++_valueCount > DocumentReader.ValueCountMax)
+            {
+                throw ApiErrors.TooLarge($"the body holds more than {DocumentReader.ValueCountMax} values");
+            }
             items.Add(ReadValue(ref packed, 0, field, depth));
         }
     }
@@ -162,7 +188,7 @@ internal sealed class ProtobufDecoder
         target[key] = value ?? ZeroOf(field.Value!);
     }
 
-    // Null where a zero means "absent".
+    // Returns null for a zero value that means absent.
     private JsonNode? ReadValue(ref ProtobufReader reader, int wireType, ProtobufField field, int depth)
     {
         var expected = field.Kind switch
@@ -230,11 +256,12 @@ internal sealed class ProtobufDecoder
         if (parts.Count == 0) return null;
         JsonNumbers.TryRead(parts["seconds"], out var seconds);
         JsonNumbers.TryRead(parts["nanos"], out var nanos);
-        // Years 1 to 9999, what RFC 3339 can say; the first second is how an unset time looks to Go.
+        // RFC 3339 covers years 1 to 9999. The first second of year 1 is Go's zero time, which means unset.
         if (seconds <= -62_135_596_800) return null;
         if (seconds >= 253_402_300_800 || nanos is < 0 or > 999_999_999)
         {
-            throw ApiErrors.BadRequest(string.Create(CultureInfo.InvariantCulture, $"the body is not valid Kubernetes protobuf: a time is {seconds} seconds and {nanos} nanoseconds after 1970"));
+            throw ApiErrors.BadRequest("the body is not valid Kubernetes protobuf: " + string.Create(
+                CultureInfo.InvariantCulture, $"a time is {seconds} seconds and {nanos} nanoseconds after 1970"));
         }
 
         var time = DateTimeOffset.FromUnixTimeSeconds(seconds).AddTicks(nanos / 100);
@@ -255,7 +282,11 @@ internal sealed class ProtobufDecoder
         if (raw.IsEmpty) return null;
         if (!raw.StartsWith(ProtobufTranscoder.Magic)) return DocumentReader.ParseAny(raw);
         var (apiVersion, kind, inner) = ReadEnvelope(raw[ProtobufTranscoder.Magic.Length..]);
-        if (ProtobufCatalog.BuiltIn.Find(GroupVersionKind.From(apiVersion, kind)) is not { Form: ProtobufForm.Fields } message) throw ApiErrors.BadRequest($"no kind \"{kind}\" is registered for version \"{apiVersion}\" in protobuf");
+        if (ProtobufCatalog.BuiltIn.Find(GroupVersionKind.From(apiVersion, kind))
+            is not { Form: ProtobufForm.Fields } message)
+        {
+            throw ApiErrors.BadRequest($"no kind \"{kind}\" is registered for version \"{apiVersion}\" in protobuf");
+        }
         var document = new JsonObject { ["apiVersion"] = apiVersion, ["kind"] = kind };
         ReadFields(inner, message, document, depth + 1);
         return document;

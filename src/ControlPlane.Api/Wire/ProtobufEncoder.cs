@@ -7,8 +7,10 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Wire;
 
-/// <summary>From a document to Kubernetes protobuf. Writes backwards, so that the length of a message is known when it
-/// is written before it: one pass, no sizes to count.</summary>
+/// <summary>
+/// Encodes a JSON document as Kubernetes protobuf. It writes backwards, so each length prefix is known when it is
+/// needed and one pass is enough.
+/// </summary>
 internal sealed class ProtobufEncoder
 {
     private byte[] _buffer = new byte[1024];
@@ -16,10 +18,12 @@ internal sealed class ProtobufEncoder
 
     private int Written => _buffer.Length - _at;
 
-    /// <summary>The bytes so far.</summary>
+    /// <summary>Returns the bytes written so far.</summary>
     public byte[] ToArray() => _buffer.AsSpan(_at).ToArray();
 
-    /// <summary>False when the document does not fit the message: it has no protobuf form.</summary>
+    /// <summary>
+    /// Encodes a document with its envelope. Returns false if the document does not match the message.
+    /// </summary>
     public bool TryEncodeEnvelope(JsonObject document, ProtobufMessage message, GroupVersionKind kind)
     {
         WriteText(4, "");
@@ -35,7 +39,7 @@ internal sealed class ProtobufEncoder
         return true;
     }
 
-    /// <summary>The same without the envelope.</summary>
+    /// <summary>Encodes a document without an envelope.</summary>
     public bool TryEncodeFields(JsonObject document, ProtobufMessage message) =>
         message.Form == ProtobufForm.Fields && TryWriteFields(document, message);
 
@@ -172,7 +176,7 @@ internal sealed class ProtobufEncoder
         var end = Written;
         var length = (base64.Length / 4 * 3) + 3;
         Reserve(length);
-        // Decoded where there is room, then moved to the end.
+        // Decode into free space, then move the result next to the written bytes.
         var place = _buffer.AsSpan(_at - length, length);
         if (!Convert.TryFromBase64String(base64, place, out var count)) return false;
         place[..count].CopyTo(_buffer.AsSpan(_at - count));
@@ -197,7 +201,7 @@ internal sealed class ProtobufEncoder
         WriteLength(field, end);
     }
 
-    // The head of everything written since.
+    // Writes the tag and length for everything written since the given offset.
     private void WriteLength(int field, int since)
     {
         WriteVarint((ulong)(Written - since));

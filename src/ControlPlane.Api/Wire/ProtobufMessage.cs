@@ -3,28 +3,28 @@ using System.Collections.Immutable;
 
 namespace ControlPlane.Api.Wire;
 
-/// <summary>The form that a message has in JSON.</summary>
+/// <summary>The JSON representation of a message.</summary>
 internal enum ProtobufForm
 {
-    /// <summary>An object, field by field.</summary>
+    /// <summary>An object with one member per field.</summary>
     Fields,
 
-    /// <summary>The text in field 1.</summary>
+    /// <summary>The string in field 1.</summary>
     Quantity,
 
-    /// <summary>RFC 3339, from seconds (1) and nanos (2); an empty message is no time.</summary>
+    /// <summary>An RFC 3339 time from seconds (1) and nanos (2). An empty message is an unset time.</summary>
     Time,
 
-    /// <summary>The same with six digits of a second.</summary>
+    /// <summary>Like <c>Time</c>, with microsecond precision.</summary>
     MicroTime,
 
-    /// <summary>By type (1): the number (2) or the text (3).</summary>
+    /// <summary>The integer (2) or the string (3), depending on the type (1).</summary>
     IntOrString,
 
-    /// <summary>The bytes in field 1 are the JSON.</summary>
+    /// <summary>The raw JSON in field 1.</summary>
     Json,
 
-    /// <summary>A list: the texts in field 1.</summary>
+    /// <summary>The list of strings in field 1.</summary>
     Strings,
 }
 
@@ -49,7 +49,7 @@ internal sealed class ProtobufMessage(string name, ProtobufForm form, ImmutableA
 
     public FrozenDictionary<int, ProtobufField> ByNumber { get; } = fields.ToFrozenDictionary(field => field.Number);
 
-    /// <summary>Highest number first: the encoder writes backwards.</summary>
+    /// <summary>The fields in descending number order, because the encoder writes backwards.</summary>
     public ImmutableArray<ProtobufField> Descending { get; } = [.. fields.OrderByDescending(field => field.Number)];
 }
 
@@ -67,18 +67,22 @@ internal sealed class ProtobufField(ProtobufCatalog catalog, string? messageName
 
     public bool IsRepeated { get; init; }
 
-    /// <summary>Whether the message's fields stand among its parent's in JSON (<c>volumeSource</c>).</summary>
+    /// <summary>
+    /// Whether the message's fields are inlined into the parent in JSON, as with <c>volumeSource</c>.
+    /// </summary>
     public bool IsInline { get; init; }
 
-    /// <summary>Whether a zero on the wire is a value. Fields that cannot be absent in the sender's memory are always
-    /// sent, and their zero means "absent".</summary>
+    /// <summary>
+    /// Whether a zero on the wire is a real value. Go always sends non-pointer fields, so for those it means absent.
+    /// </summary>
     public bool KeepsZero { get; init; }
 
-    /// <summary>For <see cref="ProtobufKind.Map"/>: the value, with number 2; the key is a string with number
-    /// 1.</summary>
+    /// <summary>
+    /// The value field (number 2) of a <see cref="ProtobufKind.Map"/> entry. The key is a string with number 1.
+    /// </summary>
     public ProtobufField? Value { get; init; }
 
-    /// <summary>For <see cref="ProtobufKind.Message"/>.</summary>
-    // Two threads may compile the same message at once; both results are equal and either may stay.
+    /// <summary>The message type of a <see cref="ProtobufKind.Message"/> field.</summary>
+    // A race is harmless: both threads compile equivalent messages.
     public ProtobufMessage Message => _message ??= catalog.Get(messageName!);
 }

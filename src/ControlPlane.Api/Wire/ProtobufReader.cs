@@ -5,8 +5,9 @@ using ControlPlane.Api.Errors;
 
 namespace ControlPlane.Api.Wire;
 
-/// <summary>Reads protobuf's wire format from a span. Everything that does not fit is a refusal, never a read
-/// outside.</summary>
+/// <summary>
+/// Reads the protobuf wire format from a span. Malformed input causes a 400 error, never an out-of-bounds read.
+/// </summary>
 internal ref struct ProtobufReader(ReadOnlySpan<byte> bytes, string about)
 {
     private static readonly UTF8Encoding Utf8 = new(false, throwOnInvalidBytes: true);
@@ -15,8 +16,9 @@ internal ref struct ProtobufReader(ReadOnlySpan<byte> bytes, string about)
 
     public readonly bool IsAtEnd => _rest.IsEmpty;
 
-    /// <summary>The next field's number, and how its value is written: 0 varint, 1 eight bytes, 2 length and bytes, 5
-    /// four bytes.</summary>
+    /// <summary>
+    /// Returns the next field's number and wire type: 0 varint, 1 fixed64, 2 length-delimited, 5 fixed32.
+    /// </summary>
     public int ReadTag(out int wireType)
     {
         var tag = ReadVarint();
@@ -31,7 +33,7 @@ internal ref struct ProtobufReader(ReadOnlySpan<byte> bytes, string about)
         ulong value = 0;
         for (var i = 0; i < 10; i++)
         {
-            if (i >= _rest.Length) Fail("is cut off in a number");
+            if (i >= _rest.Length) Fail("is truncated in a number");
             var piece = _rest[i];
             value |= (ulong)(piece & 0x7f) << (7 * i);
             if (piece >= 0x80) continue;
@@ -46,7 +48,7 @@ internal ref struct ProtobufReader(ReadOnlySpan<byte> bytes, string about)
     public ReadOnlySpan<byte> ReadBytes()
     {
         var length = ReadVarint();
-        if (length > (ulong)_rest.Length) Fail("is cut off");
+        if (length > (ulong)_rest.Length) Fail("is truncated");
         var value = _rest[..(int)length];
         _rest = _rest[(int)length..];
         return value;
@@ -61,14 +63,14 @@ internal ref struct ProtobufReader(ReadOnlySpan<byte> bytes, string about)
         }
         catch (DecoderFallbackException)
         {
-            Fail("has a text that is not UTF-8");
+            Fail("has a string that is not valid UTF-8");
             return "";
         }
     }
 
     public double ReadDouble()
     {
-        if (_rest.Length < 8) Fail("is cut off in a number");
+        if (_rest.Length < 8) Fail("is truncated in a number");
         var value = BinaryPrimitives.ReadDoubleLittleEndian(_rest);
         _rest = _rest[8..];
         return value;
@@ -88,7 +90,7 @@ internal ref struct ProtobufReader(ReadOnlySpan<byte> bytes, string about)
                 ReadBytes();
                 break;
             case 5:
-                if (_rest.Length < 4) Fail("is cut off in a number");
+                if (_rest.Length < 4) Fail("is truncated in a number");
                 _rest = _rest[4..];
                 break;
             default:

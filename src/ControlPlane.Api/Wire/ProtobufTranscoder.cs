@@ -5,8 +5,8 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Wire;
 
-/// <summary>Between Kubernetes protobuf (<c>k8s\0</c> + <c>runtime.Unknown</c>) and JSON documents, from the field
-/// numbers in <c>protobuf.json</c>.</summary>
+/// <summary>Converts between Kubernetes protobuf (<c>k8s\0</c> + <c>runtime.Unknown</c>) and JSON documents, using
+/// the field numbers in <c>protobuf.json</c>.</summary>
 /// <example>A ConfigMap named "a":
 /// <code>
 /// 6b 38 73 00                                  "k8s\0"
@@ -20,14 +20,17 @@ namespace ControlPlane.Api.Wire;
 /// </code></example>
 public static class ProtobufTranscoder
 {
-    /// <summary>The first four bytes of every body.</summary>
+    /// <summary>The four-byte prefix of every body.</summary>
     public static ReadOnlySpan<byte> Magic => "k8s\0"u8;
 
-    /// <exception cref="ApiException">400 for what is cut, not this format, or a kind that is not known.</exception>
+    /// <summary>Decodes a body into a JSON document.</summary>
+    /// <exception cref="ApiException">400 for a truncated or malformed body, or an unknown kind.</exception>
     public static JsonObject Decode(ReadOnlySpan<byte> body) => new ProtobufDecoder().DecodeEnvelope(body);
 
-    /// <summary>Encodes an object, a list or a Status; null when the kind has no protobuf form (then answer
-    /// JSON).</summary>
+    /// <summary>
+    /// Encodes an object, list or <c>Status</c>. Returns null if it has no protobuf form, in which case the caller
+    /// should respond with JSON.
+    /// </summary>
     public static byte[]? TryEncode(JsonObject document)
     {
         var kind = GroupVersionKind.From(document.Text("apiVersion"), document.Text("kind"));
@@ -36,8 +39,9 @@ public static class ProtobufTranscoder
         return encoder.TryEncodeEnvelope(document, message, kind) ? encoder.ToArray() : null;
     }
 
-    /// <summary>Encodes an object without its envelope, as it stands in a list; null when it has no protobuf
-    /// form.</summary>
+    /// <summary>
+    /// Encodes an object without its envelope, as a list item. Returns null if it has no protobuf form.
+    /// </summary>
     public static byte[]? TryEncodeItem(JsonObject document)
     {
         if (ProtobufCatalog.BuiltIn.Find(
@@ -50,10 +54,12 @@ public static class ProtobufTranscoder
         return encoder.TryEncodeFields(document, message) ? encoder.ToArray() : null;
     }
 
-    /// <summary>Encodes the beginning of a list whose items follow one by one, each after <see cref="ItemHead"/>;
-    /// <see cref="ListEnd"/> closes it.</summary>
-    /// <param name="list">Without items.</param>
-    /// <param name="itemsSize">Of all items with their heads, in bytes.</param>
+    /// <summary>
+    /// Encodes the start of a streamed list. The caller writes each item after its <see cref="ItemHead"/> and finishes
+    /// with <see cref="ListEnd"/>.
+    /// </summary>
+    /// <param name="list">The list without its items.</param>
+    /// <param name="itemsSize">The total size of the items and their headers, in bytes.</param>
     public static byte[]? TryEncodeListHead(JsonObject list, long itemsSize)
     {
         if (TryEncodeItem(list) is not { } fields) return null;
@@ -62,9 +68,9 @@ public static class ProtobufTranscoder
             .. ProtobufWriter.HeadOf(2, fields.Length + itemsSize), .. fields];
     }
 
-    /// <summary>The bytes before an item of a list: every list holds its items in field 2.</summary>
+    /// <summary>Returns the tag and length that precede a list item. Every list stores its items in field 2.</summary>
     public static byte[] ItemHead(int itemSize) => ProtobufWriter.HeadOf(2, itemSize);
 
-    /// <summary>The end of every envelope: no content encoding, no content type.</summary>
+    /// <summary>The trailer of every envelope: an empty content encoding and content type.</summary>
     public static ReadOnlySpan<byte> ListEnd => [0x1a, 0x00, 0x22, 0x00];
 }

@@ -3,8 +3,7 @@ using System.Text;
 
 namespace ControlPlane.Api.Wire;
 
-/// <summary>Writes protobuf forwards, a nested message at a time: simple, and good enough for what is made
-/// once.</summary>
+/// <summary>A simple protobuf writer that buffers each nested message. Not intended for hot paths.</summary>
 internal sealed class ProtobufWriter
 {
     private readonly ArrayBufferWriter<byte> _buffer = new();
@@ -25,7 +24,7 @@ internal sealed class ProtobufWriter
         return this;
     }
 
-    /// <summary>A nested message, written by <paramref name="write"/>.</summary>
+    /// <summary>Writes a nested message, whose fields <paramref name="write"/> supplies.</summary>
     public ProtobufWriter Message(int field, Action<ProtobufWriter> write)
     {
         var inner = new ProtobufWriter();
@@ -41,7 +40,7 @@ internal sealed class ProtobufWriter
         return this;
     }
 
-    /// <summary>The bytes before a text or message of a size.</summary>
+    /// <summary>Returns the tag and length that precede a length-delimited field.</summary>
     public static byte[] HeadOf(int field, long size)
     {
         var writer = new ProtobufWriter();

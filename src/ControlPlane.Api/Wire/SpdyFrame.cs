@@ -3,7 +3,9 @@ using System.Text;
 
 namespace ControlPlane.Api.Wire;
 
-/// <summary>Kinds of frames. All but <see cref="Data"/> stand in the frame with this number.</summary>
+/// <summary>
+/// The SPDY frame types. Except for <see cref="Data"/>, the values are the control frame types on the wire.
+/// </summary>
 public enum SpdyFrameKind
 {
     Data = 0,
@@ -17,24 +19,27 @@ public enum SpdyFrameKind
     WindowUpdate = 9,
 }
 
-/// <summary>The first eight bytes of a frame of SPDY/3.1, and the frames that servers and agents send.</summary>
-/// <param name="StreamId">Of a data frame; others have it in their content.</param>
-/// <param name="Length">Bytes that follow: at most 16 MiB.</param>
+/// <summary>
+/// The eight-byte header of a SPDY/3.1 frame, with builders for the frames that servers and agents send.
+/// </summary>
+/// <param name="StreamId">The stream of a data frame. Control frames carry it in their payload.</param>
+/// <param name="Length">The payload length, at most 16 MiB.</param>
 public readonly record struct SpdyFrame(SpdyFrameKind Kind, int StreamId, bool IsLast, int Length)
 {
     public const int HeadSizeBytes = 8;
 
-    /// <summary>Longer ones would hold up other streams.</summary>
+    /// <summary>The maximum payload of an outgoing data frame. Longer frames would delay other streams.</summary>
     public const int DataSizeMaxBytes = 32 * 1024;
 
-    /// <summary>The reason of a <see cref="Reset"/>: the server does not take the stream.</summary>
+    /// <summary>The <c>REFUSED_STREAM</c> status code for a <see cref="Reset"/>.</summary>
     public const int Refused = 3;
 
     private const int Version = 3;
     private const uint ControlBit = 0x80000000;
     private const int LengthMask = 0xffffff;
 
-    /// <returns>Null: it is of another version, which stands in its second byte.</returns>
+    /// <summary>Parses a frame header.</summary>
+    /// <returns>Null for an unsupported version, which is in the second byte.</returns>
     public static SpdyFrame? Read(ReadOnlySpan<byte> head)
     {
         var first = BinaryPrimitives.ReadUInt32BigEndian(head);
@@ -52,18 +57,18 @@ public readonly record struct SpdyFrame(SpdyFrameKind Kind, int StreamId, bool I
         BinaryPrimitives.WriteInt32BigEndian(head[4..], (isLast ? 1 << 24 : 0) | length);
     }
 
-    /// <summary>Opens a stream of Kubernetes' protocol for programs.</summary>
-    /// <param name="streamId">1, 3, 5 and so on, in this order.</param>
+    /// <summary>Builds the <c>SYN_STREAM</c> frame for a stream of Kubernetes' remote command protocol.</summary>
+    /// <param name="streamId">1, 3, 5 and so on, in that order.</param>
     /// <param name="type"><c>stdin</c>, <c>stdout</c>, <c>stderr</c>, <c>error</c> or <c>resize</c>.</param>
     public static byte[] Open(int streamId, string type)
     {
         byte[] header = [0, 0, 0, 10, .. "streamtype"u8, 0, 0, 0, (byte)type.Length, .. Encoding.ASCII.GetBytes(type)];
-        // The stream that it belongs to, its priority and its slot are all 0.
+        // The associated stream ID, priority and slot are all 0.
         return WithHeaders(SpdyFrameKind.OpenStream, streamId, 6, [0, 0, 0, 1, .. header], isFirst: streamId == 1);
     }
 
-    /// <summary>Accepts a stream that the client opened.</summary>
-    /// <param name="isFirst">It is the first reply of its connection.</param>
+    /// <summary>Builds the <c>SYN_REPLY</c> frame that accepts a client's stream.</summary>
+    /// <param name="isFirst">Whether this is the first reply on the connection.</param>
     public static byte[] Reply(int streamId, bool isFirst) =>
         WithHeaders(SpdyFrameKind.Reply, streamId, 0, [0, 0, 0, 0], isFirst);
 
@@ -72,13 +77,13 @@ public readonly record struct SpdyFrame(SpdyFrameKind Kind, int StreamId, bool I
 
     public static byte[] Ping(int id) => Control(SpdyFrameKind.Ping, sizeof(int), id);
 
-    /// <summary>The client may send so many more bytes.</summary>
-    /// <param name="streamId">0: on all streams together.</param>
+    /// <summary>Builds a frame that extends the client's send window.</summary>
+    /// <param name="streamId">The stream, or 0 for the whole connection.</param>
     public static byte[] WindowUpdate(int streamId, int byteCount) =>
         Control(SpdyFrameKind.WindowUpdate, 2 * sizeof(int), streamId, byteCount);
 
-    // The headers of all frames are one zlib stream. Ours are stored, not compressed; the empty block behind them makes
-    // the reader hand out what it has.
+    // The headers of all frames form one zlib stream. Use stored (uncompressed) blocks, each followed by an empty block
+    // as a sync flush.
     private static byte[] WithHeaders(SpdyFrameKind kind, int streamId, int zeroCount, byte[] headers, bool isFirst)
     {
         byte[] start = isFirst ? [0x78, 0x01] : [];

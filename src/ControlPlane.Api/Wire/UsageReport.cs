@@ -2,24 +2,28 @@ using System.Text.Json.Serialization;
 
 namespace ControlPlane.Api.Wire;
 
-/// <summary>What nodes and their pods use: an agent's answer to <see cref="UsageRequest"/>, as JSON in the binary
-/// frames of the stream.</summary>
+/// <summary>
+/// The resource usage of nodes and pods. An agent sends it in response to a <see cref="UsageRequest"/>, as JSON in
+/// binary frames.
+/// </summary>
 public sealed record UsageReport(IReadOnlyList<NodeUsage> Nodes, IReadOnlyList<PodUsage> Pods);
 
-/// <summary>Everything on the machine, pods or not.</summary>
+/// <summary>The usage of the whole host, including processes outside pods.</summary>
 public sealed record NodeUsage(string Name, ResourceUsage Usage);
 
-/// <param name="Uid">The pod's.</param>
-/// <param name="Containers">Those that run.</param>
+/// <summary>The usage of a pod.</summary>
+/// <param name="Uid">The pod's UID.</param>
+/// <param name="Containers">The running containers.</param>
 public sealed record PodUsage(string Uid, IReadOnlyList<ContainerUsage> Containers);
 
 public sealed record ContainerUsage(string Name, ResourceUsage Usage);
 
-/// <param name="Cpu">Cores, on average over the window, as a quantity: <c>250m</c>.</param>
-/// <param name="Memory">Bytes at the end of the window, as a quantity.</param>
+/// <summary>A usage sample.</summary>
+/// <param name="Cpu">The average number of cores over the window, as a quantity such as <c>250m</c>.</param>
+/// <param name="Memory">The bytes in use at the end of the window, as a quantity.</param>
 public sealed record ResourceUsage(string Cpu, string Memory, double WindowSeconds)
 {
-    /// <summary>CPU time since the start. Null: not reported, as by simulated nodes and older agents.</summary>
+    /// <summary>The cumulative CPU time. Null if it is not reported, as by simulated nodes and older agents.</summary>
     public double? CpuSeconds { get; init; }
 }
 

@@ -5,7 +5,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.ConfigMaps;
 
-/// <summary>Configuration as text and bytes under keys.</summary>
+/// <summary>Configuration data as key-value pairs of strings or bytes.</summary>
 public sealed record ConfigMap : IResource<ConfigMap>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "configmaps");

@@ -38,7 +38,7 @@ internal sealed class ConfigMapRules : KindRules
             }
         }
 
-        // A real server names the field so.
+        // kube-apiserver reports this error with the field path "[]".
         if (sizeBytes > DataKeys.SizeMaxBytes) errors.TooLong("[]", DataKeys.SizeMaxBytes);
     }
 
@@ -49,7 +49,7 @@ internal sealed class ConfigMapRules : KindRules
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), document.Count("data") + document.Count("binaryData"), Cell.Age(document, now)];
 
-    // Servers and agents read this one ConfigMap, and must be able to.
+    // Servers and agents read this particular ConfigMap, so it must stay parsable.
     private static void CheckClusterRanges(JsonObject document, FieldErrors errors)
     {
         if (document.Text("metadata", "name") != ClusterRanges.ConfigMapName

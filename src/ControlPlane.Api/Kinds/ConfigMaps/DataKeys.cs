@@ -5,7 +5,7 @@ using ControlPlane.Api.Errors;
 
 namespace ControlPlane.Api.Kinds.ConfigMaps;
 
-/// <summary>Rules that config maps and secrets share.</summary>
+/// <summary>Validation shared by ConfigMaps and Secrets.</summary>
 internal static class DataKeys
 {
     public const int SizeMaxBytes = 1024 * 1024;
@@ -20,7 +20,8 @@ internal static class DataKeys
         if (key.StartsWith("..", StringComparison.Ordinal)) return "must not start with '..'";
         return key.Length > 0 && key.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.')
             ? null
-            : "a valid config key must consist of alphanumeric characters, '-', '_' or '.' (e.g. 'key.name',  or 'KEY_NAME',  or 'key-name', regex used for validation is '[-._a-zA-Z0-9]+')";
+            : "a valid config key must consist of alphanumeric characters, '-', '_' or '.' (e.g. 'key.name',  or"
+                + " 'KEY_NAME',  or 'key-name', regex used for validation is '[-._a-zA-Z0-9]+')";
     }
 
     public static void Check(string field, string key, FieldErrors errors)
@@ -28,7 +29,7 @@ internal static class DataKeys
         if (Problem(key) is { } problem) errors.Invalid(field, $"\"{key}\"", problem);
     }
 
-    /// <returns>The decoded size in bytes, 0 when it is not base64.</returns>
+    /// <returns>The decoded size in bytes, or 0 if the value is not base64.</returns>
     public static int CheckBase64(string field, JsonNode? value, FieldErrors errors)
     {
         var text = value?.ToString() ?? "";

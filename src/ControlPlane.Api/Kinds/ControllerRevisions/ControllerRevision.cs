@@ -6,7 +6,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.ControllerRevisions;
 
-/// <summary>A template as it was once, so that its owner can go back to it.</summary>
+/// <summary>An immutable snapshot of a template that its owner can roll back to.</summary>
 public sealed record ControllerRevision : IResource<ControllerRevision>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("apps", "v1", "controllerrevisions");
@@ -16,10 +16,10 @@ public sealed record ControllerRevision : IResource<ControllerRevision>
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 
-    /// <summary>A strategic merge patch of the owner that brings the template back.</summary>
+    /// <summary>A strategic merge patch that restores the template on the owner.</summary>
     public JsonElement? Data { get; init; }
 
-    /// <summary>Counts the changes of the template; the highest is in force.</summary>
+    /// <summary>The revision number. The highest one is current.</summary>
     public long Revision { get; init; }
 }
 

@@ -7,7 +7,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.CronJobs;
 
-/// <summary>Starts a job at every time of a schedule.</summary>
+/// <summary>Runs Jobs on a schedule.</summary>
 public sealed record CronJob : IResource<CronJob>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("batch", "v1", "cronjobs");
@@ -23,13 +23,13 @@ public sealed record CronJob : IResource<CronJob>
 
 public sealed record CronJobSpec
 {
-    /// <summary>Five cron fields or a name such as <c>@hourly</c>.</summary>
+    /// <summary>Five cron fields or a macro such as <c>@hourly</c>.</summary>
     public string Schedule { get; init => field = value ?? ""; } = "";
 
-    /// <summary>An IANA name; null: UTC.</summary>
+    /// <summary>An IANA time zone name. Defaults to UTC.</summary>
     public string? TimeZone { get; init; }
 
-    /// <summary>A slot older than this is missed; null: no deadline.</summary>
+    /// <summary>A run that is later than this counts as missed. Null means no deadline.</summary>
     public long? StartingDeadlineSeconds { get; init; }
 
     /// <summary><c>Allow</c>, <c>Forbid</c> or <c>Replace</c>.</summary>

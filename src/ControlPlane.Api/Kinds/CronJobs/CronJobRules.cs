@@ -12,7 +12,7 @@ namespace ControlPlane.Api.Kinds.CronJobs;
 
 internal sealed class CronJobRules() : KindRules(hasStatus: true, hasGeneration: true)
 {
-    // A job's name is the cron job's plus "-" and ten digits, and must stay a label value of 63.
+    // A Job's name is the CronJob's plus "-" and ten digits, and must fit in a 63-character label value.
     private const int NameLengthMax = 52;
 
     public override void Default(JsonObject document)
@@ -28,7 +28,10 @@ internal sealed class CronJobRules() : KindRules(hasStatus: true, hasGeneration:
     internal override void ValidateKind(JsonObject document, FieldErrors errors)
     {
         var name = document.Text("metadata", "name");
-        if (name.Length > NameLengthMax) errors.Invalid("metadata.name", $"\"{name}\"", $"must be no more than {NameLengthMax} characters");
+        if (name.Length > NameLengthMax)
+        {
+            errors.Invalid("metadata.name", $"\"{name}\"", $"must be no more than {NameLengthMax} characters");
+        }
         var spec = document.Object("spec") ?? [];
         CheckSchedule(spec, errors);
         CheckTimeZone(spec, errors);
@@ -43,7 +46,10 @@ internal sealed class CronJobRules() : KindRules(hasStatus: true, hasGeneration:
 
     public override void Warn(JsonObject document, ICollection<string> warnings)
     {
-        if (document.Object("spec", "jobTemplate", "spec", "template", "spec") is { } spec) PodSpecWarnings.Add(spec, "spec.jobTemplate.spec.template.spec", warnings);
+        if (document.Object("spec", "jobTemplate", "spec", "template", "spec") is { } spec)
+        {
+            PodSpecWarnings.Add(spec, "spec.jobTemplate.spec.template.spec", warnings);
+        }
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
@@ -56,7 +62,9 @@ internal sealed class CronJobRules() : KindRules(hasStatus: true, hasGeneration:
             Cell.OrNone(document.Text("spec", "timeZone")),
             document.Flag("spec", "suspend") == true ? "True" : "False",
             document.Count("status", "active"),
-            document.TryGetTime(out _, "status", "lastScheduleTime") ? Cell.Since(document, now, "status", "lastScheduleTime") : Cell.None,
+            document.TryGetTime(out _, "status", "lastScheduleTime")
+                ? Cell.Since(document, now, "status", "lastScheduleTime")
+                : Cell.None,
             Cell.Age(document, now),
             Cell.ContainerNames(template),
             Cell.Images(template),
@@ -88,7 +96,10 @@ internal sealed class CronJobRules() : KindRules(hasStatus: true, hasGeneration:
     private static void CheckSchedule(JsonObject spec, FieldErrors errors)
     {
         if (!spec.TryGetText(out var schedule, "schedule")) errors.Required("spec.schedule");
-        else if (!CronSchedule.TryParse(schedule, out _, out var problem)) errors.Invalid("spec.schedule", Fields.Show(spec["schedule"]), problem);
+        else if (!CronSchedule.TryParse(schedule, out _, out var problem))
+        {
+            errors.Invalid("spec.schedule", Fields.Show(spec["schedule"]), problem);
+        }
     }
 
     private static void CheckTimeZone(JsonObject spec, FieldErrors errors)
@@ -100,7 +111,8 @@ internal sealed class CronJobRules() : KindRules(hasStatus: true, hasGeneration:
         }
         else if (name.Equals("Local", StringComparison.OrdinalIgnoreCase))
         {
-            errors.Invalid("spec.timeZone", $"\"{name}\"", "timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones");
+            errors.Invalid("spec.timeZone", $"\"{name}\"",
+                "timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones");
         }
         else if (!TimeZones.TryFind(name, out _))
         {
@@ -117,8 +129,15 @@ internal sealed class CronJobRules() : KindRules(hasStatus: true, hasGeneration:
         }
 
         JobSpecValidation.Validate(job, "spec.jobTemplate.spec", errors);
-        // Every job needs a selector of its own.
-        if (job.Flag("manualSelector") == true) errors.NotSupported("spec.jobTemplate.spec.manualSelector", "true", "nil", "false");
-        if (job.Has("selector")) errors.Invalid("spec.jobTemplate.spec.selector", Fields.Show(job["selector"]), "`selector` will be auto-generated");
+        // Each Job needs a unique selector.
+        if (job.Flag("manualSelector") == true)
+        {
+            errors.NotSupported("spec.jobTemplate.spec.manualSelector", "true", "nil", "false");
+        }
+        if (job.Has("selector"))
+        {
+            errors.Invalid(
+                "spec.jobTemplate.spec.selector", Fields.Show(job["selector"]), "`selector` will be auto-generated");
+        }
     }
 }

@@ -1,14 +1,14 @@
 namespace ControlPlane.Api.Kinds.CronJobs;
 
-/// <summary>The runs to make up for after an outage, a suspension, or a wait for an earlier run.</summary>
+/// <summary>The policy for runs missed during an outage, a suspension, or a wait for an earlier run.</summary>
 public enum MissedRuns
 {
-    /// <summary>The latest one, as Kubernetes does.</summary>
+    /// <summary>Starts only the latest missed run, as Kubernetes does.</summary>
     Latest,
 
-    /// <summary>None: the cron job goes on with the next time of its schedule.</summary>
+    /// <summary>Skips missed runs and waits for the next scheduled time.</summary>
     Skip,
 
-    /// <summary>Every one, the oldest first.</summary>
+    /// <summary>Starts every missed run, oldest first.</summary>
     All,
 }

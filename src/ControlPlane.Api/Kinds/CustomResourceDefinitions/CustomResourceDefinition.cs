@@ -6,10 +6,10 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.CustomResourceDefinitions;
 
-/// <summary>Describes a kind that users add to the cluster.</summary>
+/// <summary>Defines a custom kind.</summary>
 public sealed record CustomResourceDefinition : IResource<CustomResourceDefinition>
 {
-    /// <summary>Holds a definition until its objects are gone.</summary>
+    /// <summary>The finalizer that blocks a definition's deletion until its objects are deleted.</summary>
     public const string CleanupFinalizer = "customresourcecleanup.apiextensions.k8s.io";
 
     public static ResourceDescriptor Resource { get; } =

@@ -44,8 +44,8 @@ internal sealed class CustomResourceDefinitionRules() : KindRules(hasStatus: tru
         Checks.OneOf(spec, "scope", "spec", errors, "Cluster", "Namespaced");
         if (spec.Flag("preserveUnknownFields") == true)
         {
-            errors.Invalid("spec.preserveUnknownFields", "true", "must be false; mark the parts of the schema that are"
-                + " free with x-kubernetes-preserve-unknown-fields: true");
+            errors.Invalid("spec.preserveUnknownFields", "true", "must be false; mark free-form parts of the schema"
+            + " with x-kubernetes-preserve-unknown-fields: true");
         }
 
         if (spec.Text("conversion", "strategy") is var strategy and not "None")
@@ -112,7 +112,7 @@ internal sealed class CustomResourceDefinitionRules() : KindRules(hasStatus: tru
         else if (ResourceFacts.HasGroup(group))
         {
             errors.Invalid("spec.group", $"\"{group}\"",
-                "the kinds of this group are part of the program; take a group of your own, such as \"example.dev\"");
+                "this group is reserved for built-in kinds; use a group of your own, such as \"example.dev\"");
         }
         else if ((group.EndsWith(".k8s.io") || group.EndsWith(".kubernetes.io"))
             && document.Text("metadata", "annotations", Approval).Length == 0)

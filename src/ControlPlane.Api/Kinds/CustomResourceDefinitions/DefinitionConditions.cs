@@ -3,12 +3,12 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Kinds.CustomResourceDefinitions;
 
-/// <summary>The conditions of a definition, which say how far its kind is.</summary>
+/// <summary>Reads and sets the status conditions of a CustomResourceDefinition.</summary>
 internal static class DefinitionConditions
 {
     public static bool IsTrue(JsonObject definition, string type) => Find(definition, type).Text("status") == "True";
 
-    /// <summary>Sets a condition; its transition time changes only with its status.</summary>
+    /// <summary>Sets a condition. The transition time changes only if the status does.</summary>
     public static void Set(
         JsonObject definition, string type, bool isTrue, string reason, string message, DateTimeOffset now)
     {

@@ -3,15 +3,15 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Kinds.CustomResourceDefinitions;
 
-/// <summary>Decides which of its names a definition gets. Two kinds of a group cannot have one name; the definition
-/// that had it first keeps it.</summary>
+/// <summary>
+/// Resolves name conflicts between the definitions of a group. The definition that claimed a name first keeps it.
+/// </summary>
 public static class NameClaims
 {
     private static readonly string[] Single = ["plural", "singular", "kind", "listKind"];
 
-    /// <summary>Writes into a definition's status the names that it gets, whether it is served, and the versions that
-    /// objects may be stored in.</summary>
-    /// <param name="others">The other definitions of the group.</param>
+    /// <summary>Updates a definition's accepted names, conditions and stored versions.</summary>
+    /// <param name="others">The other definitions in the group.</param>
     public static void Settle(JsonObject definition, IEnumerable<JsonObject> others, DateTimeOffset now)
     {
         var taken = others.SelectMany(other => NamesOf(other.Object("status", "acceptedNames"))).ToHashSet();
@@ -35,7 +35,7 @@ public static class NameClaims
         var inUse = string.Join(", ", conflicts.Distinct().Select(name => $"\"{name}\" is already in use"));
         DefinitionConditions.Set(definition, "NamesAccepted", isAccepted, isAccepted ? "NoConflicts" : "NamesConflict",
             isAccepted ? "no conflicts found" : inUse, now);
-        // A kind that is served stays, whatever becomes of names that are added later.
+        // An established kind stays established even if names that are added later conflict.
         if (isAccepted)
         {
             DefinitionConditions.Set(definition, "Established", true, "InitialNamesAccepted",

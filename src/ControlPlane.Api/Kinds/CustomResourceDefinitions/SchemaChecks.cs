@@ -6,8 +6,9 @@ using ControlPlane.Api.Patterns;
 
 namespace ControlPlane.Api.Kinds.CustomResourceDefinitions;
 
-/// <summary>Checks that a schema is structural: every value has a type, so that fields can be pruned and filled
-/// in.</summary>
+/// <summary>
+/// Checks that a schema is structural: every value has a type, so that fields can be pruned and defaulted.
+/// </summary>
 /// <param name="budget">Shared by the patterns and defaults of all versions of a definition.</param>
 internal sealed class SchemaChecks(FieldErrors errors, Budget budget)
 {
@@ -16,8 +17,8 @@ internal sealed class SchemaChecks(FieldErrors errors, Budget budget)
     private static readonly string[] Unsupported =
         ["$ref", "patternProperties", "definitions", "dependencies", "additionalItems", "id"];
 
-    /// <param name="schema">The schema of whole objects.</param>
-    /// <param name="path">Its place in the definition.</param>
+    /// <param name="schema">The root schema.</param>
+    /// <param name="path">The schema's path in the definition.</param>
     public void Check(JsonObject schema, string path)
     {
         Check(schema, path, "must not be empty at the root");
@@ -26,7 +27,7 @@ internal sealed class SchemaChecks(FieldErrors errors, Budget budget)
             errors.Invalid($"{path}.type", $"\"{type}\"", "must be object at the root");
         }
 
-        // Rules look at types, so these have to be right first.
+        // CEL rules depend on the types, so compile them only if the schema is valid.
         if (!errors.Any) new RuleReader(errors, isStrict: true).Read(schema, path);
     }
 
@@ -68,7 +69,7 @@ internal sealed class SchemaChecks(FieldErrors errors, Budget budget)
         }
     }
 
-    // Check descends into the structure by itself, but not into alternatives.
+    // Check already recurses into properties and items, but not into allOf, anyOf, oneOf or not.
     private void CheckPatterns(JsonObject schema, string path, bool isAlternative)
     {
         if (schema.Text("pattern") is { Length: > 0 } text && !budget.IsSpent)
@@ -81,7 +82,7 @@ internal sealed class SchemaChecks(FieldErrors errors, Budget budget)
             else if (!budget.Spend(2L * pattern.Size))
             {
                 errors.Forbidden($"{path}.pattern", "the patterns of this definition are too large together; replace"
-                    + " counted repetitions such as {1,1000} by maxLength");
+                    + " counted repetitions such as {1,1000} with maxLength");
             }
         }
 

@@ -6,7 +6,7 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds.CustomResourceDefinitions;
 
-/// <summary>Checks the versions of a definition: names, schemas, columns and subresources.</summary>
+/// <summary>Validates the versions of a definition: names, schemas, columns and subresources.</summary>
 internal sealed class VersionChecks(FieldErrors errors)
 {
     private static readonly string[] ColumnTypes = ["integer", "number", "string", "boolean", "date"];
@@ -35,7 +35,7 @@ internal sealed class VersionChecks(FieldErrors errors)
             }
 
             if (!names.Add(name)) errors.Invalid($"{path}.name", $"\"{name}\"", "must be unique");
-            // A real server tells of a single version as if it stood beside the versions.
+            // kube-apiserver reports errors in a single version's schema under spec.validation.
             CheckSchema(version, versions.Count == 1 ? "spec.validation" : $"{path}.schema");
             CheckColumns(version, path);
             CheckScale(version, path);

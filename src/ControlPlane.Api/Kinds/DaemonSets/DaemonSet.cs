@@ -6,7 +6,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.DaemonSets;
 
-/// <summary>Keeps one pod on every node that its template fits.</summary>
+/// <summary>Runs one pod on every eligible node.</summary>
 public sealed record DaemonSet : IResource<DaemonSet>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("apps", "v1", "daemonsets");
@@ -28,40 +28,42 @@ public sealed record DaemonSetSpec
 
     public DaemonSetUpdateStrategy UpdateStrategy { get; init => field = value ?? new(); } = new();
 
-    /// <summary>The time for which a pod must have been ready to count as available; null: 0.</summary>
+    /// <summary>The time for which a pod must be ready before it counts as available. Defaults to 0.</summary>
     public int? MinReadySeconds { get; init; }
 
-    /// <summary>Old templates that are kept to roll back to; null is ten.</summary>
+    /// <summary>The number of old revisions to retain for rollback. Defaults to 10.</summary>
     public int? RevisionHistoryLimit { get; init; }
 }
 
 public sealed record DaemonSetUpdateStrategy
 {
-    /// <summary><c>RollingUpdate</c>, or <c>OnDelete</c>: a user deletes the old pods. Null is the former.</summary>
+    /// <summary>
+    /// <c>RollingUpdate</c> (the default) or <c>OnDelete</c>, which replaces pods only when a user deletes them.
+    /// </summary>
     public string? Type { get; init; }
 
     public DaemonSetUpdateLimits? RollingUpdate { get; init; }
 }
 
-/// <summary>Counts of nodes, or percentages of those that should have a pod.</summary>
+/// <summary>The limits of a rolling update, as node counts or as percentages of the desired number.</summary>
 public sealed record DaemonSetUpdateLimits
 {
-    /// <summary>Nodes that may be without an available pod; null is one.</summary>
+    /// <summary>The maximum number of nodes without an available pod. Defaults to 1.</summary>
     public IntOrString? MaxUnavailable { get; init; }
 
-    /// <summary>Nodes that may have a new pod beside the old one; null is none.</summary>
+    /// <summary>The maximum number of nodes that run a new pod alongside the old one. Defaults to 0.</summary>
     public IntOrString? MaxSurge { get; init; }
 }
 
 public sealed record DaemonSetStatus
 {
-    /// <summary>Nodes that should have a pod and have one.</summary>
+    /// <summary>The number of nodes that should run a pod and do.</summary>
     public int CurrentNumberScheduled { get; init; }
 
-    /// <summary>Nodes that have a pod and should not.</summary>
+    /// <summary>The number of nodes that run a pod but should not.</summary>
     public int NumberMisscheduled { get; init; }
 
-    /// <summary>Nodes that should have a pod.</summary>
+    /// <summary>The number of nodes that should run a pod.</summary>
     public int DesiredNumberScheduled { get; init; }
 
     public int NumberReady { get; init; }
@@ -69,7 +71,7 @@ public sealed record DaemonSetStatus
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public long ObservedGeneration { get; init; }
 
-    /// <summary>Nodes whose pod is of the present template.</summary>
+    /// <summary>The number of nodes whose pod has the current template.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int UpdatedNumberScheduled { get; init; }
 

@@ -11,7 +11,7 @@ namespace ControlPlane.Api.Kinds.DaemonSets;
 
 internal sealed class DaemonSetRules() : PodSetRules("DaemonSet", hasReplicas: false)
 {
-    // Counts the changes of the template. Clients of the first versions of the kind still look for it.
+    // Counts template changes. Clients written for early versions of the kind still read it.
     private const string TemplateGeneration = "deprecated.daemonset.template.generation";
 
     public override void Default(JsonObject document)

@@ -7,7 +7,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Deployments;
 
-/// <summary>Keeps a number of like pods alive and brings changes of their template in step by step.</summary>
+/// <summary>Runs a number of identical pods and rolls out changes to their template.</summary>
 public sealed record Deployment : IResource<Deployment>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("apps", "v1", "deployments");
@@ -20,14 +20,14 @@ public sealed record Deployment : IResource<Deployment>
 
     public DeploymentStatus Status { get; init => field = value ?? new(); } = new();
 
-    /// <summary>Pods wanted.</summary>
+    /// <summary>The desired number of pods.</summary>
     [JsonIgnore]
     public int Replicas => Spec.Replicas ?? 1;
 }
 
 public sealed record DeploymentSpec
 {
-    /// <summary>Null is one.</summary>
+    /// <summary>The desired number of pods. Defaults to 1.</summary>
     public int? Replicas { get; init; }
 
     public LabelSelectorSpec? Selector { get; init; }
@@ -36,22 +36,23 @@ public sealed record DeploymentSpec
 
     public DeploymentStrategy Strategy { get; init => field = value ?? new(); } = new();
 
-    /// <summary>The time for which a pod must have been ready to count as available; null: 0.</summary>
+    /// <summary>The time for which a pod must be ready before it counts as available. Defaults to 0.</summary>
     public int? MinReadySeconds { get; init; }
 
-    /// <summary>Old ReplicaSets that are kept to roll back to; null is ten.</summary>
+    /// <summary>The number of old ReplicaSets to retain for rollback. Defaults to 10.</summary>
     public int? RevisionHistoryLimit { get; init; }
 
     public bool? Paused { get; init; }
 
-    /// <summary>The longest time that a rollout may make no progress; null or <see cref="int.MaxValue"/>: no
-    /// limit.</summary>
+    /// <summary>
+    /// The maximum time that a rollout may go without progress. Null or <see cref="int.MaxValue"/> means no limit.
+    /// </summary>
     public int? ProgressDeadlineSeconds { get; init; }
 }
 
 public sealed record DeploymentStrategy
 {
-    /// <summary><c>RollingUpdate</c> or <c>Recreate</c>; null is the former.</summary>
+    /// <summary><c>RollingUpdate</c> (the default) or <c>Recreate</c>.</summary>
     public string? Type { get; init; }
 
     public RollingUpdateLimits? RollingUpdate { get; init; }
@@ -60,8 +61,7 @@ public sealed record DeploymentStrategy
     public bool IsRecreate => Type == "Recreate";
 }
 
-/// <summary>The distance from the wanted number of pods that a rolling update may keep: counts, or percentages of
-/// it.</summary>
+/// <summary>The limits of a rolling update, as pod counts or as percentages of the desired number.</summary>
 public sealed record RollingUpdateLimits
 {
     public IntOrString? MaxUnavailable { get; init; }
@@ -91,7 +91,7 @@ public sealed record DeploymentStatus
 
     public ImmutableArray<Condition> Conditions { get; init => field = value.IsDefault ? [] : value; } = [];
 
-    /// <summary>The number of times that the name made from the template belonged to another set; null: 0.</summary>
+    /// <summary>The number of hash collisions in ReplicaSet names. Null means 0.</summary>
     public int? CollisionCount { get; init; }
 }
 

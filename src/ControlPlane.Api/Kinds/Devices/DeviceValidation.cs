@@ -5,7 +5,7 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds.Devices;
 
-/// <summary>Defaults and validation of the types of Dynamic Resource Allocation.</summary>
+/// <summary>Defaulting and validation for the Dynamic Resource Allocation types.</summary>
 internal static class DeviceValidation
 {
     public const string Warning = "this cluster does not allocate devices through resource.k8s.io, so this object has"
@@ -29,7 +29,7 @@ internal static class DeviceValidation
 
     private const int ItemsMax = 32;
 
-    /// <summary>Defaults a <c>ResourceClaimSpec</c>: each request is for one device.</summary>
+    /// <summary>Defaults each request of a <c>ResourceClaimSpec</c> to one device.</summary>
     public static void DefaultClaim(JsonNode? spec)
     {
         foreach (var request in spec.Items("devices", "requests"))

@@ -5,7 +5,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Events;
 
-/// <summary>Something that happened to an object, for people to read.</summary>
+/// <summary>A human-readable report of something that happened to an object.</summary>
 public sealed record Event : IResource<Event>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "events");

@@ -8,8 +8,10 @@ using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Events;
 
-/// <summary>Events in both spellings: <c>v1</c> (involvedObject, message, source) and <c>events.k8s.io/v1</c>
-/// (regarding, note, deprecatedSource).</summary>
+/// <summary>
+/// The rules for Events in both API versions: <c>v1</c> (involvedObject, message, source) and <c>events.k8s.io/v1</c>
+/// (regarding, note, deprecatedSource).
+/// </summary>
 internal sealed class EventRules : KindRules
 {
     public override bool IsCreatedByPut => true;

@@ -3,7 +3,9 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds.Events;
 
-/// <summary>Validation of Events. <c>events.k8s.io/v1</c> is strict; <c>v1</c> accepts what old clients send.</summary>
+/// <summary>
+/// Validates Events. <c>events.k8s.io/v1</c> is strict, while <c>v1</c> accepts what old clients send.
+/// </summary>
 internal static class EventValidation
 {
     public static void Validate(ObjectCheck @event)

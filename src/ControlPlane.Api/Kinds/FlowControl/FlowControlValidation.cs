@@ -4,7 +4,7 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds.FlowControl;
 
-/// <summary>Validation of the types of API Priority and Fairness.</summary>
+/// <summary>Validation for the API Priority and Fairness types.</summary>
 internal static class FlowControlValidation
 {
     public const string Warning = "the API server's concurrency limits are fixed, so this object has no effect on"
@@ -112,7 +112,7 @@ internal static class FlowControlValidation
         queuing.Between("handSize", 1, queuing.Number("queues") ?? 1);
     }
 
-    // Each member is present exactly when the discriminator selects it.
+    // Each member must be present if and only if the discriminator selects it.
     private static void Union(
         ObjectCheck check, string discriminator, params ReadOnlySpan<(string Value, string Field)> members)
     {

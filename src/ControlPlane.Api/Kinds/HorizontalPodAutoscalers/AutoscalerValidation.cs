@@ -4,7 +4,7 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
 
-/// <summary>Validation of a HorizontalPodAutoscaler's spec, in the form of <c>autoscaling/v2</c>.</summary>
+/// <summary>Validates the spec of an <c>autoscaling/v2</c> HorizontalPodAutoscaler.</summary>
 internal static class AutoscalerValidation
 {
     private static readonly string[] Sources = ["containerResource", "external", "object", "pods", "resource"];

@@ -8,15 +8,14 @@ using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
 
-/// <summary>The rules for autoscalers that are written as <c>autoscaling/v1</c>: those of version 2, on the same
-/// object.</summary>
+/// <summary>The rules for <c>autoscaling/v1</c>, which convert the object and apply the v2 rules.</summary>
 internal sealed class FirstAutoscalerRules() : KindRules(hasStatus: true)
 {
     private static readonly HorizontalPodAutoscalerRules Second = new();
 
     public override void Default(JsonObject document)
     {
-        // Validation names the annotation.
+        // Validation reports the malformed annotation.
         if (FirstAutoscalerVersion.FindBroken(document) is not null) return;
         var second = FirstAutoscalerVersion.ToSecond(document);
         Second.Default(second);
@@ -36,7 +35,7 @@ internal sealed class FirstAutoscalerRules() : KindRules(hasStatus: true)
         JsonObject updated, JsonObject existing, string? subresource, in WriteContext context)
     {
         base.PrepareForUpdate(updated, existing, subresource, context);
-        // Annotations that are part of the status change with it alone, and those of the spec with the spec.
+        // Annotations that carry status fields change only with the status, and spec annotations only with the spec.
         if (subresource != "status") RestoreStatusAnnotations(updated, existing);
         else
         {
@@ -66,11 +65,11 @@ internal sealed class FirstAutoscalerRules() : KindRules(hasStatus: true)
         {
             errors.Invalid($"metadata.annotations[{broken}]",
                 Fields.Show(document.At("metadata", "annotations", broken)),
-                "must be JSON as autoscaling/v1 writes it");
+                "must be JSON in the autoscaling/v1 format");
             return null;
         }
 
-        // What stood in annotations has met no schema yet.
+        // The content of the annotations has not been checked against a schema yet.
         var second = FirstAutoscalerVersion.ToSecond(document);
         DocumentReader.Clean(second, HorizontalPodAutoscaler.Resource, FieldValidation.Ignore, [], []);
         return second;

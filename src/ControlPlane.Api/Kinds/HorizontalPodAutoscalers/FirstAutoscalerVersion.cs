@@ -3,8 +3,10 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
 
-/// <summary>Autoscalers as <c>autoscaling/v1</c> spells them: a goal for the CPU is a field, everything else stands in
-/// annotations. Nothing is lost on the way there and back.</summary>
+/// <summary>
+/// Converts autoscalers losslessly between <c>autoscaling/v2</c> and <c>autoscaling/v1</c>, which has a field for the
+/// CPU target and stores everything else in annotations.
+/// </summary>
 public static class FirstAutoscalerVersion
 {
     internal const string CpuGoal = "targetCPUUtilizationPercentage";
@@ -15,8 +17,9 @@ public static class FirstAutoscalerVersion
 
     private const string Prefix = "autoscaling.alpha.kubernetes.io/";
 
-    /// <param name="document">Of version 2; left as it is.</param>
-    /// <returns>A document of its own.</returns>
+    /// <summary>Converts a v2 document to v1.</summary>
+    /// <param name="document">The v2 document, which is not modified.</param>
+    /// <returns>A new document.</returns>
     public static JsonObject From(JsonObject document)
     {
         var first = Begin(document, "autoscaling/v1");
@@ -53,8 +56,9 @@ public static class FirstAutoscalerVersion
         return first;
     }
 
-    /// <param name="document">Of version 1; left as it is.</param>
-    /// <returns>A document of version 2. Annotations that hold no JSON are passed over.</returns>
+    /// <summary>Converts a v1 document to v2.</summary>
+    /// <param name="document">The v1 document, which is not modified.</param>
+    /// <returns>A new document. Annotations that are not valid JSON are ignored.</returns>
     public static JsonObject ToSecond(JsonObject document)
     {
         var given = document.Object("metadata", "annotations");
@@ -86,7 +90,7 @@ public static class FirstAutoscalerVersion
         return second;
     }
 
-    /// <summary>The name of an annotation that holds something else than it should. Null: none.</summary>
+    /// <summary>Returns the name of the first malformed annotation, or null.</summary>
     internal static string? FindBroken(JsonObject document)
     {
         var annotations = document.Object("metadata", "annotations");
@@ -106,7 +110,7 @@ public static class FirstAutoscalerVersion
         && metric.Text("resource", "name") == "cpu"
         && metric.At("resource", "target", "averageUtilization") is not null;
 
-    // A copy without the annotations that belong to version 1.
+    // Returns a copy without the v1 annotations.
     private static JsonObject Begin(JsonObject document, string apiVersion)
     {
         var copy = (JsonObject)document.DeepClone();
@@ -127,7 +131,7 @@ public static class FirstAutoscalerVersion
     private static JsonNode? Read(JsonObject? annotations, string name) =>
         EmbeddedJson.Read(annotations?[name]?.ToString());
 
-    /// <param name="values"><c>target</c> for a goal, <c>current</c> for a figure.</param>
+    /// <param name="values"><c>target</c> for a metric spec, or <c>current</c> for a metric status.</param>
     private static JsonObject Respell(JsonObject metric, string values, bool toFirst)
     {
         var spelled = new JsonObject { ["type"] = metric.Text("type") };
@@ -160,7 +164,7 @@ public static class FirstAutoscalerVersion
         return spelled;
     }
 
-    // The name in version 1, and where version 2 has the same value.
+    // Maps each v1 field name to its location in v2.
     private static IEnumerable<(string First, string Outer, string Inner)> Names(string source, string values) =>
     [
         ($"{values}AverageUtilization", values, "averageUtilization"),

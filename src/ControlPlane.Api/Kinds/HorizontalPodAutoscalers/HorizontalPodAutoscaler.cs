@@ -6,7 +6,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
 
-/// <summary>Sets the number of an application's pods by what they use.</summary>
+/// <summary>Scales a workload's replica count based on its resource usage.</summary>
 public sealed record HorizontalPodAutoscaler : IResource<HorizontalPodAutoscaler>
 {
     public static ResourceDescriptor Resource { get; } =
@@ -30,42 +30,44 @@ public sealed record HorizontalPodAutoscalerSpec
 
     public int MaxReplicas { get; init; }
 
-    /// <summary>The one that asks for most pods counts.</summary>
+    /// <summary>The metrics to scale on. The one that yields the most replicas wins.</summary>
     public ImmutableArray<MetricSpec> Metrics { get; init => field = value.IsDefault ? [] : value; } = [];
 
     public ScaleBehavior? Behavior { get; init; }
 }
 
-/// <summary>The object whose number of pods is set.</summary>
+/// <summary>A reference to the object to scale.</summary>
 public sealed record ScaleTarget(string? ApiVersion = null, string Kind = "", string Name = "");
 
-/// <param name="Type"><c>Resource</c>, <c>ContainerResource</c>, <c>Pods</c>, <c>Object</c> or
-/// <c>External</c>.</param>
+/// <summary>A metric to scale on.</summary>
+/// <param name="Type"><c>Resource</c>, <c>ContainerResource</c>, <c>Pods</c>, <c>Object</c> or <c>External</c>.</param>
 public sealed record MetricSpec(
     string Type = "", ResourceMetric? Resource = null, ResourceMetric? ContainerResource = null);
 
+/// <summary>A resource metric and its target.</summary>
 /// <param name="Name"><c>cpu</c> or <c>memory</c>.</param>
-/// <param name="Container">Null: all containers of a pod together.</param>
+/// <param name="Container">The container to measure, or null for the whole pod.</param>
 public sealed record ResourceMetric(string Name = "", string? Container = null, MetricTarget? Target = null);
 
-/// <summary>One of the two values is set.</summary>
-/// <param name="AverageUtilization">Percent of what the pods request.</param>
-/// <param name="AverageValue">A quantity a pod.</param>
+/// <summary>A metric's target. Exactly one of the two values is set.</summary>
+/// <param name="AverageUtilization">A percentage of the pods' requests.</param>
+/// <param name="AverageValue">A quantity per pod.</param>
 public sealed record MetricTarget(string Type = "", int? AverageUtilization = null, string? AverageValue = null);
 
-/// <summary>How fast the number may change. Null: Kubernetes' defaults.</summary>
+/// <summary>The rate limits for scaling. A null direction uses Kubernetes' defaults.</summary>
 public sealed record ScaleBehavior(ScaleRules? ScaleUp = null, ScaleRules? ScaleDown = null);
 
 public sealed record ScaleRules
 {
     public int? StabilizationWindowSeconds { get; init; }
 
-    /// <summary><c>Max</c> (null means the same), <c>Min</c> or <c>Disabled</c>.</summary>
+    /// <summary><c>Max</c> (the default), <c>Min</c> or <c>Disabled</c>.</summary>
     public string? SelectPolicy { get; init; }
 
     public ImmutableArray<ScalePolicy> Policies { get; init => field = value.IsDefault ? [] : value; } = [];
 }
 
+/// <summary>The maximum change in replicas per period.</summary>
 /// <param name="Type"><c>Pods</c> or <c>Percent</c>.</param>
 public sealed record ScalePolicy(string Type = "", int Value = 0, int PeriodSeconds = 0);
 
@@ -78,7 +80,9 @@ public sealed record HorizontalPodAutoscalerStatus
 
     public int DesiredReplicas { get; init; }
 
-    /// <summary>In the order of the spec's metrics. One without figures has no type.</summary>
+    /// <summary>
+    /// The current values, in the order of the spec's metrics. A metric without data has an empty type.
+    /// </summary>
     public ImmutableArray<MetricStatus>? CurrentMetrics { get; init; }
 
     public ImmutableArray<Condition> Conditions { get; init => field = value.IsDefault ? [] : value; } = [];
@@ -89,8 +93,9 @@ public sealed record MetricStatus(
 
 public sealed record ResourceMetricStatus(string Name = "", string? Container = null, MetricValue? Current = null);
 
-/// <param name="AverageUtilization">Percent of what the pods request.</param>
-/// <param name="AverageValue">A quantity a pod.</param>
+/// <summary>A metric's current value.</summary>
+/// <param name="AverageUtilization">A percentage of the pods' requests.</param>
+/// <param name="AverageValue">A quantity per pod.</param>
 public sealed record MetricValue(int? AverageUtilization = null, string? AverageValue = null);
 
 [JsonSerializable(typeof(HorizontalPodAutoscaler))]

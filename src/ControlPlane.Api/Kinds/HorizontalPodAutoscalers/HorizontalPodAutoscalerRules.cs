@@ -58,7 +58,7 @@ internal sealed class HorizontalPodAutoscalerRules() : KindRules(hasStatus: true
         foreach (var (index, metric) in document.Items("spec", "metrics").Index())
         {
             if (metric.Text("type") is "Resource" or "ContainerResource") continue;
-            warnings.Add($"spec.metrics[{index}]: metrics of type {metric.Text("type")} are not measured here; use"
+            warnings.Add($"spec.metrics[{index}]: metrics of type {metric.Text("type")} are not supported; use"
                 + " Resource or ContainerResource, with cpu or memory");
         }
     }
@@ -106,7 +106,7 @@ internal sealed class HorizontalPodAutoscalerRules() : KindRules(hasStatus: true
     private static string Target(JsonObject metric, JsonObject? measured)
     {
         var name = metric.Text("type") == "ContainerResource" ? "containerResource" : "resource";
-        // Nothing measures the others here.
+        // Other metric types are not collected.
         if (metric.Object(name) is not { } source) return Unknown;
         var current = measured.Object(name, "current");
         return source.At("target", "averageValue") is { } value

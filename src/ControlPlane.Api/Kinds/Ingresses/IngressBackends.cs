@@ -6,7 +6,7 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds.Ingresses;
 
-/// <summary>Checks of the paths of an Ingress, and of the services behind them, in a real server's words.</summary>
+/// <summary>Validates the paths and backends of an Ingress, with kube-apiserver's error messages.</summary>
 internal static class IngressBackends
 {
     private static readonly string[] InvalidInside = ["//", "/./", "/../", "%2f", "%2F"];
@@ -31,7 +31,7 @@ internal static class IngressBackends
         else errors.Required($"{path}.backend");
     }
 
-    /// <summary>Checks an <c>IngressBackend</c>: a service with a port, or another resource.</summary>
+    /// <summary>Checks an <c>IngressBackend</c>, which is either a service and port or another resource.</summary>
     public static void Validate(JsonObject backend, string path, FieldErrors errors)
     {
         var service = backend.Object("service");

@@ -13,7 +13,7 @@ internal sealed class IngressClassRules() : KindRules(hasGeneration: true)
 {
     private const int ControllerLengthMax = 250;
 
-    /// <summary>The class of an Ingress that names none.</summary>
+    /// <summary>Finds the default class for an Ingress that does not specify one.</summary>
     public static readonly DefaultClass DefaultOne = new(
         ResourceFacts.Of("networking.k8s.io", "v1", "ingressclasses"), "ingressclass.kubernetes.io/is-default-class");
 
@@ -56,8 +56,8 @@ internal sealed class IngressClassRules() : KindRules(hasGeneration: true)
     }
 
     public override void Warn(JsonObject document, ICollection<string> warnings) =>
-        warnings.Add($"spec.controller: {document.Text("spec", "controller")} is no part of this server; the class has"
-            + " no effect until that program runs in the cluster");
+        warnings.Add($"spec.controller: {document.Text("spec", "controller")} is not built in; the class has"
+        + " no effect until that controller runs in the cluster");
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
     [

@@ -8,13 +8,14 @@ using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.Ingresses;
 
-/// <summary>Stored for ingress controllers, which are programs of the users: no part of this server routes
-/// requests.</summary>
+/// <summary>
+/// Ingresses are only stored, for third-party ingress controllers. The server does not route requests.
+/// </summary>
 internal sealed class IngressRules() : KindRules(hasStatus: true, hasGeneration: true)
 {
     private const int HostsShownMax = 3;
 
-    // The annotation that chose a class before there was a field for it.
+    // The legacy annotation that predates spec.ingressClassName.
     private const string OldClass = "kubernetes.io/ingress.class";
 
     public override void Admit(JsonObject document, bool isNew, Surroundings others)
@@ -61,7 +62,7 @@ internal sealed class IngressRules() : KindRules(hasStatus: true, hasGeneration:
         LoadBalancerStatusValidation.Validate(ObjectCheck.Of(document, errors));
 
     public override void Warn(JsonObject document, ICollection<string> warnings) =>
-        warnings.Add("spec: nothing on this server routes requests by an Ingress; it has no effect until an ingress"
+        warnings.Add("spec: there is no built-in ingress controller; this Ingress has no effect until an ingress"
             + " controller runs in the cluster");
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
@@ -100,7 +101,7 @@ internal sealed class IngressRules() : KindRules(hasStatus: true, hasGeneration:
         }
     }
 
-    // As kubectl knows it from a real server: the first three, and how many more.
+    // As kube-apiserver prints them: the first three hosts and a count of the rest.
     private static string Hosts(JsonObject document)
     {
         var rules = document.Items("spec", "rules").ToList();

@@ -5,7 +5,7 @@ namespace ControlPlane.Api.Kinds.Jobs;
 /// <summary>The syntax of a list of completion indexes, such as <c>1,3-5,7</c>.</summary>
 internal static class IndexList
 {
-    /// <summary>Returns why a list is invalid for a Job with that many completions, or null.</summary>
+    /// <summary>Validates a list against a Job's completion count. Returns the error, or null.</summary>
     /// <param name="count">The number of indexes in a valid list.</param>
     public static string? Problem(string list, long completions, out long count)
     {

@@ -9,7 +9,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Jobs;
 
-/// <summary>Runs pods until enough of them succeeded.</summary>
+/// <summary>Runs pods until a given number of them succeed.</summary>
 public sealed record Job : IResource<Job>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("batch", "v1", "jobs");
@@ -34,10 +34,10 @@ public sealed record Job : IResource<Job>
 
 public sealed record JobSpec
 {
-    /// <summary>Pods at once; null is one.</summary>
+    /// <summary>The maximum number of pods that run at once. Defaults to 1.</summary>
     public int? Parallelism { get; init; }
 
-    /// <summary>Successes wanted; null: one success ends it all.</summary>
+    /// <summary>The required number of successful pods. If null, the success of any pod completes the Job.</summary>
     public int? Completions { get; init; }
 
     public long? ActiveDeadlineSeconds { get; init; }
@@ -68,7 +68,7 @@ public sealed record JobSpec
     /// <summary><c>TerminatingOrFailed</c> or <c>Failed</c>.</summary>
     public string? PodReplacementPolicy { get; init; }
 
-    /// <summary>Set: another controller's job.</summary>
+    /// <summary>The name of the external controller that manages the Job, if any.</summary>
     public string? ManagedBy { get; init; }
 
     [JsonIgnore]
@@ -92,7 +92,7 @@ public sealed record PodFailurePolicyRule
 
 public sealed record OnExitCodes
 {
-    /// <summary>Null: any container.</summary>
+    /// <summary>The container to match, or null for any container.</summary>
     public string? ContainerName { get; init; }
 
     /// <summary><c>In</c> or <c>NotIn</c>.</summary>
@@ -108,8 +108,9 @@ public sealed record SuccessPolicy
     public ImmutableArray<SuccessPolicyRule> Rules { get; init => field = value.IsDefault ? [] : value; } = [];
 }
 
-/// <param name="SucceededIndexes">Such as <c>0,2-4</c>; null: all.</param>
-/// <param name="SucceededCount">How many of them; null: every one.</param>
+/// <summary>A condition under which an indexed Job succeeds.</summary>
+/// <param name="SucceededIndexes">The indexes to consider, such as <c>0,2-4</c>, or null for all.</param>
+/// <param name="SucceededCount">The number of them that must succeed, or null for all.</param>
 public sealed record SuccessPolicyRule(string? SucceededIndexes = null, int? SucceededCount = null);
 
 public sealed record JobStatus
@@ -131,7 +132,7 @@ public sealed record JobStatus
 
     public int? Terminating { get; init; }
 
-    /// <summary>Such as <c>0,2-4</c>.</summary>
+    /// <summary>The completed indexes, such as <c>0,2-4</c>.</summary>
     public string? CompletedIndexes { get; init; }
 
     public string? FailedIndexes { get; init; }
@@ -148,7 +149,7 @@ public sealed record UncountedTerminatedPods
     public ImmutableArray<string> Failed { get; init => field = value.IsDefault ? [] : value; } = [];
 }
 
-/// <summary>A job to be, as a cron job carries it: whole, with the view beside it.</summary>
+/// <summary>A CronJob's Job template: the raw JSON together with a typed view of it.</summary>
 [JsonConverter(typeof(JobTemplateConverter))]
 public sealed record JobTemplate
 {
@@ -162,19 +163,23 @@ public sealed record JobTemplate
     /// <summary>An empty template.</summary>
     public static JobTemplate Empty { get; } = From(JsonElement.Parse("{}"u8));
 
-    /// <summary>The template as it stands in the document.</summary>
+    /// <summary>The template's raw JSON.</summary>
     public JsonElement Raw { get; }
 
     public ObjectMeta Metadata { get; }
 
     public JobSpec Spec { get; }
 
-    /// <param name="raw">A <c>JobTemplateSpec</c>; must outlive the template.</param>
+    /// <summary>Creates a template from JSON.</summary>
+    /// <param name="raw">A <c>JobTemplateSpec</c>, which must outlive the template.</param>
     public static JobTemplate From(JsonElement raw) =>
-        new(raw, raw.Deserialize(JobTemplateBody.TypeInfo) ?? throw new JsonException("a job template is an object"));
+        new(raw,
+            raw.Deserialize(JobTemplateBody.TypeInfo) ?? throw new JsonException("a job template must be an object"));
 
-    /// <summary>A job document made from the template: its labels, annotations, finalizers and spec, with a name and an
-    /// owner.</summary>
+    /// <summary>
+    /// Creates a Job document with the template's labels, annotations, finalizers and spec, and the given name and
+    /// owner.
+    /// </summary>
     public JsonObject ToJobDocument(string @namespace, string name, OwnerReference? owner) => new()
     {
         ["apiVersion"] = "batch/v1",
@@ -188,7 +193,7 @@ public sealed record JobTemplate
     public override int GetHashCode() => Spec.Template.GetHashCode();
 }
 
-/// <summary>The typed half of a job template.</summary>
+/// <summary>The typed view of a Job template.</summary>
 internal sealed record JobTemplateBody
 {
     public static JsonTypeInfo<JobTemplateBody> TypeInfo { get; } = KindJson.TypeInfo<JobTemplateBody>(new JobJson());
@@ -198,7 +203,7 @@ internal sealed record JobTemplateBody
     public JobSpec Spec { get; init => field = value ?? new(); } = new();
 }
 
-/// <summary>Reads a template whole, writes it as it was.</summary>
+/// <summary>Reads and writes a template's raw JSON unchanged.</summary>
 public sealed class JobTemplateConverter : JsonConverter<JobTemplate>
 {
     public override JobTemplate Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>

@@ -17,8 +17,8 @@ internal sealed class JobRules() : KindRules(hasStatus: true, hasGeneration: tru
     public override bool LeavesDependents => true;
 
     public override string DeletionWarning =>
-        "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them or set"
-        + " propagationPolicy=Orphan to suppress this warning";
+        "child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them or"
+        + " set propagationPolicy=Orphan to suppress this warning";
 
     public override ImmutableArray<string> SelectableFields => ["status.successful"];
 
@@ -30,7 +30,8 @@ internal sealed class JobRules() : KindRules(hasStatus: true, hasGeneration: tru
     public override void Default(JsonObject document)
     {
         var spec = document.ObjectOrNew("spec");
-        // Neither given means one pod, once; only parallelism given means a work queue, whose completions stay open.
+        // With neither field set, the Job runs one pod. With only parallelism, it is a work queue without a completion
+        // count.
         if (!spec.Has("completions") && !spec.Has("parallelism")) spec["completions"] = 1;
         spec.Default("parallelism", 1);
         spec.Default("backoffLimit", spec.Has("backoffLimitPerIndex") ? int.MaxValue : 6);
@@ -152,14 +153,13 @@ internal sealed class JobRules() : KindRules(hasStatus: true, hasGeneration: tru
     private static void CheckCompletions(JsonObject after, JsonObject before, FieldErrors errors)
     {
         if (after.Number("completions") == before.Number("completions")) return;
-        // An indexed job may grow and shrink as long as both numbers move together.
+        // An elastic indexed Job can be resized if completions and parallelism change together.
         var isElastic = before.Text("completionMode") == "Indexed"
             && after.Number("completions") == after.Number("parallelism");
         if (!isElastic) errors.Invalid("spec.completions", Fields.Show(after["completions"]), "field is immutable");
     }
 
-    // While a job is suspended and has not started, where its pods may go can still be changed: that is how queues
-    // place jobs.
+    // Scheduling directives are mutable while a Job is suspended and has not started. Queue controllers rely on this.
     private static void CheckTemplate(JsonObject after, JsonObject before, JsonObject existing, FieldErrors errors)
     {
         var compared = (JsonObject)(after.Object("template") ?? []).DeepClone();
@@ -213,7 +213,7 @@ internal sealed class JobRules() : KindRules(hasStatus: true, hasGeneration: tru
     }
 }
 
-/// <summary>Defaults inside a job's spec that hold in jobs and in cron jobs' templates alike.</summary>
+/// <summary>Spec defaults that apply both to Jobs and to CronJob templates.</summary>
 internal static class JobSpecDefaults
 {
     public static void ApplyToTemplates(JsonObject spec)

@@ -6,7 +6,7 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds.Jobs;
 
-/// <summary>Checks of a job's spec, in jobs and in cron jobs' templates.</summary>
+/// <summary>Validates a Job spec, in Jobs and in CronJob templates.</summary>
 internal static class JobSpecValidation
 {
     private const int PolicyRulesMax = 20;
@@ -17,7 +17,8 @@ internal static class JobSpecValidation
     public static void Validate(JsonObject spec, string path, FieldErrors errors)
     {
         foreach (var field in (ReadOnlySpan<string>)
-            ["parallelism", "completions", "activeDeadlineSeconds", "backoffLimit", "ttlSecondsAfterFinished", "backoffLimitPerIndex", "maxFailedIndexes"])
+            ["parallelism", "completions", "activeDeadlineSeconds", "backoffLimit", "ttlSecondsAfterFinished",
+             "backoffLimitPerIndex", "maxFailedIndexes"])
         {
             Checks.NotNegative(spec, field, path, errors);
         }
@@ -82,7 +83,7 @@ internal static class JobSpecValidation
             return;
         }
 
-        // "Always" is what a missing policy was defaulted to, so both read as missing.
+        // A missing policy has already been defaulted to "Always", so report both as missing.
         if (pod.Text("restartPolicy") is "" or "Always")
         {
             errors.Required($"{podPath}.restartPolicy", "valid values: \"OnFailure\", \"Never\"");

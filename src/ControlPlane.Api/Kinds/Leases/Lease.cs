@@ -5,7 +5,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Leases;
 
-/// <summary>A promise renewed in time; agents renew one a node as their heartbeat.</summary>
+/// <summary>A periodically renewed lock. Agents renew one per node as a heartbeat.</summary>
 public sealed record Lease : IResource<Lease>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("coordination.k8s.io", "v1", "leases");

@@ -6,7 +6,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.LimitRanges;
 
-/// <summary>Defaults and bounds for the resources of each new pod of a namespace.</summary>
+/// <summary>Resource defaults and limits for each new pod in a namespace.</summary>
 public sealed record LimitRange : IResource<LimitRange>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "limitranges");
@@ -23,7 +23,7 @@ public sealed record LimitRangeSpec
     public ImmutableArray<LimitRangeItem> Limits { get; init => field = value.IsDefault ? [] : value; } = [];
 }
 
-/// <summary>The maps are quantities by resource name.</summary>
+/// <summary>The constraints for one type of object. Each map holds quantities by resource name.</summary>
 public sealed record LimitRangeItem
 {
     /// <summary><c>Container</c> or <c>Pod</c>.</summary>
@@ -35,15 +35,15 @@ public sealed record LimitRangeItem
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? Min { get; init; }
 
-    /// <summary>Limits for containers that set none.</summary>
+    /// <summary>The limits for containers that set none.</summary>
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? Default { get; init; }
 
-    /// <summary>Requests for containers that set none.</summary>
+    /// <summary>The requests for containers that set none.</summary>
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? DefaultRequest { get; init; }
 
-    /// <summary>A limit may be so many times the request.</summary>
+    /// <summary>The maximum ratio of limit to request.</summary>
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? MaxLimitRequestRatio { get; init; }
 }

@@ -11,7 +11,7 @@ namespace ControlPlane.Api.Kinds.LimitRanges;
 
 internal sealed class LimitRangeRules : KindRules
 {
-    // Of two bounds, the first must not be greater than the second.
+    // Pairs of fields in which the first must not exceed the second.
     private static readonly (string Lower, string Upper, string LowerName, string UpperName)[] Order =
     [
         ("min", "max", "min value", "max value"),
@@ -24,7 +24,7 @@ internal sealed class LimitRangeRules : KindRules
 
     public override bool IsCreatedByPut => true;
 
-    /// <summary>Absent defaults of containers follow from the other bounds, as in Kubernetes.</summary>
+    /// <summary>Derives missing container defaults from the other bounds, as Kubernetes does.</summary>
     public override void Default(JsonObject document)
     {
         foreach (var item in document.Items("spec", "limits"))

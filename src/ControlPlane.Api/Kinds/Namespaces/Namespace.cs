@@ -6,7 +6,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Namespaces;
 
-/// <summary>A name space for other objects; deleting it deletes what it holds.</summary>
+/// <summary>A scope for object names. Deleting a namespace deletes its contents.</summary>
 public sealed record Namespace : IResource<Namespace>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "namespaces");
@@ -25,7 +25,7 @@ public sealed record Namespace : IResource<Namespace>
 
 public sealed record NamespaceSpec
 {
-    /// <summary><c>kubernetes</c> until the content is gone.</summary>
+    /// <summary>Contains <c>kubernetes</c> until the namespace's contents are deleted.</summary>
     public ImmutableArray<string> Finalizers { get; init => field = value.IsDefault ? [] : value; } = [];
 }
 

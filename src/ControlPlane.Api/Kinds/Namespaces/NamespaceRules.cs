@@ -15,7 +15,7 @@ internal sealed class NamespaceRules() : KindRules(hasStatus: true)
 
     public override ImmutableArray<string> SelectableFields => ["status.phase"];
 
-    // Selectors of namespaces find one by its name this way.
+    // This label lets namespace selectors match by name.
     public override void Default(JsonObject document)
     {
         if (document.TryGetText(out var name, "metadata", "name"))
@@ -27,7 +27,7 @@ internal sealed class NamespaceRules() : KindRules(hasStatus: true)
     public override void PrepareForCreate(JsonObject document, in WriteContext context)
     {
         base.PrepareForCreate(document, context);
-        // A generated name is known only now.
+        // Default again, because a generated name is not known earlier.
         Default(document);
         document["status"] = new JsonObject { ["phase"] = "Active" };
         var spec = document.ObjectOrNew("spec");
@@ -43,7 +43,7 @@ internal sealed class NamespaceRules() : KindRules(hasStatus: true)
         JsonObject updated, JsonObject existing, string? subresource, in WriteContext context)
     {
         base.PrepareForUpdate(updated, existing, subresource, context);
-        // The content's finalizer goes by its own path only, else a PUT of an old copy would bring it back.
+        // Only the finalize subresource may change spec.finalizers. Otherwise a PUT of a stale copy would restore them.
         if (subresource is null) updated.Restore("spec", existing);
         if (subresource == "finalize" && updated.Count("spec", "finalizers") == 0) updated["spec"] = new JsonObject();
     }
@@ -57,7 +57,7 @@ internal sealed class NamespaceRules() : KindRules(hasStatus: true)
     public override void MarkDeleted(JsonObject document, long graceSeconds) =>
         document.ObjectOrNew("status")["phase"] = "Terminating";
 
-    // Until its content is gone.
+    // Deletion is blocked until the namespace is empty.
     public override bool IsHeld(JsonObject document) => document.Texts("spec", "finalizers").Count > 0;
 
     internal override void ValidateKind(JsonObject document, FieldErrors errors)

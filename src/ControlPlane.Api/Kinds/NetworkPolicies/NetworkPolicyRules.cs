@@ -7,10 +7,10 @@ using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.NetworkPolicies;
 
-/// <summary>Stored for network plug-ins: no part of this server filters traffic.</summary>
+/// <summary>NetworkPolicies are only stored, for network plug-ins. The server does not filter traffic.</summary>
 internal sealed class NetworkPolicyRules() : KindRules(hasGeneration: true)
 {
-    // The lists of rules, and the field of each that names the other side.
+    // Each rule list, and the field in its rules that lists the peers.
     private static readonly (string Rules, string Peers)[] Directions = [("ingress", "from"), ("egress", "to")];
 
     public override void Default(JsonObject document)
@@ -51,8 +51,8 @@ internal sealed class NetworkPolicyRules() : KindRules(hasGeneration: true)
     }
 
     public override void Warn(JsonObject document, ICollection<string> warnings) =>
-        warnings.Add("spec: nothing on this server filters traffic by a NetworkPolicy; every connection that it forbids"
-            + " stays possible");
+        warnings.Add("spec: NetworkPolicies are not enforced by this server; connections that this policy denies are"
+        + " still allowed");
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), Cell.Selector(document.At("spec", "podSelector")), Cell.Age(document, now)];

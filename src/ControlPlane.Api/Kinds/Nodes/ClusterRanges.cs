@@ -6,10 +6,12 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Kinds.Nodes;
 
-/// <summary>The address ranges of one cluster. Servers and agents read them from the ConfigMap
-/// <c>kube-system/cluster-network</c>; a cluster without it has the <see cref="Default"/>.</summary>
-/// <param name="Pods">Divided among the nodes, in this order.</param>
-/// <param name="NodePrefixLength">Of each node's <c>spec.podCIDR</c>.</param>
+/// <summary>
+/// A cluster's address ranges. Servers and agents read them from the ConfigMap <c>kube-system/cluster-network</c>, and
+/// use <see cref="Default"/> if it does not exist.
+/// </summary>
+/// <param name="Pods">The ranges from which node CIDRs are allocated, in order.</param>
+/// <param name="NodePrefixLength">The prefix length of each node's <c>spec.podCIDR</c>.</param>
 /// <param name="Services">The primary range of cluster IPs. ServiceCIDR objects add more.</param>
 public sealed record ClusterRanges(ImmutableArray<Ipv4Range> Pods, int NodePrefixLength, Ipv4Range Services)
 {
@@ -17,7 +19,7 @@ public sealed record ClusterRanges(ImmutableArray<Ipv4Range> Pods, int NodePrefi
 
     public const string ConfigMapName = "cluster-network";
 
-    /// <summary>The warning and the event for a node that gets no range.</summary>
+    /// <summary>The warning and event message for a node that cannot be allocated a pod CIDR.</summary>
     public const string ExhaustedMessage = "no pod range is free, so the pods of this node share its host's network: "
         + "delete nodes that are gone, or add a range to the servers' --cluster-cidr";
 
@@ -28,16 +30,20 @@ public sealed record ClusterRanges(ImmutableArray<Ipv4Range> Pods, int NodePrefi
         [Ipv4Range.TryParse(ClusterNetwork.Pods)!.Value], ClusterNetwork.NodePrefixLength,
         Ipv4Range.TryParse(ClusterNetwork.Services)!.Value);
 
-    /// <summary>The cluster IP of the Service <c>kubernetes</c>: the first of <see cref="Services"/>.</summary>
+    /// <summary>
+    /// The cluster IP of the <c>kubernetes</c> Service, which is the first host address in <see cref="Services"/>.
+    /// </summary>
     public string ApiAddress => Ipv4Range.AddressOf(Services.First + 1);
 
-    /// <summary>Reads the ConfigMap's <c>data</c>. A key that is absent has its default.</summary>
-    /// <exception cref="FormatException">The message names the setting that is wrong.</exception>
+    /// <summary>Parses the ConfigMap's <c>data</c>. Missing keys use their defaults.</summary>
+    /// <exception cref="FormatException">A setting is invalid. The message names it.</exception>
     public static ClusterRanges Read(JsonObject? data) => Default.With(
         data.Text("cluster-cidr"), data.Text("node-cidr-mask-size"), data.Text("service-cluster-ip-range"));
 
-    /// <summary>Replaces the settings that are given, in the spelling of the flags. Null or empty keeps one.</summary>
-    /// <exception cref="FormatException">The message names the setting that is wrong.</exception>
+    /// <summary>
+    /// Returns a copy with the given settings, in flag syntax. A null or empty value leaves a setting unchanged.
+    /// </summary>
+    /// <exception cref="FormatException">A setting is invalid. The message names it.</exception>
     public ClusterRanges With(string? clusterCidr, string? nodeMaskSize, string? serviceRange)
     {
         var size = NodePrefixLength;
@@ -63,7 +69,7 @@ public sealed record ClusterRanges(ImmutableArray<Ipv4Range> Pods, int NodePrefi
         return ranges;
     }
 
-    /// <summary>The ConfigMap's <c>data</c>.</summary>
+    /// <summary>Returns the ConfigMap's <c>data</c> for these ranges.</summary>
     public JsonObject ToData() => new()
     {
         ["cluster-cidr"] = string.Join(',', Pods),
@@ -71,7 +77,7 @@ public sealed record ClusterRanges(ImmutableArray<Ipv4Range> Pods, int NodePrefi
         ["service-cluster-ip-range"] = Services.ToString(),
     };
 
-    /// <summary>Whether the servers could have given this range to a node.</summary>
+    /// <summary>Returns whether a CIDR could have been allocated to a node from these ranges.</summary>
     public bool IsNodeRange(string? podCidr) =>
         Ipv4Range.TryParse(podCidr) is { } range && range.PrefixLength == NodePrefixLength && Pods.Any(range.Overlaps);
 

@@ -3,20 +3,20 @@ using ControlPlane.Api.Rules;
 
 namespace ControlPlane.Api.Kinds.Nodes;
 
-/// <summary>An IPv4 network in CIDR notation, with its addresses as numbers.</summary>
-/// <param name="First">The network's own address.</param>
+/// <summary>An IPv4 CIDR, with addresses represented as integers.</summary>
+/// <param name="First">The network address.</param>
 public readonly record struct Ipv4Range(long First, int PrefixLength)
 {
-    /// <summary>The number of addresses, the network's own and the last included.</summary>
+    /// <summary>The number of addresses, including the network and broadcast addresses.</summary>
     public long Count => 1L << 32 - PrefixLength;
 
-    /// <summary>Reads <c>10.244.0.0/16</c>, and clears the host bits.</summary>
-    /// <returns>Null: the text is no IPv4 CIDR.</returns>
+    /// <summary>Parses a CIDR such as <c>10.244.0.0/16</c> and clears the host bits.</summary>
+    /// <returns>Null if the string is not an IPv4 CIDR.</returns>
     public static Ipv4Range? TryParse(string? text) =>
         NetworkRange.TryParse(text ?? "", out var range) && range.Address.BitCount == 32
             ? new((long)range.Masked().Address.Value, range.PrefixLength) : null;
 
-    /// <summary>An address in dotted notation.</summary>
+    /// <summary>Formats an address in dotted decimal notation.</summary>
     public static string AddressOf(long number) => string.Create(CultureInfo.InvariantCulture,
         $"{number >> 24 & 255}.{number >> 16 & 255}.{number >> 8 & 255}.{number & 255}");
 

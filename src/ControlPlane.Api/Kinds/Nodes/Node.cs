@@ -6,17 +6,19 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Nodes;
 
-/// <summary>A machine that runs pods.</summary>
+/// <summary>A host that runs pods.</summary>
 public sealed record Node : IResource<Node>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "nodes");
 
     public static JsonTypeInfo<Node> TypeInfo { get; } = KindJson.TypeInfo<Node>(new NodeJson());
 
-    /// <summary>"true" on a node that runs nothing and only plays its pods.</summary>
+    /// <summary>The label that is "true" on a node that only simulates its pods.</summary>
     public const string SimulatedLabel = "controlplane.dev/simulated";
 
-    /// <summary>The id of the agent that keeps the node. Nodes that others made have none.</summary>
+    /// <summary>
+    /// The annotation with the ID of the agent that manages the node. Absent on nodes created by other clients.
+    /// </summary>
     public const string AgentAnnotation = "controlplane.dev/agent-id";
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
@@ -31,7 +33,7 @@ public sealed record Node : IResource<Node>
 
 public sealed record NodeSpec
 {
-    /// <summary>Cordoned.</summary>
+    /// <summary>Whether the node is cordoned.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool Unschedulable { get; init; }
 
@@ -40,14 +42,15 @@ public sealed record NodeSpec
 
     public string? ProviderID { get; init; }
 
-    /// <summary>The addresses of its pods: <c>10.244.3.0/24</c>. Null: they use the machine's.</summary>
+    /// <summary>The node's pod CIDR, such as <c>10.244.3.0/24</c>. If null, its pods use the host network.</summary>
     public string? PodCIDR { get; init; }
 }
 
-/// <param name="Key">Such as <c>node.kubernetes.io/not-ready</c>.</param>
-/// <param name="Value">Null or "" is the same.</param>
+/// <summary>A taint, which repels pods that do not tolerate it.</summary>
+/// <param name="Key">The key, such as <c>node.kubernetes.io/not-ready</c>.</param>
+/// <param name="Value">The value. Null is equivalent to "".</param>
 /// <param name="Effect"><c>NoSchedule</c>, <c>PreferNoSchedule</c> or <c>NoExecute</c>.</param>
-/// <param name="TimeAdded">Set for NoExecute.</param>
+/// <param name="TimeAdded">The time at which the taint was added. Set for <c>NoExecute</c>.</param>
 public sealed record Taint(string Key = "", string? Value = null, string Effect = "", DateTimeOffset? TimeAdded = null);
 
 public sealed record NodeStatus
@@ -55,7 +58,7 @@ public sealed record NodeStatus
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? Capacity { get; init; }
 
-    /// <summary>The resources that pods may use; null: capacity.</summary>
+    /// <summary>The resources available to pods. Defaults to the capacity.</summary>
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? Allocatable { get; init; }
 
@@ -68,7 +71,8 @@ public sealed record NodeStatus
     public NodeSystemInfo? NodeInfo { get; init; }
 }
 
-/// <param name="Type"><c>InternalIP</c>, <c>ExternalIP</c>, <c>Hostname</c>.</param>
+/// <summary>An address of a node.</summary>
+/// <param name="Type"><c>InternalIP</c>, <c>ExternalIP</c> or <c>Hostname</c>.</param>
 public sealed record NodeAddress(string Type = "", string Address = "");
 
 public sealed record NodeSystemInfo

@@ -1,11 +1,14 @@
 namespace ControlPlane.Api.Kinds.Nodes;
 
-/// <summary>When a silent node counts as lost, and how long its pods stay bound to it. All servers of a cluster must be
-/// told the same: the leader counts, and every server tells its agents and its pods.</summary>
+/// <summary>
+/// The timeouts for marking a node unreachable and evicting its pods. All servers must use the same values, because the
+/// leader enforces them while each server passes them to its agents and applies them to new pods.
+/// </summary>
 public sealed record NodeLossTimes
 {
-    /// <summary>For clusters on one or a few machines: a pod of a dead node runs elsewhere after some 20
-    /// seconds.</summary>
+    /// <summary>
+    /// A preset for clusters of one or a few hosts. A failed node's pods are rescheduled after about 20 seconds.
+    /// </summary>
     public static readonly NodeLossTimes Quick = new()
     {
         GracePeriod = TimeSpan.FromSeconds(8),
@@ -13,14 +16,15 @@ public sealed record NodeLossTimes
         UnreachableTolerationSeconds = 12,
     };
 
-    /// <summary>Silence after which a node's state is unknown. Agents renew their lease four times within it, so a
-    /// short one costs writes: 10,000 nodes with 8 seconds make 5,000 a second.</summary>
+    /// <summary>
+    /// The time without a heartbeat after which a node's status becomes unknown. Agents renew their lease four times
+    /// per period, so a short one adds writes: 10,000 nodes at 8 seconds cause 5,000 writes per second.
+    /// </summary>
     public TimeSpan GracePeriod { get; init; } = TimeSpan.FromSeconds(40);
 
-    /// <summary>The time for which a pod stays on a node that reports that it is not ready, unless the pod says it
-    /// itself.</summary>
+    /// <summary>The default time for which a pod tolerates a node that is not ready.</summary>
     public int NotReadyTolerationSeconds { get; init; } = 300;
 
-    /// <summary>The same for a node that is silent.</summary>
+    /// <summary>The default time for which a pod tolerates an unreachable node.</summary>
     public int UnreachableTolerationSeconds { get; init; } = 300;
 }

@@ -22,7 +22,7 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
 
     public override void Default(JsonObject document)
     {
-        // podCIDR is the first of podCIDRs, and wins where they differ.
+        // podCIDR mirrors podCIDRs[0] and takes precedence if they differ.
         if (document.Object("spec") is { } spec && spec.Texts("podCIDRs") is [var first, ..])
         {
             spec.DefaultText("podCIDR", first);
@@ -36,9 +36,10 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
         }
     }
 
-    /// <summary>An agent may register its node with status. A node that does not say that it is ready carries the
-    /// not-ready taint, so that nothing is placed on a machine that has not reported yet; who says so is taken at its
-    /// word, which saves a write for each of ten thousand nodes.</summary>
+    /// <summary>
+    /// Keeps the status that an agent registers its node with. A node that is not yet ready gets the not-ready taint,
+    /// so that no pod is scheduled on it. A node that registers as ready is trusted, which saves one write per node.
+    /// </summary>
     public override void PrepareForCreate(JsonObject document, in WriteContext context)
     {
         document.ObjectOrNew("metadata").Remove("generation");
@@ -48,7 +49,8 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
         status.Default("daemonEndpoints", new JsonObject { ["kubeletEndpoint"] = new JsonObject { ["Port"] = 0 } });
         var info = status.ObjectOrNew("nodeInfo");
         foreach (var field in (ReadOnlySpan<string>)
-            ["machineID", "systemUUID", "bootID", "kernelVersion", "osImage", "containerRuntimeVersion", "kubeletVersion", "kubeProxyVersion", "operatingSystem", "architecture"])
+            ["machineID", "systemUUID", "bootID", "kernelVersion", "osImage", "containerRuntimeVersion",
+             "kubeletVersion", "kubeProxyVersion", "operatingSystem", "architecture"])
         {
             info.Default(field, "");
         }
@@ -108,7 +110,7 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
             errors.Forbidden("spec.externalID", "may not be updated");
         }
 
-        // Its pods have these addresses.
+        // The node's pods already have addresses in this range.
         if (existing.TryGetText(out var range, "spec", "podCIDR") && updated.Text("spec", "podCIDR") != range)
         {
             errors.Forbidden("spec.podCIDR", "node updates may not change podCIDR except from \"\" to valid");

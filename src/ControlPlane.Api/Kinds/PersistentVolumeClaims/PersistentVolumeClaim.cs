@@ -6,14 +6,18 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.PersistentVolumeClaims;
 
-/// <summary>Asks for storage that outlives pods; bound to one PersistentVolume for as long as it exists.</summary>
+/// <summary>
+/// A request for storage that outlives pods. It stays bound to one PersistentVolume for its lifetime.
+/// </summary>
 public sealed record PersistentVolumeClaim : IResource<PersistentVolumeClaim>
 {
-    /// <summary>Holds a deleted claim until no pod uses it.</summary>
+    /// <summary>The finalizer that blocks a claim's deletion while a pod uses it.</summary>
     public const string ProtectionFinalizer = "kubernetes.io/pvc-protection";
 
-    /// <summary>The annotation with the node of the first pod. Set in the same revision as that pod is bound, so that
-    /// no second pod can choose another node.</summary>
+    /// <summary>
+    /// The annotation that names the node of the claim's first pod. It is set in the same revision as that pod's
+    /// binding, so that a second pod cannot select a different node.
+    /// </summary>
     public const string SelectedNodeAnnotation = "volume.kubernetes.io/selected-node";
 
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "persistentvolumeclaims");
@@ -27,41 +31,46 @@ public sealed record PersistentVolumeClaim : IResource<PersistentVolumeClaim>
 
     public ClaimStatus Status { get; init => field = value ?? new(); } = new();
 
-    /// <summary>The node of the first pod. Null: none has been placed yet.</summary>
+    /// <summary>The node of the claim's first pod, or null if no pod has been scheduled yet.</summary>
     [JsonIgnore]
     public string? SelectedNode => Metadata.Annotations?.GetValueOrDefault(SelectedNodeAnnotation);
 }
 
 public sealed record ClaimSpec
 {
-    /// <summary><c>ReadWriteOnce</c>, <c>ReadOnlyMany</c>, <c>ReadWriteMany</c>, <c>ReadWriteOncePod</c>.</summary>
+    /// <summary>
+    /// Any of <c>ReadWriteOnce</c>, <c>ReadOnlyMany</c>, <c>ReadWriteMany</c> and <c>ReadWriteOncePod</c>.
+    /// </summary>
     public ImmutableArray<string> AccessModes { get; init => field = value.IsDefault ? [] : value; } = [];
 
     public ClaimResources Resources { get; init => field = value ?? new(); } = new();
 
-    /// <summary>Labels that the volume must have. Null: any volume.</summary>
+    /// <summary>The labels that the volume must have, or null for any volume.</summary>
     public LabelSelectorSpec? Selector { get; init; }
 
-    /// <summary>"": only volumes without a class. Null: there was no default class when the claim was made.</summary>
+    /// <summary>
+    /// The storage class. "" matches only volumes without a class. Null if there was no default class when the claim
+    /// was created.
+    /// </summary>
     public string? StorageClassName { get; init; }
 
     /// <summary><c>Filesystem</c> or <c>Block</c>.</summary>
     public string? VolumeMode { get; init; }
 
-    /// <summary>The volume that the claim has, or that its author wants.</summary>
+    /// <summary>The name of the bound or requested volume.</summary>
     public string? VolumeName { get; init; }
 }
 
 public sealed record ClaimResources
 {
-    /// <summary>The size, under <c>storage</c>.</summary>
+    /// <summary>The requested size, under the key <c>storage</c>.</summary>
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? Requests { get; init; }
 }
 
 public sealed record ClaimStatus
 {
-    /// <summary><c>Pending</c>, <c>Bound</c>, or <c>Lost</c> when the volume is gone.</summary>
+    /// <summary><c>Pending</c>, <c>Bound</c>, or <c>Lost</c> if the volume no longer exists.</summary>
     public string? Phase { get; init; }
 
     public ImmutableArray<string> AccessModes { get; init => field = value.IsDefault ? [] : value; } = [];

@@ -19,8 +19,7 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
     {
         var spec = document.ObjectOrNew("spec");
         spec.DefaultText("volumeMode", "Filesystem");
-        // The two fields mirror each other. The older one can only name a claim or a snapshot, and is dropped
-        // otherwise.
+        // The two fields mirror each other. The older dataSource is dropped unless it refers to a claim or snapshot.
         if (spec.Object("dataSourceRef") is { } reference)
         {
             if (!reference.Has("namespace")) spec.Default("dataSource", reference.DeepClone());
@@ -75,7 +74,7 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
     {
         if (subresource is not null) return;
         var (after, before) = ((JsonObject)(updated.Object("spec") ?? []).DeepClone(), existing.Object("spec") ?? []);
-        // A claim is bound once, and its class may be filled in once.
+        // volumeName and storageClassName may each be set once.
         foreach (var field in (ReadOnlySpan<string>)["volumeName", "storageClassName"])
         {
             if (!before.Has(field) || (field == "volumeName" && before.Text(field) == "")) after.Restore(field, before);

@@ -8,20 +8,23 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.PersistentVolumes;
 
-/// <summary>A piece of storage: a folder of a node that an agent keeps, or one that an administrator has
-/// named.</summary>
+/// <summary>
+/// A unit of storage: either a node directory that an agent manages, or one that an administrator provides.
+/// </summary>
 public sealed record PersistentVolume : IResource<PersistentVolume>
 {
-    /// <summary>Holds a deleted volume while a claim has it.</summary>
+    /// <summary>The finalizer that blocks a volume's deletion while it is bound to a claim.</summary>
     public const string ProtectionFinalizer = "kubernetes.io/pv-protection";
 
-    /// <summary>Holds a deleted volume until its node's agent has removed the folder.</summary>
+    /// <summary>
+    /// The finalizer that blocks a volume's deletion until the node's agent has removed its directory.
+    /// </summary>
     public const string FolderFinalizer = "controlplane.dev/folder";
 
-    /// <summary>The reason in the status of a volume whose folder the agent has removed.</summary>
+    /// <summary>The status reason of a volume whose directory the agent has removed.</summary>
     public const string FolderRemoved = "FolderRemoved";
 
-    /// <summary>The attribute with the node of a folder, and its path in field selectors.</summary>
+    /// <summary>The CSI volume attribute that names the node with the volume's directory.</summary>
     public const string NodeAttribute = "node";
     public const string NodeField = "spec.csi.volumeAttributes.node";
 
@@ -36,7 +39,7 @@ public sealed record PersistentVolume : IResource<PersistentVolume>
 
     public VolumeStatus Status { get; init => field = value ?? new(); } = new();
 
-    /// <summary>The node whose agent keeps the folder. Null: no agent does.</summary>
+    /// <summary>The node whose agent manages the volume's directory, or null for any other volume.</summary>
     [JsonIgnore]
     public string? FolderNode => Spec.Csi is { Driver: StorageClass.Local } folder
         ? folder.VolumeAttributes?.GetValueOrDefault(NodeAttribute) : null;
@@ -46,25 +49,28 @@ public sealed record VolumeSpec
 {
     public ImmutableArray<string> AccessModes { get; init => field = value.IsDefault ? [] : value; } = [];
 
-    /// <summary>The size, under <c>storage</c>.</summary>
+    /// <summary>The size, under the key <c>storage</c>.</summary>
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? Capacity { get; init; }
 
-    /// <summary>The claim that has the volume; without a uid, the one it is kept for. Null: it is free.</summary>
+    /// <summary>
+    /// The bound claim or, if the reference has no UID, the claim that the volume is reserved for. Null if the volume
+    /// is available.
+    /// </summary>
     public ObjectReference? ClaimRef { get; init; }
 
-    /// <summary>A folder that an agent keeps.</summary>
+    /// <summary>The source of an agent-managed directory.</summary>
     public CsiVolumeSource? Csi { get; init; }
 
     public HostPathSource? HostPath { get; init; }
 
-    /// <summary>As <see cref="HostPath"/>, on the nodes of <see cref="NodeAffinity"/>.</summary>
+    /// <summary>Like <see cref="HostPath"/>, but restricted to the nodes in <see cref="NodeAffinity"/>.</summary>
     public LocalVolumeSource? Local { get; init; }
 
-    /// <summary>The nodes that can mount the volume. Null: all.</summary>
+    /// <summary>The nodes that can mount the volume, or null for all nodes.</summary>
     public VolumeNodeAffinity? NodeAffinity { get; init; }
 
-    /// <summary><c>Retain</c> or <c>Delete</c>. Null: the former.</summary>
+    /// <summary><c>Retain</c> (the default) or <c>Delete</c>.</summary>
     public string? PersistentVolumeReclaimPolicy { get; init; }
 
     public string? StorageClassName { get; init; }
@@ -72,7 +78,8 @@ public sealed record VolumeSpec
     public string? VolumeMode { get; init; }
 }
 
-/// <param name="VolumeHandle">The folder's name in the agent's folder of volumes.</param>
+/// <summary>A CSI volume source.</summary>
+/// <param name="VolumeHandle">The directory's name under the agent's volume directory.</param>
 public sealed record CsiVolumeSource(
     string Driver = "", string VolumeHandle = "", IReadOnlyDictionary<string, string>? VolumeAttributes = null);
 
@@ -82,7 +89,9 @@ public sealed record VolumeNodeAffinity(NodeSelector? Required = null);
 
 public sealed record VolumeStatus
 {
-    /// <summary><c>Pending</c>, <c>Available</c>, <c>Bound</c>, or <c>Released</c> when its claim is gone.</summary>
+    /// <summary>
+    /// <c>Pending</c>, <c>Available</c>, <c>Bound</c>, or <c>Released</c> after its claim is deleted.
+    /// </summary>
     public string? Phase { get; init; }
 
     public string? Reason { get; init; }

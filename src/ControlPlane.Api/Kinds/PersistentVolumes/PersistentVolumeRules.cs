@@ -13,14 +13,14 @@ internal sealed class PersistentVolumeRules() : KindRules(hasStatus: true)
 {
     private const string PhaseTime = "lastPhaseTransitionTime";
 
-    // What is in the spec besides the source.
+    // The spec fields that are not volume sources.
     private static readonly ImmutableHashSet<string> Common =
     [
         "accessModes", "capacity", "claimRef", "mountOptions", "nodeAffinity", "persistentVolumeReclaimPolicy",
         "storageClassName", "volumeAttributesClassName", "volumeMode",
     ];
 
-    /// <summary>An agent watches the folders of its own node.</summary>
+    /// <summary>Lets each agent watch only the volumes on its own node.</summary>
     public override ImmutableArray<string> SelectableFields => [PersistentVolume.NodeField];
 
     public override void Default(JsonObject document)
@@ -120,7 +120,7 @@ internal sealed class PersistentVolumeRules() : KindRules(hasStatus: true)
         document.Text("spec", "volumeMode"),
     ];
 
-    // The agent makes and removes a folder of this name.
+    // The agent creates and removes a directory with this name.
     private static void ValidateFolder(JsonObject spec, FieldErrors errors)
     {
         const string Handle = "spec.csi.volumeHandle";
@@ -132,7 +132,7 @@ internal sealed class PersistentVolumeRules() : KindRules(hasStatus: true)
 
         if (!spec.TryGetText(out _, "csi", "volumeAttributes", PersistentVolume.NodeAttribute))
         {
-            errors.Required(PersistentVolume.NodeField, "the node that has the folder");
+            errors.Required(PersistentVolume.NodeField, "the node that stores the volume's directory");
         }
     }
 

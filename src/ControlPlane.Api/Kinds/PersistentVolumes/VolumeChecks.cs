@@ -7,10 +7,10 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Api.Kinds.PersistentVolumes;
 
-/// <summary>The rules and cells that volumes and claims share.</summary>
+/// <summary>Validation and table cells shared by volumes and claims.</summary>
 internal static class VolumeChecks
 {
-    /// <summary>As Kubernetes shows a class of volume attributes that is not set.</summary>
+    /// <summary>The cell that Kubernetes prints for an unset VolumeAttributesClass.</summary>
     public const string Unset = "<unset>";
 
     private const string OnePod = "ReadWriteOncePod";
@@ -43,7 +43,7 @@ internal static class VolumeChecks
         }
     }
 
-    /// <summary>Checks a map of quantities that must hold <c>storage</c>.</summary>
+    /// <summary>Checks a map of quantities that must contain <c>storage</c>.</summary>
     public static void Size(JsonNode? amounts, string path, FieldErrors errors)
     {
         if (amounts.At("storage") is not { } size) errors.Required($"{path}[storage]");
@@ -60,11 +60,11 @@ internal static class VolumeChecks
         document.Metadata().SetTexts("finalizers", [.. finalizers, finalizer]);
     }
 
-    /// <summary>The cell of the phase.</summary>
+    /// <summary>Returns the Status cell.</summary>
     public static string Phase(JsonObject document) =>
         document.Text("metadata", "deletionTimestamp").Length > 0 ? "Terminating" : document.Text("status", "phase");
 
-    /// <summary>The cell of access modes: <c>RWO,ROX</c>, each once.</summary>
+    /// <summary>Returns the Access Modes cell, such as <c>RWO,ROX</c>.</summary>
     public static string Short(IEnumerable<string> modes) => string.Join(',', modes.Select(Abbreviation).Distinct());
 
     private static void ClaimSpec(ObjectCheck spec)

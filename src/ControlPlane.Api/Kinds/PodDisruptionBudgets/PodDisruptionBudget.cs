@@ -6,7 +6,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.PodDisruptionBudgets;
 
-/// <summary>Says how many pods of an application evictions may take away at a time.</summary>
+/// <summary>Limits how many of an application's pods can be evicted at a time.</summary>
 public sealed record PodDisruptionBudget : IResource<PodDisruptionBudget>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("policy", "v1", "poddisruptionbudgets");
@@ -20,24 +20,27 @@ public sealed record PodDisruptionBudget : IResource<PodDisruptionBudget>
 
     public PodDisruptionBudgetStatus Status { get; init => field = value ?? new(); } = new();
 
-    /// <summary>Whether the budget is about a pod of its namespace with these labels. An empty selector is about every
-    /// pod, an absent one about none.</summary>
+    /// <summary>
+    /// Returns whether the budget covers a pod in its namespace with these labels. An empty selector matches every pod,
+    /// and an absent one matches none.
+    /// </summary>
     public bool Covers(IReadOnlyDictionary<string, string>? labels) => Spec.Selector?.Matches(labels) == true;
 }
 
 /// <summary>Either <see cref="MinAvailable"/> or <see cref="MaxUnavailable"/> is set.</summary>
 public sealed record PodDisruptionBudgetSpec
 {
-    /// <summary>Pods that must stay healthy: a number, or a percentage of the wanted ones.</summary>
+    /// <summary>The number or percentage of the expected pods that must stay healthy.</summary>
     public IntOrString? MinAvailable { get; init; }
 
-    /// <summary>Wanted pods that may be missing: a number, or a percentage.</summary>
+    /// <summary>The number or percentage of the expected pods that may be unavailable.</summary>
     public IntOrString? MaxUnavailable { get; init; }
 
     public LabelSelectorSpec? Selector { get; init; }
 
-    /// <summary><c>IfHealthyBudget</c> (null means the same) or <c>AlwaysAllow</c>: when a pod that is not ready may be
-    /// evicted.</summary>
+    /// <summary>
+    /// The policy for evicting pods that are not ready: <c>IfHealthyBudget</c> (the default) or <c>AlwaysAllow</c>.
+    /// </summary>
     public string? UnhealthyPodEvictionPolicy { get; init; }
 }
 
@@ -46,16 +49,15 @@ public sealed record PodDisruptionBudgetStatus
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public long ObservedGeneration { get; init; }
 
-    /// <summary>Pods whose eviction was allowed and whose deletion the controller has not seen yet, and when that
-    /// was.</summary>
+    /// <summary>The eviction times of pods whose deletion the controller has not observed yet.</summary>
     public IReadOnlyDictionary<string, DateTimeOffset>? DisruptedPods { get; init; }
 
-    /// <summary>Evictions that are allowed now.</summary>
+    /// <summary>The number of evictions currently allowed.</summary>
     public int DisruptionsAllowed { get; init; }
 
     public int CurrentHealthy { get; init; }
 
-    /// <summary>Healthy pods below which no eviction is allowed.</summary>
+    /// <summary>The minimum number of healthy pods.</summary>
     public int DesiredHealthy { get; init; }
 
     public int ExpectedPods { get; init; }

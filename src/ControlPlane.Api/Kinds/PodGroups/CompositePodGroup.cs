@@ -4,7 +4,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.PodGroups;
 
-/// <summary>Groups of pods that start together or not at all.</summary>
+/// <summary>A group of pod groups that are scheduled all-or-nothing.</summary>
 public sealed record CompositePodGroup : IResource<CompositePodGroup>
 {
     public static ResourceDescriptor Resource { get; } =

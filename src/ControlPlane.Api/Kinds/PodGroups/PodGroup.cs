@@ -6,7 +6,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.PodGroups;
 
-/// <summary>Pods that start together or not at all.</summary>
+/// <summary>A group of pods that are scheduled all-or-nothing.</summary>
 public sealed record PodGroup : IResource<PodGroup>
 {
     public static ResourceDescriptor Resource { get; } =
@@ -24,7 +24,7 @@ public sealed record PodGroup : IResource<PodGroup>
 /// <summary>The spec of a PodGroup or a CompositePodGroup.</summary>
 public sealed record PodGroupSpec
 {
-    /// <summary>Null: the group is no part of another.</summary>
+    /// <summary>The parent group, or null for a top-level group.</summary>
     public string? ParentCompositePodGroupName { get; init; }
 
     public PodGroupSchedulingPolicy? SchedulingPolicy { get; init; }
@@ -33,26 +33,32 @@ public sealed record PodGroupSpec
 
     public DisruptionMode? DisruptionMode { get; init; }
 
-    /// <summary>All pods are on nodes with one value of this label. Null: they may be anywhere.</summary>
+    /// <summary>
+    /// The node label for which all of the group's nodes must have the same value, or null if placement is
+    /// unconstrained.
+    /// </summary>
     [JsonIgnore]
     public string? TopologyKey => SchedulingConstraints?.Topology.FirstOrDefault()?.Key;
 
-    /// <summary>The number of pods, or of groups, that must have room before any starts. 1: each starts by
-    /// itself.</summary>
+    /// <summary>
+    /// The number of pods or child groups that must fit before any is scheduled. With 1, each is scheduled
+    /// independently.
+    /// </summary>
     [JsonIgnore]
     public int MinCount => Math.Max(1, SchedulingPolicy?.Gang?.MinCount ?? SchedulingPolicy?.Gang?.MinGroupCount ?? 1);
 
-    /// <summary>More important pods take the place of all its pods at once, or of none.</summary>
+    /// <summary>Whether preemption evicts either all of the group's pods or none.</summary>
     [JsonIgnore]
     public bool EndsTogether => DisruptionMode?.All is not null;
 }
 
-/// <param name="All">Null: its pods end one by one.</param>
+/// <summary>The way in which a group is preempted.</summary>
+/// <param name="All">If null, pods are preempted individually.</param>
 public sealed record DisruptionMode(AllDisruptionMode? All = null);
 
 public sealed record AllDisruptionMode;
 
-/// <summary>Without a gang, each pod is placed by itself.</summary>
+/// <summary>A group's scheduling policy. Without a gang policy, pods are scheduled independently.</summary>
 public sealed record PodGroupSchedulingPolicy
 {
     public GangSchedulingPolicy? Gang { get; init; }
@@ -60,13 +66,15 @@ public sealed record PodGroupSchedulingPolicy
 
 public sealed record PodGroupSchedulingConstraints
 {
-    /// <summary>One at most.</summary>
+    /// <summary>At most one constraint.</summary>
     public ImmutableArray<TopologyConstraint> Topology { get; init => field = value.IsDefault ? [] : value; } = [];
 }
 
-/// <param name="Key">A label of nodes.</param>
+/// <summary>Confines a group to one topology domain.</summary>
+/// <param name="Key">A node label key.</param>
 public sealed record TopologyConstraint(string Key = "");
 
+/// <summary>The minimum size of a gang.</summary>
 /// <param name="MinCount">Set in a PodGroup.</param>
 /// <param name="MinGroupCount">Set in a CompositePodGroup.</param>
 public sealed record GangSchedulingPolicy(int? MinCount = null, int? MinGroupCount = null);
@@ -75,7 +83,9 @@ public sealed record PodGroupStatus
 {
     public ImmutableArray<Condition> Conditions { get; init => field = value.IsDefault ? [] : value; } = [];
 
-    /// <summary>The type of the condition that is true once enough of a group has had nodes at once.</summary>
+    /// <summary>
+    /// Returns the type of the condition that becomes true when a group's minimum size is first scheduled.
+    /// </summary>
     public static string InitiallyScheduledOf(ResourceDescriptor group) => $"{group.Kind.Kind}InitiallyScheduled";
 }
 

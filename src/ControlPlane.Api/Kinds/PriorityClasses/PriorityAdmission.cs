@@ -6,13 +6,12 @@ using ControlPlane.Api.Rules;
 
 namespace ControlPlane.Api.Kinds.PriorityClasses;
 
-/// <summary>Completes a new object that names a PriorityClass: its priority as a number, and whether it may push out
-/// others.</summary>
+/// <summary>Resolves a new object's PriorityClass into its priority and preemption policy.</summary>
 internal static class PriorityAdmission
 {
-    /// <summary>Gives a new pod or group the priority class of the group that it joins, if that exists.</summary>
-    /// <param name="groupName">Empty: it joins none.</param>
-    /// <exception cref="ApiException">403 if it names another class.</exception>
+    /// <summary>Copies the priority class of a new pod's or group's parent group, if that group exists.</summary>
+    /// <param name="groupName">The parent group, or "" for none.</param>
+    /// <exception cref="ApiException">403 if the object specifies a different class.</exception>
     public static void Inherit(JsonObject document, ResourceDescriptor resource,
         ResourceDescriptor groupResource, string groupName, Surroundings others)
     {
@@ -24,15 +23,17 @@ internal static class PriorityAdmission
         {
             var member = resource.Kind.Kind.ToLowerInvariant();
             throw ApiErrors.Forbidden(resource, document.Text("metadata", "name"),
-                $"its {groupResource.Kind.Kind} \"{groupName}\" has priorityClassName {wanted}, and the {member}"
-                    + $" {given}; leave the {member}'s out");
+                $"its {groupResource.Kind.Kind} \"{groupName}\" has priorityClassName {wanted}, but the {member} has"
+                + $" {given}; remove priorityClassName from the {member}");
         }
 
         spec["priorityClassName"] = wanted;
         if (!spec.Has("preemptionPolicy")) spec["preemptionPolicy"] = group.Text("spec", "preemptionPolicy");
     }
 
-    /// <exception cref="ApiException">403 for a priority that does not exist or contradicts its class.</exception>
+    /// <exception cref="ApiException">
+    /// 403 if the priority class does not exist or the priority conflicts with it.
+    /// </exception>
     public static void Admit(JsonObject document, ResourceDescriptor resource, Surroundings others)
     {
         var spec = document.ObjectOrNew("spec");
@@ -51,8 +52,8 @@ internal static class PriorityAdmission
         {
             throw ApiErrors.Forbidden(resource, document.Text("metadata", "name"),
                 $"the integer value of priority ({given}) must not be provided in"
-                    + $" {resource.Kind.Kind.ToLowerInvariant()} spec; priority admission controller computed {priority}"
-                    + " from the given PriorityClass name");
+                    + $" {resource.Kind.Kind.ToLowerInvariant()} spec; priority admission controller computed"
+                    + $" {priority} from the given PriorityClass name");
         }
 
         spec["priority"] = priority;

@@ -5,7 +5,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.PriorityClasses;
 
-/// <summary>A name for a priority of pods.</summary>
+/// <summary>A named pod priority.</summary>
 public sealed record PriorityClass : IResource<PriorityClass>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("scheduling.k8s.io", "v1", "priorityclasses");
@@ -15,10 +15,10 @@ public sealed record PriorityClass : IResource<PriorityClass>
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 
-    /// <summary>Higher goes first.</summary>
+    /// <summary>The priority. Higher values are scheduled first.</summary>
     public int Value { get; init; }
 
-    /// <summary>For pods that name no class.</summary>
+    /// <summary>Whether this class applies to pods that do not specify one.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool GlobalDefault { get; init; }
 

@@ -23,19 +23,20 @@ internal sealed class PriorityClassRules() : KindRules(hasGeneration: true)
     public override void Default(JsonObject document) =>
         document.DefaultText("preemptionPolicy", "PreemptLowerPriority");
 
-    /// <summary>The class for pods that name none, or null. Of several, the lowest, as in Kubernetes.</summary>
+    /// <summary>Returns the default class, or null. If there are several, the lowest wins, as in Kubernetes.</summary>
     public static JsonObject? FindDefault(Surroundings others) => others.Having(PriorityClass.Resource, DefaultMark)
         .Where(one => one.Flag("globalDefault") == true)
         .MinBy(one => one.Number("value"));
 
-    // One default at most.
+    // Allow at most one default class.
     public override void Admit(JsonObject document, bool isNew, Surroundings others)
     {
         if (document.Flag("globalDefault") != true || FindDefault(others) is not { } other) return;
         var (name, otherName) = (document.Text("metadata", "name"), other.Text("metadata", "name"));
         if (name == otherName) return;
         throw ApiErrors.Forbidden(
-            PriorityClass.Resource, name, $"PriorityClass {otherName} is already marked as default. Only one default can exist");
+            PriorityClass.Resource, name,
+            $"PriorityClass {otherName} is already marked as default. Only one default can exist");
     }
 
     public override void AdmitDeletion(ResourceKey key)

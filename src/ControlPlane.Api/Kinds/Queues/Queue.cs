@@ -5,13 +5,13 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Queues;
 
-/// <summary>A part of the cluster's room, shared by the pods of some namespaces.</summary>
+/// <summary>A share of the cluster's capacity for the pods of one or more namespaces.</summary>
 public sealed record Queue : IResource<Queue>
 {
-    /// <summary>The label by which a namespace names its queue.</summary>
+    /// <summary>The label that assigns a namespace to a queue.</summary>
     public const string NamespaceLabel = "controlplane.dev/queue";
 
-    /// <summary>The queue of namespaces that name none. It exists without an object too.</summary>
+    /// <summary>The queue for namespaces without the label. It exists even if there is no such object.</summary>
     public const string DefaultName = "default";
 
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("controlplane.dev", "v1", "queues");
@@ -25,27 +25,29 @@ public sealed record Queue : IResource<Queue>
 
 public sealed record QueueSpec
 {
-    /// <summary>Null: it stands at the top.</summary>
+    /// <summary>The parent queue, or null for a top-level queue.</summary>
     public string? Parent { get; init; }
 
-    /// <summary>Null: 1.</summary>
+    /// <summary>The queue's weight relative to its siblings. Defaults to 1.</summary>
     public int? Weight { get; init; }
 
-    /// <summary><c>production</c>, <c>standard</c> or <c>preemptible</c>. Null: the parent's.</summary>
+    /// <summary><c>production</c>, <c>standard</c> or <c>preemptible</c>. Defaults to the parent's tier.</summary>
     public string? Tier { get; init; }
 
-    /// <summary>Quantities by resource.</summary>
+    /// <summary>The guaranteed quantities, by resource name.</summary>
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? Guarantee { get; init; }
 
-    /// <summary>Quantities by resource.</summary>
+    /// <summary>The maximum quantities, by resource name.</summary>
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? Limit { get; init; }
 
-    /// <summary>False: it uses no more than its guarantee. Null: true.</summary>
+    /// <summary>Whether the queue may use more than its guarantee. Defaults to true.</summary>
     public bool? Borrowing { get; init; }
 
-    /// <summary>The most pods that may overtake one that fits badly beside others. Null: 0.</summary>
+    /// <summary>
+    /// The maximum number of pods that may be scheduled ahead of a pod that is hard to fit. Defaults to 0.
+    /// </summary>
     public int? Overtaking { get; init; }
 }
 

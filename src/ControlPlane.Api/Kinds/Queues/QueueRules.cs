@@ -13,7 +13,7 @@ internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: t
     private const int WeightMax = 10_000;
     private const int OvertakingMax = 100_000;
 
-    // Namespaces name their queue by a label.
+    // The name must fit in a namespace's label value.
     private const int NameLengthMax = 63;
 
     public override void Default(JsonObject document)
@@ -23,12 +23,12 @@ internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: t
         spec.Default("borrowing", true);
     }
 
-    // The queues above exist and do not lead back here.
+    // The parent must exist and must not form a cycle.
     public override void Admit(JsonObject document, bool isNew, Surroundings others)
     {
         var name = document.Text("metadata", "name");
         var parent = document.Text("spec", "parent");
-        // What stands there already may have lost its parent since; it must not stand in the way of other changes.
+        // Skip an unchanged parent. It may have been deleted since, which must not block other updates.
         if (parent.Length == 0 || ParentOf(name) == parent) return;
         var errors = new FieldErrors();
         if (others.Find(Queue.Resource, null, parent) is null && parent != name)
@@ -41,8 +41,8 @@ internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: t
         {
             way.Add(above);
             if (above == name) errors.Invalid("spec.parent", $"\"{parent}\"",
-                $"a queue cannot stand below itself: {string.Join(" → ", way)}");
-            // A circle further up was there before; it does not lead here.
+                $"a queue cannot be its own ancestor: {string.Join(" → ", way)}");
+            // A cycle among the ancestors already existed and does not include this queue.
             else if (way.IndexOf(above) < way.Count - 1) break;
         }
 
@@ -69,7 +69,7 @@ internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: t
 
         if (spec.Flag("borrowing") == false && guarantee.Count == 0)
         {
-            errors.Required("spec.guarantee", "a queue that does not borrow uses its guarantee and no more");
+            errors.Required("spec.guarantee", "a queue with borrowing disabled can use only its guarantee");
         }
     }
 
@@ -91,7 +91,7 @@ internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: t
         var amounts = new SortedDictionary<string, Quantity>(StringComparer.Ordinal);
         foreach (var (resource, value) in spec.Object(field) ?? [])
         {
-            // What is no quantity is reported by the schema.
+            // Schema validation reports invalid quantities.
             if (value is null || !Quantity.TryParse(value.ToString(), out var amount)) continue;
             if (amount.IsNegative) errors.Invalid($"spec.{field}[{resource}]", Fields.Show(value),
                 "must be greater than or equal to 0");

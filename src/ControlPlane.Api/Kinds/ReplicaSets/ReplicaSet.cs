@@ -7,7 +7,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.ReplicaSets;
 
-/// <summary>Keeps a number of like pods alive.</summary>
+/// <summary>Maintains a number of identical pods.</summary>
 public sealed record ReplicaSet : IResource<ReplicaSet>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("apps", "v1", "replicasets");
@@ -20,17 +20,17 @@ public sealed record ReplicaSet : IResource<ReplicaSet>
 
     public ReplicaSetStatus Status { get; init => field = value ?? new(); } = new();
 
-    /// <summary>Pods wanted.</summary>
+    /// <summary>The desired number of pods.</summary>
     [JsonIgnore]
     public int Replicas => Spec.Replicas ?? 1;
 }
 
 public sealed record ReplicaSetSpec
 {
-    /// <summary>Null is one.</summary>
+    /// <summary>The desired number of pods. Defaults to 1.</summary>
     public int? Replicas { get; init; }
 
-    /// <summary>The time for which a pod must have been ready to count as available; null: 0.</summary>
+    /// <summary>The time for which a pod must be ready before it counts as available. Defaults to 0.</summary>
     public int? MinReadySeconds { get; init; }
 
     public LabelSelectorSpec? Selector { get; init; }
@@ -40,10 +40,10 @@ public sealed record ReplicaSetSpec
 
 public sealed record ReplicaSetStatus
 {
-    /// <summary>Pods that are neither finished nor being deleted.</summary>
+    /// <summary>The number of pods that are neither finished nor being deleted.</summary>
     public int Replicas { get; init; }
 
-    /// <summary>Those with all labels of the template.</summary>
+    /// <summary>The number of pods that have all of the template's labels.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int FullyLabeledReplicas { get; init; }
 

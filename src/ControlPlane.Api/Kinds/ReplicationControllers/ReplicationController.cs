@@ -7,8 +7,9 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.ReplicationControllers;
 
-/// <summary>The predecessor of the ReplicaSet: keeps a number of like pods alive, chosen by a plain map of
-/// labels.</summary>
+/// <summary>
+/// The predecessor of ReplicaSet. Maintains a number of identical pods, selected by a plain label map.
+/// </summary>
 public sealed record ReplicationController : IResource<ReplicationController>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "replicationcontrollers");
@@ -25,18 +26,18 @@ public sealed record ReplicationController : IResource<ReplicationController>
 
 public sealed record ReplicationControllerSpec
 {
-    /// <summary>Pods wanted. Null: one.</summary>
+    /// <summary>The desired number of pods. Defaults to 1.</summary>
     public int? Replicas { get; init; }
 
-    /// <summary>The time for which a pod must have been ready to count as available; null: 0.</summary>
+    /// <summary>The time for which a pod must be ready before it counts as available. Defaults to 0.</summary>
     public int? MinReadySeconds { get; init; }
 
-    /// <summary>The labels that the pods have.</summary>
+    /// <summary>The labels that select the pods.</summary>
     public IReadOnlyDictionary<string, string>? Selector { get; init; }
 
     public PodTemplate Template { get; init => field = value ?? PodTemplate.Empty; } = PodTemplate.Empty;
 
-    /// <summary>The same wishes as a ReplicaSet writes them.</summary>
+    /// <summary>Returns the equivalent ReplicaSet spec.</summary>
     public ReplicaSetSpec ToReplicaSet() => new()
     {
         Replicas = Replicas,

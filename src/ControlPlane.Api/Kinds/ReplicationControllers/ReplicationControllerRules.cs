@@ -12,7 +12,7 @@ internal sealed class ReplicationControllerRules() : PodSetRules("ReplicationCon
 {
     public override ImmutableArray<string> SelectableFields => ["status.replicas"];
 
-    // Labels that are absent are those of the template.
+    // The selector and labels default to the template's labels.
     public override void Default(JsonObject document)
     {
         base.Default(document);
@@ -28,7 +28,7 @@ internal sealed class ReplicationControllerRules() : PodSetRules("ReplicationCon
         document["status"] = new JsonObject { ["replicas"] = 0 };
     }
 
-    // Unlike that of later kinds, the selector may change.
+    // Unlike in newer kinds, the selector is mutable.
     public override void ValidateUpdate(
         JsonObject updated, JsonObject existing, string? subresource, FieldErrors errors)
     {

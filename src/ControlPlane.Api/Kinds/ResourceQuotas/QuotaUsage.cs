@@ -10,7 +10,7 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Api.Kinds.ResourceQuotas;
 
-/// <summary>What one object takes of a quota, by the names that a quota's <c>hard</c> uses.</summary>
+/// <summary>Computes an object's quota usage, keyed by the resource names in a quota's <c>hard</c>.</summary>
 public static class QuotaUsage
 {
     private const string CountPrefix = "count/";
@@ -19,41 +19,43 @@ public static class QuotaUsage
     private const string Storage = "requests.storage";
     private const string OfClass = ".storageclass.storage.k8s.io/";
 
-    // Counted by their plain name too, as in Kubernetes before there was count/.
+    // These kinds can also be counted under their legacy names, without the count/ prefix.
     private static readonly FrozenSet<string> PlainCounts = FrozenSet.Create(
         "configmaps", "persistentvolumeclaims", "replicationcontrollers", "resourcequotas", "secrets", "services");
 
     private static readonly FrozenSet<string> PlainRequests = FrozenSet.Create("cpu", "memory", "ephemeral-storage");
 
-    /// <summary>Whether a quota may limit this.</summary>
+    /// <summary>Returns whether a quota can limit the named resource.</summary>
     public static bool IsKnown(string name) => IsCount(name) || IsOfPods(name) || IsOfClaims(name);
 
-    /// <summary>Whether the name counts objects.</summary>
+    /// <summary>Returns whether the name is an object count.</summary>
     public static bool IsCount(string name) =>
         name == "pods" || IsOfServices(name) || KindOf(name) is not null
             || name.EndsWith(OfClass + "persistentvolumeclaims", StringComparison.Ordinal);
 
-    /// <summary>Whether claims take of it by their size or their class.</summary>
+    /// <summary>Returns whether the name measures claims by size or storage class.</summary>
     public static bool IsOfClaims(string name) =>
         name == Storage || name.EndsWith(OfClass + Storage, StringComparison.Ordinal)
             || name.EndsWith(OfClass + "persistentvolumeclaims", StringComparison.Ordinal);
 
-    /// <summary>Whether services take of it by their type.</summary>
+    /// <summary>Returns whether the name measures services by type.</summary>
     public static bool IsOfServices(string name) => name is NodePorts or LoadBalancers;
 
-    /// <summary>Whether only pods take of it, so that scopes can apply.</summary>
+    /// <summary>Returns whether the name measures only pods, so that scopes can apply.</summary>
     public static bool IsOfPods(string name) => name is "pods" or "count/pods" || PlainRequests.Contains(name)
         || (AmountOf(name) is not null && !IsOfClaims(name));
 
-    /// <summary>The qualified name of the kind that a name counts, such as <c>jobs.batch</c>. Null: it counts no kind
-    /// as a whole.</summary>
+    /// <summary>
+    /// Returns the qualified resource that a name counts, such as <c>jobs.batch</c>, or null if the name is not a plain
+    /// object count.
+    /// </summary>
     public static string? KindOf(string name) =>
         name.StartsWith(CountPrefix, StringComparison.Ordinal) ? name[CountPrefix.Length..]
             : PlainCounts.Contains(name) ? name
             : null;
 
-    /// <summary>What an object takes of one quota.</summary>
-    /// <param name="document">Null: there is no object.</param>
+    /// <summary>Returns an object's usage of one quota.</summary>
+    /// <param name="document">The object, or null if it does not exist.</param>
     public static Dictionary<string, Quantity> Of(
         ResourceQuotaSpec quota, ResourceDescriptor resource, JsonObject? document)
     {
@@ -69,8 +71,10 @@ public static class QuotaUsage
         return Matches(quota, pod) ? Of(pod) : [];
     }
 
-    /// <summary>Whether a changed object may take another amount than before: a pod that finishes or is resized, a
-    /// service of another type, a claim of another size.</summary>
+    /// <summary>
+    /// Returns whether an update can change usage, as when a pod finishes or is resized, a service changes type, or a
+    /// claim changes size.
+    /// </summary>
     public static bool MayDiffer(ResourceDescriptor resource, JsonObject before, JsonObject after)
     {
         if (resource == Pod.Resource && IsFinished(before) != IsFinished(after)) return true;
@@ -78,8 +82,10 @@ public static class QuotaUsage
             && !JsonNode.DeepEquals(before["spec"], after["spec"]);
     }
 
-    /// <summary>The amounts that a quota needs to know and a new object leaves out, each with the containers that do:
-    /// <c>cpu for: web,proxy</c>.</summary>
+    /// <summary>
+    /// Returns the requests and limits that a quota requires but a new pod omits, with the affected containers: <c>cpu
+    /// for: web,proxy</c>.
+    /// </summary>
     public static IEnumerable<string> Missing(ResourceQuotaSpec quota, ResourceDescriptor resource, JsonObject document)
     {
         if (resource != Pod.Resource || quota.Hard is null) yield break;
@@ -92,7 +98,7 @@ public static class QuotaUsage
         }
     }
 
-    // What an object takes of any kind but pods, services and claims.
+    // Returns the object count usage, which every kind has.
     private static Dictionary<string, Quantity> Of(ResourceDescriptor resource)
     {
         var one = Quantity.FromValue(1);
@@ -102,7 +108,7 @@ public static class QuotaUsage
         return usage;
     }
 
-    /// <summary>What a pod takes. One that has finished takes no more than its place among the objects.</summary>
+    /// <summary>Returns a pod's usage. A finished pod counts only toward <c>count/pods</c>.</summary>
     public static Dictionary<string, Quantity> Of(Pod pod)
     {
         var usage = Of(Pod.Resource);
@@ -118,7 +124,7 @@ public static class QuotaUsage
         return usage;
     }
 
-    /// <summary>What a service takes: its place, the ports it opens on nodes, and its load balancer.</summary>
+    /// <summary>Returns a service's usage: its object count, node ports and load balancer.</summary>
     public static Dictionary<string, Quantity> Of(Service service)
     {
         var usage = Of(Service.Resource);
@@ -129,7 +135,7 @@ public static class QuotaUsage
         return usage;
     }
 
-    /// <summary>What a claim takes: its place and its size, of all claims and of those of its class.</summary>
+    /// <summary>Returns a claim's usage: its object count and size, both overall and for its storage class.</summary>
     public static Dictionary<string, Quantity> Of(PersistentVolumeClaim claim)
     {
         var usage = Of(PersistentVolumeClaim.Resource);
@@ -141,13 +147,12 @@ public static class QuotaUsage
         return usage;
     }
 
-    /// <summary>Whether a quota's scopes are about a pod.</summary>
+    /// <summary>Returns whether a pod matches a quota's scopes.</summary>
     public static bool Matches(ResourceQuotaSpec quota, Pod pod) =>
         quota.Scopes.All(scope => IsIn(pod, scope))
             && (quota.ScopeSelector?.MatchExpressions.All(expression => Matches(expression, pod)) ?? true);
 
-    // The names of the containers that leave out what a quota on this name needs to know: CPU and memory are asked of
-    // every container.
+    // Returns the containers that omit the named request or limit. Only CPU and memory are required.
     private static IEnumerable<string> Unspecified(string name, Pod pod)
     {
         if ((PlainRequests.Contains(name) ? (false, name) : AmountOf(name)) is not var (isLimit, resource)
@@ -164,7 +169,7 @@ public static class QuotaUsage
 
     private static bool IsFinished(JsonObject pod) => pod.Object("status").Text("phase") is "Succeeded" or "Failed";
 
-    // "limits.cpu" is the limit of cpu.
+    // Splits a name such as "limits.cpu".
     private static (bool IsLimit, string Resource)? AmountOf(string name)
     {
         if (name.StartsWith("limits.", StringComparison.Ordinal)) return (true, name["limits.".Length..]);

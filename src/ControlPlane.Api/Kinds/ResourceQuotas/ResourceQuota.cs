@@ -6,7 +6,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.ResourceQuotas;
 
-/// <summary>The most that all objects of a namespace together may take.</summary>
+/// <summary>Limits the total resource usage of a namespace.</summary>
 public sealed record ResourceQuota : IResource<ResourceQuota>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "resourcequotas");
@@ -23,11 +23,11 @@ public sealed record ResourceQuota : IResource<ResourceQuota>
 
 public sealed record ResourceQuotaSpec
 {
-    /// <summary>Quantities by name: <c>pods</c>, <c>requests.cpu</c>, <c>count/jobs.batch</c>.</summary>
+    /// <summary>The limits by name, such as <c>pods</c>, <c>requests.cpu</c> or <c>count/jobs.batch</c>.</summary>
     [JsonConverter(typeof(QuantityMapConverter))]
     public IReadOnlyDictionary<string, string>? Hard { get; init; }
 
-    /// <summary>Only pods that match every one of these count.</summary>
+    /// <summary>The scopes, all of which a pod must match to be counted.</summary>
     public ImmutableArray<string> Scopes { get; init => field = value.IsDefault ? [] : value; } = [];
 
     public QuotaScopeSelector? ScopeSelector { get; init; }
@@ -35,10 +35,14 @@ public sealed record ResourceQuotaSpec
 
 public sealed record QuotaScopeSelector
 {
-    public ImmutableArray<QuotaScopeRequirement> MatchExpressions { get; init => field = value.IsDefault ? [] : value; } =
-        [];
+    public ImmutableArray<QuotaScopeRequirement> MatchExpressions
+    {
+        get;
+        init => field = value.IsDefault ? [] : value;
+    } = [];
 }
 
+/// <summary>A scope selector requirement.</summary>
 /// <param name="Operator"><c>In</c>, <c>NotIn</c>, <c>Exists</c> or <c>DoesNotExist</c>.</param>
 public sealed record QuotaScopeRequirement(
     string ScopeName = "", string Operator = "", ImmutableArray<string> Values = default)

@@ -9,7 +9,7 @@ using ControlPlane.Api.Tables;
 
 namespace ControlPlane.Api.Kinds.ResourceQuotas;
 
-/// <summary>The status is written by the API server, which counts in the same revision as it writes.</summary>
+/// <summary>The API server maintains a quota's status, in the same revision as each write that changes usage.</summary>
 internal sealed class ResourceQuotaRules() : KindRules(hasStatus: true)
 {
     private static readonly string[] Scopes =

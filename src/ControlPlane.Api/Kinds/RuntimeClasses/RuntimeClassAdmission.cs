@@ -14,13 +14,15 @@ public static class RuntimeClassAdmission
 
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("node.k8s.io", "v1", "runtimeclasses");
 
-    /// <summary>The runtime handler of a pod, or "" for the default one. A <c>runtimeClassName</c> without a
-    /// RuntimeClass is itself the handler.</summary>
+    /// <summary>
+    /// Returns a pod's runtime handler, or "" for the default. If there is no such RuntimeClass,
+    /// <c>runtimeClassName</c> itself is the handler.
+    /// </summary>
     public static string HandlerOf(ObjectMeta pod, string? runtimeClassName) => string.IsNullOrEmpty(runtimeClassName)
         ? ""
         : pod.Annotations?.GetValueOrDefault(HandlerAnnotation) ?? runtimeClassName;
 
-    /// <exception cref="ApiException">403: the pod's overhead or node selector contradicts its class.</exception>
+    /// <exception cref="ApiException">403 if the pod's overhead or node selector conflicts with its class.</exception>
     internal static void Admit(JsonObject pod, ResourceDescriptor pods, Surroundings others)
     {
         var spec = pod.ObjectOrNew("spec");

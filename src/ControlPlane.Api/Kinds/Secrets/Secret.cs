@@ -5,7 +5,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Secrets;
 
-/// <summary>Bytes under keys that are not for every eye.</summary>
+/// <summary>Sensitive data as key-value pairs of bytes.</summary>
 public sealed record Secret : IResource<Secret>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "secrets");
@@ -14,10 +14,10 @@ public sealed record Secret : IResource<Secret>
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 
-    /// <summary>Decoded; base64 in JSON.</summary>
+    /// <summary>The decoded values, which are base64 in JSON.</summary>
     public IReadOnlyDictionary<string, byte[]>? Data { get; init; }
 
-    /// <summary>Such as <c>Opaque</c>.</summary>
+    /// <summary>The type, such as <c>Opaque</c>.</summary>
     public string? Type { get; init; }
 
     public bool? Immutable { get; init; }

@@ -19,7 +19,7 @@ internal sealed class SecretRules : KindRules
         document.DefaultText("type", "Opaque");
         if (document.Object("stringData") is not { } plain) return;
 
-        // stringData is for writing only: it wins over data and is never stored.
+        // stringData is write-only. It overrides data and is never stored.
         document.Remove("stringData");
         if (plain.Count == 0) return;
         var data = document.ObjectOrNew("data");

@@ -6,7 +6,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.ServiceAccounts;
 
-/// <summary>The identity pods run under.</summary>
+/// <summary>An identity that pods run as.</summary>
 public sealed record ServiceAccount : IResource<ServiceAccount>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "serviceaccounts");

@@ -6,7 +6,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Services;
 
-/// <summary>Up to a hundred of the addresses behind a service, all with the same ports.</summary>
+/// <summary>Up to 100 endpoints of a service that share the same ports.</summary>
 public sealed record EndpointSlice : IResource<EndpointSlice>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("discovery.k8s.io", "v1", "endpointslices");
@@ -23,7 +23,7 @@ public sealed record EndpointSlice : IResource<EndpointSlice>
 
     public ImmutableArray<EndpointPort> Ports { get; init => field = value.IsDefault ? [] : value; } = [];
 
-    /// <summary>The service of its namespace that it belongs to, or null.</summary>
+    /// <summary>The name of the Service that the slice belongs to, or null.</summary>
     [JsonIgnore]
     public string? ServiceName => Metadata.Labels?.GetValueOrDefault("kubernetes.io/service-name");
 }
@@ -43,9 +43,10 @@ public sealed record SliceEndpoint
     public string? Zone { get; init; }
 }
 
-/// <param name="Ready">Takes new connections.</param>
-/// <param name="Serving">Ready, whether it is being deleted or not.</param>
-/// <param name="Terminating">Being deleted.</param>
+/// <summary>The state of an endpoint.</summary>
+/// <param name="Ready">Whether it accepts new connections.</param>
+/// <param name="Serving">Whether it is ready, regardless of whether it is terminating.</param>
+/// <param name="Terminating">Whether it is being deleted.</param>
 public sealed record EndpointConditions(bool? Ready = null, bool? Serving = null, bool? Terminating = null);
 
 [JsonSerializable(typeof(EndpointSlice))]

@@ -15,7 +15,7 @@ internal sealed class EndpointSliceRules() : KindRules(hasGeneration: true)
 
     public override void Default(JsonObject document)
     {
-        // A service without pods has a slice without endpoints, and writers leave an empty list out.
+        // A service without pods has a slice without endpoints, and clients omit the empty list.
         if (document["endpoints"] is null) document["endpoints"] = new JsonArray();
         foreach (var port in document.Items("ports"))
         {

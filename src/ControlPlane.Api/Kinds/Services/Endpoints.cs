@@ -6,7 +6,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Services;
 
-/// <summary>The addresses behind a service.</summary>
+/// <summary>The backend addresses of a service.</summary>
 public sealed record Endpoints : IResource<Endpoints>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "endpoints");

@@ -6,7 +6,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Services;
 
-/// <summary>One name and one address for the pods that its selector finds.</summary>
+/// <summary>A stable name and address for the pods that match a selector.</summary>
 public sealed record Service : IResource<Service>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("", "v1", "services");
@@ -17,15 +17,17 @@ public sealed record Service : IResource<Service>
 
     public ServiceSpec Spec { get; init => field = value ?? new(); } = new();
 
-    /// <summary>Whether its addresses follow pods. Otherwise a user writes them, or there are none.</summary>
+    /// <summary>
+    /// Whether the endpoints are derived from the selector. Otherwise they are managed manually or do not exist.
+    /// </summary>
     [JsonIgnore]
     public bool FollowsPods => Spec.Type != "ExternalName" && Spec.Selector is { Count: > 0 };
 
-    /// <summary>Has no address of its own: clients are given those of the pods.</summary>
+    /// <summary>Whether the service has no cluster IP, so that DNS returns the pod addresses.</summary>
     [JsonIgnore]
     public bool IsHeadless => Spec.ClusterIP == "None";
 
-    /// <summary>Whether the selector finds these labels.</summary>
+    /// <summary>Returns whether the selector matches the labels.</summary>
     public bool Selects(IReadOnlyDictionary<string, string>? labels)
     {
         if (!FollowsPods || labels is null) return false;
@@ -46,32 +48,36 @@ public sealed record ServiceSpec
     /// <summary>An address, or <c>None</c> for a headless service.</summary>
     public string? ClusterIP { get; init; }
 
-    /// <summary>The name that a service of type <c>ExternalName</c> stands for.</summary>
+    /// <summary>The DNS name that an <c>ExternalName</c> service is an alias for.</summary>
     public string? ExternalName { get; init; }
 
-    /// <summary>Labels that a pod must have, all of them. Null or empty: the service follows no pods.</summary>
+    /// <summary>The labels that a pod must have. If null or empty, the service selects no pods.</summary>
     public IReadOnlyDictionary<string, string>? Selector { get; init; }
 
     public ImmutableArray<ServicePort> Ports { get; init => field = value.IsDefault ? [] : value; } = [];
 
     public ImmutableArray<string> IpFamilies { get; init => field = value.IsDefault ? [] : value; } = [];
 
-    /// <summary><c>ClientIP</c>: the connections of one client go to one pod. Or <c>None</c>.</summary>
+    /// <summary><c>None</c>, or <c>ClientIP</c> to route all connections from one client to the same pod.</summary>
     public string? SessionAffinity { get; init; }
 
-    /// <summary><c>Local</c>: the cluster IP leads to the pods of the client's node only. Or <c>Cluster</c>.</summary>
+    /// <summary>
+    /// <c>Cluster</c>, or <c>Local</c> to route cluster IP traffic only to pods on the client's node.
+    /// </summary>
     public string? InternalTrafficPolicy { get; init; }
 
-    /// <summary><c>Local</c>: a node's port leads to the pods of that node only. Or <c>Cluster</c>.</summary>
+    /// <summary>
+    /// <c>Cluster</c>, or <c>Local</c> to route node port traffic only to pods on the receiving node.
+    /// </summary>
     public string? ExternalTrafficPolicy { get; init; }
 
-    /// <summary>Pods count as ready whether they are or not.</summary>
+    /// <summary>Whether pods are published as ready even if they are not.</summary>
     public bool? PublishNotReadyAddresses { get; init; }
 }
 
 public sealed record ServicePort
 {
-    /// <summary>Null or empty where a service has one port only.</summary>
+    /// <summary>The port's name. Optional if the service has only one port.</summary>
     public string? Name { get; init; }
 
     public int Port { get; init; }

@@ -94,13 +94,13 @@ internal sealed class ServiceRules() : KindRules(hasStatus: true)
     {
         if (document.Text("spec", "type") == "LoadBalancer")
         {
-            warnings.Add("spec.type: this cluster has no load balancer that gives out addresses; point one of yours at "
+            warnings.Add("spec.type: this cluster does not provision load balancers; point your own at "
                 + "the service's nodePort on the nodes");
         }
 
         if (document.Text("spec", "sessionAffinity") == "ClientIP")
         {
-            warnings.Add("spec.sessionAffinity: a client's address chooses its pod here, without a timeout; a new pod "
+            warnings.Add("spec.sessionAffinity: the pod is chosen by client IP, without a timeout; a new pod "
                 + "takes over its share of the clients");
         }
     }

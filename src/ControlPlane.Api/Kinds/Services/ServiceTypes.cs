@@ -3,10 +3,10 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Api.Kinds.Services;
 
-/// <summary>Which fields of a Service's spec apply to its type.</summary>
+/// <summary>Determines which fields of a Service's spec apply to its type.</summary>
 public static class ServiceTypes
 {
-    /// <summary>Whether the Service needs a <c>healthCheckNodePort</c>.</summary>
+    /// <summary>Returns whether the Service needs a <c>healthCheckNodePort</c>.</summary>
     public static bool HasHealthCheck(JsonObject spec) =>
         IsLoadBalancer(spec) && spec.Text("externalTrafficPolicy") == "Local";
 

@@ -8,7 +8,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.StatefulSets;
 
-/// <summary>Keeps numbered pods alive, each with a name of its own that it keeps when it is replaced.</summary>
+/// <summary>Runs numbered pods, each with a stable name that survives replacement.</summary>
 public sealed record StatefulSet : IResource<StatefulSet>
 {
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("apps", "v1", "statefulsets");
@@ -25,46 +25,48 @@ public sealed record StatefulSet : IResource<StatefulSet>
 
 public sealed record StatefulSetSpec
 {
-    /// <summary>Pods wanted. Null: one.</summary>
+    /// <summary>The desired number of pods. Defaults to 1.</summary>
     public int? Replicas { get; init; }
 
-    /// <summary>The numbers that the pods have. Null: from 0.</summary>
+    /// <summary>The range of pod ordinals. By default it starts at 0.</summary>
     public StatefulSetOrdinals? Ordinals { get; init; }
 
     public LabelSelectorSpec? Selector { get; init; }
 
     public PodTemplate Template { get; init => field = value ?? PodTemplate.Empty; } = PodTemplate.Empty;
 
-    /// <summary>Claims that every pod gets for itself, as they stand in the document.</summary>
+    /// <summary>The raw JSON of the claims that are created for each pod.</summary>
     public ImmutableArray<JsonElement> VolumeClaimTemplates { get; init => field = value.IsDefault ? [] : value; } = [];
 
     public ClaimRetention PersistentVolumeClaimRetentionPolicy { get; init => field = value ?? new(); } = new();
 
-    /// <summary>The pods' subdomain: the name of the Service that is to know them.</summary>
+    /// <summary>The name of the governing Service, which is also the pods' subdomain.</summary>
     public string? ServiceName { get; init; }
 
-    /// <summary><c>OrderedReady</c>: a pod starts when all before it are ready. <c>Parallel</c>: all at once.</summary>
+    /// <summary>
+    /// <c>OrderedReady</c> starts each pod after its predecessors are ready. <c>Parallel</c> starts all pods at once.
+    /// </summary>
     public string? PodManagementPolicy { get; init; }
 
     public StatefulSetUpdateStrategy UpdateStrategy { get; init => field = value ?? new(); } = new();
 
-    /// <summary>Former templates that are kept to roll back to. Null: ten.</summary>
+    /// <summary>The number of old revisions to retain for rollback. Defaults to 10.</summary>
     public int? RevisionHistoryLimit { get; init; }
 
-    /// <summary>How long a pod must have been ready to count as available. Null: 0.</summary>
+    /// <summary>The time for which a pod must be ready before it counts as available. Defaults to 0.</summary>
     public int? MinReadySeconds { get; init; }
 }
 
-/// <summary>What becomes of the pods' claims: <c>Retain</c> or <c>Delete</c>. Null: the former.</summary>
-/// <param name="WhenDeleted">When the set is deleted.</param>
-/// <param name="WhenScaled">When the pod is no longer wanted.</param>
+/// <summary>The retention policy for the pods' claims: <c>Retain</c> (the default) or <c>Delete</c>.</summary>
+/// <param name="WhenDeleted">Applies when the StatefulSet is deleted.</param>
+/// <param name="WhenScaled">Applies when a pod is removed by scaling down.</param>
 public sealed record ClaimRetention(string? WhenDeleted = null, string? WhenScaled = null);
 
 public sealed record StatefulSetOrdinals(int Start = 0);
 
 public sealed record StatefulSetUpdateStrategy
 {
-    /// <summary><c>RollingUpdate</c> or <c>OnDelete</c>. Null: the former.</summary>
+    /// <summary><c>RollingUpdate</c> (the default) or <c>OnDelete</c>.</summary>
     public string? Type { get; init; }
 
     public StatefulSetRollingUpdate? RollingUpdate { get; init; }
@@ -72,10 +74,10 @@ public sealed record StatefulSetUpdateStrategy
 
 public sealed record StatefulSetRollingUpdate
 {
-    /// <summary>This many pods, counted from the first, keep the template they have.</summary>
+    /// <summary>The number of pods, counted from the first ordinal, that are not updated.</summary>
     public int? Partition { get; init; }
 
-    /// <summary>Pods that may be missing at a time, as a count or a percentage. Null: one.</summary>
+    /// <summary>The number or percentage of pods that may be unavailable at once. Defaults to 1.</summary>
     public IntOrString? MaxUnavailable { get; init; }
 }
 
@@ -84,27 +86,27 @@ public sealed record StatefulSetStatus
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public long ObservedGeneration { get; init; }
 
-    /// <summary>Pods that exist, those being deleted included.</summary>
+    /// <summary>The number of pods, including terminating ones.</summary>
     public int Replicas { get; init; }
 
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int ReadyReplicas { get; init; }
 
-    /// <summary>Pods with the template of <see cref="CurrentRevision"/>.</summary>
+    /// <summary>The number of pods at <see cref="CurrentRevision"/>.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int CurrentReplicas { get; init; }
 
-    /// <summary>Pods with the template of <see cref="UpdateRevision"/>.</summary>
+    /// <summary>The number of pods at <see cref="UpdateRevision"/>.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int UpdatedReplicas { get; init; }
 
-    /// <summary>The ControllerRevision that all pods had when the last rollout was complete.</summary>
+    /// <summary>The ControllerRevision of the last completed rollout.</summary>
     public string? CurrentRevision { get; init; }
 
-    /// <summary>The ControllerRevision of the present template.</summary>
+    /// <summary>The ControllerRevision of the current template.</summary>
     public string? UpdateRevision { get; init; }
 
-    /// <summary>How often the name of a new revision was taken.</summary>
+    /// <summary>The number of hash collisions in ControllerRevision names.</summary>
     public int? CollisionCount { get; init; }
 
     public int AvailableReplicas { get; init; }

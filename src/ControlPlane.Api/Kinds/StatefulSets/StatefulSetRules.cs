@@ -11,7 +11,7 @@ namespace ControlPlane.Api.Kinds.StatefulSets;
 
 internal sealed class StatefulSetRules() : PodSetRules("StatefulSet")
 {
-    // A change of any other field would need other pods, or other names for them.
+    // Changing any other field would require different pods or pod names.
     private static readonly string[] Changeable =
     [
         "replicas", "ordinals", "template", "updateStrategy", "revisionHistoryLimit",
@@ -66,7 +66,8 @@ internal sealed class StatefulSetRules() : PodSetRules("StatefulSet")
             .All(field => JsonNode.DeepEquals(after[field], before[field]));
         if (isFixed) return;
         errors.Forbidden("spec", "updates to statefulset spec for fields other than"
-            + $" {string.Join(", ", Changeable[..^1].Select(field => $"'{field}'"))} and '{Changeable[^1]}' are forbidden");
+            + $" {string.Join(", ", Changeable[..^1].Select(field => $"'{field}'"))} and '{Changeable[^1]}' are"
+            + " forbidden");
     }
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
@@ -93,7 +94,8 @@ internal sealed class StatefulSetRules() : PodSetRules("StatefulSet")
         if (strategy.Object("rollingUpdate") is not { } limits) return;
         if (strategy.Text("type") == "OnDelete")
         {
-            errors.Invalid($"{Path}.rollingUpdate", Fields.Show(limits), "only allowed for updateStrategy 'RollingUpdate'");
+            errors.Invalid(
+                $"{Path}.rollingUpdate", Fields.Show(limits), "only allowed for updateStrategy 'RollingUpdate'");
             return;
         }
 

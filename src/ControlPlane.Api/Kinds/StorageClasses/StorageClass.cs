@@ -5,13 +5,13 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.StorageClasses;
 
-/// <summary>Says how volumes are made for the claims that name the class.</summary>
+/// <summary>Describes how volumes are provisioned for the claims that use the class.</summary>
 public sealed record StorageClass : IResource<StorageClass>
 {
-    /// <summary>The provisioner of volumes that are folders of a node.</summary>
+    /// <summary>The built-in provisioner, whose volumes are directories on a node.</summary>
     public const string Local = "controlplane.dev/local";
 
-    /// <summary>The annotation of the class for claims that name none.</summary>
+    /// <summary>The annotation that marks the default class.</summary>
     public const string DefaultAnnotation = "storageclass.kubernetes.io/is-default-class";
 
     public static ResourceDescriptor Resource { get; } = ResourceFacts.Of("storage.k8s.io", "v1", "storageclasses");
@@ -21,10 +21,10 @@ public sealed record StorageClass : IResource<StorageClass>
 
     public ObjectMeta Metadata { get; init => field = value ?? new(); } = new();
 
-    /// <summary>The program that makes the volumes.</summary>
+    /// <summary>The provisioner that creates the volumes.</summary>
     public string Provisioner { get; init => field = value ?? ""; } = "";
 
-    /// <summary><c>Delete</c> or <c>Retain</c>: what becomes of a volume when its claim is deleted.</summary>
+    /// <summary>The action on a volume when its claim is deleted: <c>Delete</c> or <c>Retain</c>.</summary>
     public string? ReclaimPolicy { get; init; }
 
     public bool? AllowVolumeExpansion { get; init; }

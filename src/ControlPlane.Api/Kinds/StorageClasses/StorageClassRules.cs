@@ -10,7 +10,7 @@ namespace ControlPlane.Api.Kinds.StorageClasses;
 
 internal sealed class StorageClassRules : KindRules
 {
-    /// <summary>The class of a claim that names none.</summary>
+    /// <summary>Finds the default class for a claim that does not specify one.</summary>
     public static readonly DefaultClass DefaultOne = new(StorageClass.Resource, StorageClass.DefaultAnnotation);
 
     public override void Default(JsonObject document)
@@ -55,7 +55,7 @@ internal sealed class StorageClassRules : KindRules
     {
         if (document.Text("provisioner") is not (StorageClass.Local or "kubernetes.io/no-provisioner") and var other)
         {
-            warnings.Add($"provisioner: this server makes volumes only for {StorageClass.Local}; claims of this class"
+            warnings.Add($"provisioner: the only built-in provisioner is {StorageClass.Local}; claims of this class"
                 + $" wait until {other} or an administrator creates a PersistentVolume");
         }
 

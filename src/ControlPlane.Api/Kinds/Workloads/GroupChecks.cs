@@ -5,7 +5,7 @@ using ControlPlane.Api.Rules;
 
 namespace ControlPlane.Api.Kinds.Workloads;
 
-/// <summary>The checks that groups and the templates of a Workload have in common.</summary>
+/// <summary>Validation shared by groups and by the templates of a Workload.</summary>
 internal static class GroupChecks
 {
     private static readonly string[] Fixed =
@@ -14,15 +14,15 @@ internal static class GroupChecks
         "parentCompositePodGroupName",
     ];
 
-    /// <param name="group">The spec of a group, or a template.</param>
-    /// <param name="path">Where it stands in its document.</param>
+    /// <param name="group">A group's spec or a template.</param>
+    /// <param name="path">Its path in the document.</param>
     public static void Validate(JsonObject group, GroupForm form, string path, FieldErrors errors)
     {
         var policy = group.Object("schedulingPolicy") ?? [];
         if (policy.Has("basic") == policy.Has("gang"))
         {
             errors.Invalid($"{path}.schedulingPolicy", Fields.Show(policy),
-                $"must have exactly one of basic: {{}} (each {form.Member} by itself)"
+                $"must have exactly one of basic: {{}} (each {form.Member} is scheduled independently)"
                     + $" and gang: {{{form.CountField}: N}}");
         }
 
@@ -35,18 +35,21 @@ internal static class GroupChecks
         if (group.Count("schedulingConstraints", "topology") > 1)
         {
             errors.Invalid(topologyPath, Fields.Show(group.At("schedulingConstraints", "topology")!),
-                "must have one key at most");
+                "must have at most one key");
         }
 
         foreach (var constraint in group.Items("schedulingConstraints", "topology"))
         {
-            if (constraint.Text("key").Length == 0) errors.Required($"{topologyPath}[0].key", "name a label of nodes");
+            if (constraint.Text("key").Length == 0)
+            {
+                errors.Required($"{topologyPath}[0].key", "specify a node label key");
+            }
         }
 
         if (group.Object("disruptionMode") is { } mode && mode.Has("single") == mode.Has("all"))
         {
             errors.Invalid($"{path}.disruptionMode", Fields.Show(mode),
-                "must have exactly one of single: {} (pods end one by one) and all: {} (all pods end together)");
+                "must have exactly one of single: {} (preempted individually) and all: {} (preempted together)");
         }
 
         if (group.Has("preemptionPolicy"))
@@ -55,12 +58,12 @@ internal static class GroupChecks
         }
     }
 
-    /// <summary>Only the number of members of a gang may change, when a workload grows.</summary>
-    /// <param name="kind">The kind to make anew for other changes.</param>
+    /// <summary>Rejects all changes except to a gang's minimum size, which follows the workload's size.</summary>
+    /// <param name="kind">The kind that must be recreated to make other changes.</param>
     public static void ValidateUpdate(
         JsonObject updated, JsonObject existing, string path, string kind, FieldErrors errors)
     {
-        var remedy = $"may not be changed in an update; make another {kind}.";
+        var remedy = $"may not be changed in an update; create a new {kind}.";
         if (IsGang(updated) != IsGang(existing)) errors.Forbidden($"{path}.schedulingPolicy", remedy);
         foreach (var field in Fixed)
         {

@@ -1,10 +1,9 @@
 namespace ControlPlane.Api.Kinds.Workloads;
 
-/// <summary>The words in which a group of pods and a group of groups differ.</summary>
-/// <param name="Member">The thing of which the group consists.</param>
-/// <param name="CountField">The field of <c>schedulingPolicy.gang</c> with the number of members that start
-/// together.</param>
-/// <param name="TemplatesField">The field with the templates of such groups in a Workload.</param>
+/// <summary>The names that differ between PodGroups and CompositePodGroups.</summary>
+/// <param name="Member">The word for a member of the group, for messages.</param>
+/// <param name="CountField">The field of <c>schedulingPolicy.gang</c> that holds the minimum size.</param>
+/// <param name="TemplatesField">The Workload field that holds templates of this kind of group.</param>
 internal sealed record GroupForm(string Member, string CountField, string TemplatesField)
 {
     public static readonly GroupForm OfPods = new("pod", "minCount", "podGroupTemplates");

@@ -4,13 +4,13 @@ using ControlPlane.Api.Documents;
 namespace ControlPlane.Api.Kinds.Workloads;
 
 /// <summary>One template of a Workload.</summary>
-/// <param name="Path">Its place in the document.</param>
-/// <param name="Level">1 at the top of the tree.</param>
+/// <param name="Path">Its path in the document.</param>
+/// <param name="Level">Its depth in the tree, starting at 1.</param>
 internal sealed record GroupTemplate(JsonObject Fields, GroupForm Form, string Path, int Level)
 {
     public string Name => Fields.Text("name");
 
-    /// <summary>All templates of a Workload, each before its parts.</summary>
+    /// <summary>Returns all templates of a Workload, parents first.</summary>
     public static IEnumerable<GroupTemplate> AllOf(JsonObject workload) =>
         Below(workload.Object("spec") ?? [], "spec", 1);
 

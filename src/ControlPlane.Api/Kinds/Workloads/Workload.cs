@@ -5,10 +5,10 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Api.Kinds.Workloads;
 
-/// <summary>Templates of PodGroups, for the programs that make the groups.</summary>
+/// <summary>PodGroup templates for the controllers that create the groups.</summary>
 public sealed record Workload : IResource<Workload>
 {
-    /// <summary>The most levels of a tree of groups, that of the PodGroups included; as in Kubernetes.</summary>
+    /// <summary>The maximum depth of a group tree, including the PodGroups. Matches Kubernetes.</summary>
     public const int LevelsMax = 4;
 
     public static ResourceDescriptor Resource { get; } =

@@ -19,7 +19,7 @@ internal sealed class WorkloadRules() : KindRules(hasGeneration: true)
         if (spec.Count(GroupForm.OfPods.TemplatesField) > 0 && spec.Count(GroupForm.OfGroups.TemplatesField) > 0)
         {
             errors.Forbidden("spec.compositePodGroupTemplates",
-                "may not stand beside spec.podGroupTemplates; move those into one of these.");
+                "may not be set together with spec.podGroupTemplates; move those into a composite template.");
         }
 
         var names = new HashSet<string>();
@@ -36,7 +36,7 @@ internal sealed class WorkloadRules() : KindRules(hasGeneration: true)
             if (template.Form == GroupForm.OfGroups) ValidateCounts(template.Fields, path, errors);
             if (template.Level == Workload.LevelsMax + 1)
             {
-                errors.Forbidden(path, $"a tree of groups has {Workload.LevelsMax} levels at most; move it up.");
+                errors.Forbidden(path, $"groups may be nested at most {Workload.LevelsMax} levels deep; move it up.");
             }
         }
     }
@@ -49,11 +49,11 @@ internal sealed class WorkloadRules() : KindRules(hasGeneration: true)
             errors.Forbidden("spec.controllerRef", "may not be changed in an update.");
         }
 
-        // Groups were made from them. Only the number of pods may follow the workload.
+        // Groups have been created from these templates, so only their sizes may change.
         if (!Names(updated).SequenceEqual(Names(existing)))
         {
             errors.Forbidden(
-                "spec.podGroupTemplates", "templates may not be added or removed; make another Workload.");
+                "spec.podGroupTemplates", "templates may not be added or removed; create a new Workload.");
             return;
         }
 
@@ -78,7 +78,7 @@ internal sealed class WorkloadRules() : KindRules(hasGeneration: true)
         string[] fields = [GroupForm.OfPods.TemplatesField, GroupForm.OfGroups.TemplatesField];
         if (fields.All(field => parent.Count(field) == 0))
         {
-            errors.Required($"{path}.{fields[0]}", "name at least one kind of group");
+            errors.Required($"{path}.{fields[0]}", "specify at least one template");
         }
 
         foreach (var field in fields.Where(field => parent.Count(field) > TemplatesMax))
