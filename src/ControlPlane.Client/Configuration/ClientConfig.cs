@@ -3,41 +3,45 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace ControlPlane.Client.Configuration;
 
-/// <summary>All a client must know to talk to a cluster. The code that made the value disposes its
-/// certificates.</summary>
+/// <summary>
+/// The settings for connecting to a cluster. The creator is responsible for disposing the certificates.
+/// </summary>
 public sealed record ClientConfig
 {
-    /// <summary>The servers, any of which can answer; tried in order, the last good one first. At least one.</summary>
+    /// <summary>
+    /// One or more equivalent servers. They are tried in order, starting with the last one that worked.
+    /// </summary>
     public required ImmutableArray<Uri> Servers { get; init; }
 
-    /// <summary>The CAs that may have signed the servers' certificates. Empty: the machine's roots.</summary>
+    /// <summary>The CAs to trust for server certificates. If empty, the system's root CAs are used.</summary>
     public X509Certificate2Collection CertificateAuthorities { get; init; } = [];
 
-    /// <summary>With its private key. Asked for each new connection, so that it may be renewed; null: no
-    /// certificate.</summary>
+    /// <summary>
+    /// Returns the client certificate with its private key. Called for each new connection to allow rotation. Optional.
+    /// </summary>
     public Func<X509Certificate2>? ClientCertificate { get; init; }
 
-    /// <summary>Asked for each request, so that a token file may be renewed; null: no token.</summary>
+    /// <summary>Returns the bearer token. Called for each request to allow rotation. Optional.</summary>
     public Func<string>? BearerToken { get; init; }
 
-    /// <summary>Accepts any server certificate. Only ever because the user's file says so.</summary>
+    /// <summary>Whether to accept any server certificate. Set this only if the user's kubeconfig requests it.</summary>
     public bool SkipsServerVerification { get; init; }
 
-    /// <summary>The name expected in the servers' certificates, when it is not the host of the URL.</summary>
+    /// <summary>The name to expect in server certificates, if it differs from the URL's host.</summary>
     public string? ServerName { get; init; }
 
-    /// <summary>For commands that name none.</summary>
+    /// <summary>The namespace for commands that do not specify one.</summary>
     public string Namespace { get; init; } = "default";
 
-    /// <summary>The name in errors of the place this came from.</summary>
+    /// <summary>The origin of this configuration, for error messages.</summary>
     public string Source { get; init; } = "";
 
-    /// <summary>Sent as <c>User-Agent</c>.</summary>
+    /// <summary>The <c>User-Agent</c> header.</summary>
     public string UserAgent { get; init; } = "controlplane";
 
-    /// <summary>A cluster reached by address and token, as agents join one.</summary>
-    /// <param name="servers">One URL or several, separated by commas.</param>
-    /// <exception cref="KubeConfigException">Not URLs.</exception>
+    /// <summary>Creates a configuration from server addresses and a token, as a joining agent does.</summary>
+    /// <param name="servers">One or more URLs, separated by commas.</param>
+    /// <exception cref="KubeConfigException">An address is invalid.</exception>
     public static ClientConfig ForToken(
         string servers, string token, X509Certificate2Collection? authorities = null) => new()
         {

@@ -8,35 +8,40 @@ using ControlPlane.Client.Yaml;
 
 namespace ControlPlane.Client.Configuration;
 
-/// <summary>A kubeconfig file, or several merged as kubectl merges them: the first to name something wins.
-/// Immutable.</summary>
+/// <summary>
+/// One or more kubeconfig files, merged as kubectl does: the first definition of a name wins. Immutable.
+/// </summary>
 public sealed class KubeConfig
 {
-    /// <summary>The extension that lists several servers of one cluster: kubectl knows one address a cluster and leaves
-    /// extensions alone.</summary>
+    /// <summary>
+    /// The cluster extension that lists additional servers. kubectl supports one address per cluster and ignores
+    /// extensions.
+    /// </summary>
     public const string ServersExtension = "controlplane.dev/servers";
 
     private readonly ImmutableArray<(string File, JsonObject Document)> _files;
 
     private KubeConfig(ImmutableArray<(string, JsonObject)> files) => _files = files;
 
-    /// <summary>The name of the context in use, "" when none is set.</summary>
+    /// <summary>The name of the current context, or "" if none is set.</summary>
     public string CurrentContext =>
         _files.Select(file => file.Document.Text("current-context")).FirstOrDefault(name => name.Length > 0) ?? "";
 
     /// <summary>The names of all contexts.</summary>
     public IEnumerable<string> Contexts => Named("contexts").Select(entry => entry.Entry.Text("name")).Distinct();
 
-    /// <summary>The context whose cluster has this server as its own address, or null.</summary>
+    /// <summary>Returns the context whose cluster has this server as its primary address, or null.</summary>
     public string? ContextOf(Uri server) => Contexts.FirstOrDefault(context =>
         Find("contexts", context, "context") is { } found
             && Find("clusters", found.Body.Text("cluster"), "cluster") is { } cluster
         && Uri.TryCreate(cluster.Body.Text("server"), UriKind.Absolute, out var address)
             && address.Authority == server.Authority);
 
-    /// <summary>The file or files that <see cref="Load"/> reads: the one named, else those in <c>KUBECONFIG</c>, else
-    /// <c>.controlplane/kubeconfig</c> in this folder or the nearest one above it (what <c>controlplane dev</c>
-    /// writes), else <c>~/.kube/config</c>.</summary>
+    /// <summary>
+    /// Returns the files that <see cref="Load"/> reads. In order of precedence: the explicit path, the files in
+    /// <c>KUBECONFIG</c>, the nearest <c>.controlplane/kubeconfig</c> in the working directory or its parents (written
+    /// by <c>controlplane dev</c>), and <c>~/.kube/config</c>.
+    /// </summary>
     public static IReadOnlyList<string> PathsFor(string? explicitPath)
     {
         if (!string.IsNullOrEmpty(explicitPath)) return [explicitPath];
@@ -54,13 +59,13 @@ public sealed class KubeConfig
         return [Path.Combine(Environment.GetFolderPath(Environment.SpecialFolder.UserProfile), ".kube", "config")];
     }
 
-    /// <summary>Reads the kubeconfig in effect.</summary>
-    /// <param name="explicitPath">From <c>--kubeconfig</c>, or null.</param>
-    /// <exception cref="KubeConfigException">No file, or a broken one.</exception>
+    /// <summary>Loads the effective kubeconfig.</summary>
+    /// <param name="explicitPath">The value of <c>--kubeconfig</c>, or null.</param>
+    /// <exception cref="KubeConfigException">No file exists, or one is invalid.</exception>
     public static KubeConfig Load(string? explicitPath = null)
     {
         var paths = PathsFor(explicitPath);
-        // Some files of a list in KUBECONFIG may be missing, as with kubectl; a file named alone must be there.
+        // As in kubectl, some files listed in KUBECONFIG may be missing. At least one must exist.
         var found = paths.Where(File.Exists).ToList();
         if (found.Count == 0)
         {
@@ -72,14 +77,14 @@ public sealed class KubeConfig
         return new([.. found.Select(path => (path, Parse(ReadFile(path), path)))]);
     }
 
-    /// <summary>Reads one kubeconfig from text.</summary>
-    /// <param name="file">How to name it in errors; files it names are found beside it.</param>
+    /// <summary>Parses a kubeconfig from a string.</summary>
+    /// <param name="file">The file name for error messages. Relative paths are resolved against its directory.</param>
     public static KubeConfig FromText(string yaml, string file) =>
         new([(file, Parse(Encoding.UTF8.GetBytes(yaml), file))]);
 
-    /// <summary>The configuration of a client, for a context.</summary>
-    /// <param name="context">Null: the current one.</param>
-    /// <exception cref="KubeConfigException">Something named is missing or unreadable.</exception>
+    /// <summary>Returns the client configuration for a context.</summary>
+    /// <param name="context">The context's name, or null for the current one.</param>
+    /// <exception cref="KubeConfigException">A referenced entry or file is missing or unreadable.</exception>
     public ClientConfig Resolve(string? context = null)
     {
         var name = string.IsNullOrEmpty(context) ? CurrentContext : context;
@@ -87,11 +92,11 @@ public sealed class KubeConfig
         if (name.Length == 0)
         {
             throw new KubeConfigException($"{where}: no current-context is set; choose one with `kubectl config"
-                + $" use-context NAME` (there are: {Listed(Contexts)})");
+                + $" use-context NAME` (available: {Listed(Contexts)})");
         }
 
         var found = Find("contexts", name, "context")
-            ?? throw new KubeConfigException($"{where}: context \"{name}\" does not exist; there are:"
+            ?? throw new KubeConfigException($"{where}: context \"{name}\" does not exist; available:"
                 + $" {Listed(Contexts)}");
         var clusterName = found.Body.Text("cluster");
         var userName = found.Body.Text("user");
@@ -104,7 +109,7 @@ public sealed class KubeConfig
         if (cluster.Body.Text("proxy-url") is { Length: > 0 } proxy)
         {
             throw new KubeConfigException($"{cluster.File}: cluster \"{clusterName}\" has proxy-url {proxy}, which this"
-                + " program does not use; remove it and set HTTPS_PROXY instead");
+                + " program does not support; remove it and set HTTPS_PROXY instead");
         }
 
         if (user is not null) RejectUnsupported(user.Value.File, userName, user.Value.Body);
@@ -171,7 +176,7 @@ public sealed class KubeConfig
         return null;
     }
 
-    // The address that a user has set comes first; the others are for when it does not answer.
+    // The cluster's own address comes first. The others are for failover.
     private static ImmutableArray<Uri> ServersOf(string file, string name, JsonObject cluster)
     {
         var own = ClientConfig.ParseServers(cluster.Text("server"), $"{file}: cluster \"{name}\"");
@@ -208,7 +213,7 @@ public sealed class KubeConfig
         return authorities;
     }
 
-    // Ignoring these fields would send requests with other credentials or rights than the file asks for.
+    // Ignoring these fields would send requests with different credentials or permissions than the file specifies.
     private static void RejectUnsupported(string file, string name, JsonObject user)
     {
         foreach (var (field, value) in user)
@@ -217,8 +222,8 @@ public sealed class KubeConfig
             if (isEmpty || (field == "as-user-extra" && value is JsonObject { Count: 0 })) continue;
             if (field is "exec" or "auth-provider" or "username" or "password")
             {
-                throw new KubeConfigException($"{file}: user \"{name}\" signs in with {field}, which this"
-                    + " program does not run; use a client certificate or a token");
+                throw new KubeConfigException($"{file}: user \"{name}\" authenticates with {field}, which this"
+                + " program does not support; use a client certificate or a token");
             }
 
             if (field is "as" or "as-uid" or "as-groups" or "as-user-extra")
@@ -247,8 +252,8 @@ public sealed class KubeConfig
         }
         catch (CryptographicException broken)
         {
-            throw new KubeConfigException($"{file}: user \"{name}\": client-certificate and client-key do not make a"
-                + $" pair: {broken.Message}", broken);
+            throw new KubeConfigException($"{file}: user \"{name}\": client-certificate and client-key are not a valid"
+            + $" pair: {broken.Message}", broken);
         }
     }
 
@@ -265,8 +270,9 @@ public sealed class KubeConfig
         return () => File.ReadAllText(path).Trim();
     }
 
-    /// <summary>PEM text from <c>NAME-data</c> (base64) or from the file that <c>NAME</c> points to; null when neither
-    /// is there.</summary>
+    /// <summary>
+    /// Returns PEM text from <c>NAME-data</c> (base64) or from the file at <c>NAME</c>, or null if neither is set.
+    /// </summary>
     private static string? Material(string file, JsonObject owner, string field, string what)
     {
         if (owner.Text($"{field}-data") is { Length: > 0 } data)
@@ -277,8 +283,8 @@ public sealed class KubeConfig
             }
             catch (FormatException broken)
             {
-                throw new KubeConfigException($"{file}: {what}: {field}-data is not base64; write the PEM file"
-                    + " through base64", broken);
+                throw new KubeConfigException($"{file}: {what}: {field}-data is not base64; encode the PEM file"
+                + " with base64", broken);
             }
         }
 

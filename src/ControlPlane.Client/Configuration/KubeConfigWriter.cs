@@ -4,19 +4,23 @@ using ControlPlane.Client.Yaml;
 
 namespace ControlPlane.Client.Configuration;
 
-/// <summary>Writes kubeconfig files for kubectl and for us.</summary>
+/// <summary>Writes kubeconfig files for kubectl and <c>controlplane</c>.</summary>
 public static class KubeConfigWriter
 {
-    /// <summary>A kubeconfig with one user, and a cluster and a context for each server, as YAML. The first server's
-    /// context is the current one.</summary>
-    /// <param name="name">The name of the first cluster and context; the others get a number.</param>
+    /// <summary>
+    /// Returns a kubeconfig as YAML, with one user, and a cluster and context for each server. The first context is the
+    /// current one.
+    /// </summary>
+    /// <param name="name">The name of the first cluster and context. The others get a numeric suffix.</param>
     /// <param name="userName">The user's name in the file.</param>
-    /// <param name="servers">Our own clients use all of them from every context.</param>
-    /// <param name="authorityPem">The CA's certificate.</param>
-    /// <param name="certificatePem">The user's certificate, or null for a token.</param>
-    /// <param name="keyPem">The certificate's key.</param>
-    /// <param name="token">A bearer token, or null for a certificate.</param>
-    /// <param name="namespace">The context's namespace; null: the default one.</param>
+    /// <param name="servers">
+    /// The servers. ControlPlane's clients use all of them, whichever context is selected.
+    /// </param>
+    /// <param name="authorityPem">The CA certificate.</param>
+    /// <param name="certificatePem">The client certificate, or null if a token is used.</param>
+    /// <param name="keyPem">The client certificate's private key.</param>
+    /// <param name="token">A bearer token, or null if a certificate is used.</param>
+    /// <param name="namespace">The context's namespace, or null for the default.</param>
     public static string ToYaml(
         string name,
         string userName,
@@ -31,7 +35,7 @@ public static class KubeConfigWriter
         if (certificatePem is not null) user["client-certificate-data"] = Base64(certificatePem);
         if (keyPem is not null) user["client-key-data"] = Base64(keyPem);
         if (token is not null) user["token"] = token;
-        // kubectl knows one server a context, so each server has a context: NAME, NAME-2, NAME-3.
+        // kubectl supports one server per context, so create NAME, NAME-2, NAME-3 and so on.
         var (clusters, contexts) = (new JsonArray(), new JsonArray());
         for (var i = 0; i < servers.Count; i++)
         {
@@ -76,8 +80,7 @@ public static class KubeConfigWriter
         return cluster;
     }
 
-    /// <summary>Writes the file, readable by its owner only from the first byte on (it holds a key), and replaces an
-    /// older one in one step.</summary>
+    /// <summary>Writes the file atomically. It contains credentials, so it is created with mode 0600.</summary>
     public static void Write(string path, string yaml)
     {
         var full = Path.GetFullPath(path);

@@ -4,12 +4,14 @@ using ControlPlane.Api.Kinds.Events;
 
 namespace ControlPlane.Client.Events;
 
-/// <summary>Decides which Event object an occurrence belongs to, by the rules kubectl's users know: the same message
-/// again raises the count; after ten different messages for one reason they are combined; after a burst of 25 about one
-/// object, one in five minutes is let through.</summary>
-/// <remarks>Not thread-safe: the recorder's loop owns it.</remarks>
-/// <param name="host">The host of the events' source, or null.</param>
-/// <param name="run">Part of every name: events of different runs are different objects.</param>
+/// <summary>
+/// Maps occurrences to Event objects, as client-go's correlator does. A repeated message increments the count, more
+/// than ten distinct messages for one reason are aggregated, and each object is rate-limited to a burst of 25 and then
+/// one event per five minutes.
+/// </summary>
+/// <remarks>Not thread-safe. Only the recorder's loop uses it.</remarks>
+/// <param name="host">The source host of the events, or null.</param>
+/// <param name="run">Included in each name's hash, so that different runs produce different objects.</param>
 internal sealed class EventCorrelator(string? host = null, string run = "")
 {
     private const int DistinctMax = 10;
@@ -22,7 +24,9 @@ internal sealed class EventCorrelator(string? host = null, string run = "")
     private readonly Dictionary<string, Family> _families = [];
     private readonly Dictionary<string, Allowance> _allowances = [];
 
-    /// <summary>The series with this occurrence counted in, or null when it is not to be told.</summary>
+    /// <summary>
+    /// Adds an occurrence to its series and returns the series, or null if the occurrence is rate-limited.
+    /// </summary>
     public Series? Correlate(string component, PlanStep.Event happened, DateTimeOffset now)
     {
         ForgetWhenFull();
@@ -55,7 +59,7 @@ internal sealed class EventCorrelator(string? host = null, string run = "")
         return !family.Messages.Contains(message);
     }
 
-    // Forgetting costs a repeat of an old event told as new in memory; the object's name still finds it in the store.
+    // Clearing is safe: a repeat is treated as new, but its deterministic name still finds the stored Event.
     private void ForgetWhenFull()
     {
         if (_series.Count > SeriesMax) _series.Clear();
@@ -72,7 +76,7 @@ internal sealed class EventCorrelator(string? host = null, string run = "")
         public DateTimeOffset Last { get; set; }
     }
 
-    /// <summary>One Event object: what happened, how often, from when to when.</summary>
+    /// <summary>The state of one Event object: its message, count, and first and last time.</summary>
     internal sealed class Series(string component, string? host, PlanStep.Event happened, ulong hash, string message,
         DateTimeOffset first)
     {
@@ -80,10 +84,10 @@ internal sealed class EventCorrelator(string? host = null, string run = "")
 
         public string Reason => happened.Reason;
 
-        /// <summary>Events about cluster-scoped objects live in <c>default</c>.</summary>
+        /// <summary>Events about cluster-scoped objects are stored in <c>default</c>.</summary>
         public string Namespace => happened.About.Namespace ?? "default";
 
-        /// <summary>The object's name and a hash of what happened: the same after a change of leader.</summary>
+        /// <summary>The object's name plus a hash of the event, which is stable across leader changes.</summary>
         public string Name { get; } = $"{happened.About.Name}.{hash.ToString("x16", CultureInfo.InvariantCulture)}";
 
         public int Count { get; private set; } = 1;
@@ -103,7 +107,7 @@ internal sealed class EventCorrelator(string? host = null, string run = "")
             Last = now;
         }
 
-        /// <summary>Adds what an earlier leader counted.</summary>
+        /// <summary>Adds the count that a previous leader recorded.</summary>
         public void ContinueFrom(Event before)
         {
             Count += before.Count ?? 1;

@@ -13,19 +13,22 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Client.Events;
 
-/// <summary>Writes Kubernetes Events: repeats raise a count, many different ones for one reason are told together, a
-/// chatterbox is silenced. Recording never waits and never fails its caller: events are for people, and work goes
-/// before telling of it.</summary>
-/// <param name="logger">Told what could not be written.</param>
-/// <param name="host">The node that the events come from; null: they are a server's. An agent may not read events, so
-/// its own begin anew with each start, where a new leader goes on counting what the last one told.</param>
+/// <summary>
+/// Writes Kubernetes Events, with deduplication, aggregation and rate limiting. Events are best effort, so recording
+/// never blocks or throws.
+/// </summary>
+/// <param name="logger">Receives write failures.</param>
+/// <param name="host">
+/// The node that the events come from, or null for a server. Agents may not read events, so they start new series after
+/// each restart, whereas a new leader continues its predecessor's counts.
+/// </param>
 public sealed partial class EventRecorder(
     IResourceClient client, TimeProvider time, ILogger logger, string? host = null)
 {
-    // A burst of this many is a second of writes; what is beyond it is dropped and counted in the log.
+    // About one second of writes. Further events are dropped, and their number is logged.
     private const int PendingMax = 8192;
 
-    // One write tells of all repeats that came meanwhile.
+    // Repeats within a batch are combined into one write.
     private const int BatchMax = 256;
 
     private readonly Channel<(string Component, PlanStep.Event Event, DateTimeOffset At)> _pending =
@@ -36,7 +39,7 @@ public sealed partial class EventRecorder(
         host is null ? "" : time.GetUtcNow().UtcTicks.ToString(CultureInfo.InvariantCulture));
     private long _droppedCount;
 
-    /// <summary>Takes an event to be written soon.</summary>
+    /// <summary>Queues an event to be written.</summary>
     public void Record(string component, PlanStep.Event happened)
     {
         if (!_pending.Writer.TryWrite((component, happened, time.GetUtcNow())))
@@ -45,7 +48,7 @@ public sealed partial class EventRecorder(
         }
     }
 
-    /// <summary>Writes until cancelled.</summary>
+    /// <summary>Writes queued events until canceled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         try
@@ -54,11 +57,11 @@ public sealed partial class EventRecorder(
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            // The next leader tells what happens from now on.
+            // Shutting down. The next leader records subsequent events.
         }
     }
 
-    /// <summary>Writes what is pending now.</summary>
+    /// <summary>Writes one batch of pending events.</summary>
     internal async Task WriteBatchAsync(CancellationToken cancellationToken)
     {
         var batch = new List<EventCorrelator.Series>();
@@ -86,7 +89,7 @@ public sealed partial class EventRecorder(
         }
         catch (ApiException refusal)
         {
-            // Such as a namespace that is being deleted: its events go with it.
+            // For example, the namespace is terminating, in which case its events are deleted anyway.
             LogRefused(logger, series.Reason, series.Name, refusal.Status.Message);
         }
         catch (Exception error) when (
@@ -107,7 +110,7 @@ public sealed partial class EventRecorder(
         }
         catch (ApiException refusal) when (refusal.IsAlreadyExists)
         {
-            // Told before this leader's time: go on counting.
+            // A previous leader created this event, so continue its count.
             var before = await client.GetAsync(new(Event.Resource, series.Namespace, series.Name), cancellationToken);
             series.ContinueFrom(before.As<Event>());
             await RepeatAsync(series, cancellationToken);
@@ -133,7 +136,7 @@ public sealed partial class EventRecorder(
         }
         catch (ApiException refusal) when (refusal.IsNotFound)
         {
-            // Grew old and was deleted: told anew.
+            // The event expired and was deleted, so create it again.
             series.StartAnew();
             return false;
         }
@@ -141,12 +144,12 @@ public sealed partial class EventRecorder(
 
     private static ReadOnlyMemory<byte> Encode(JsonObject document) => Encoding.UTF8.GetBytes(document.ToJsonString());
 
-    [LoggerMessage(LogLevel.Warning, "{Count} events were dropped, because writing them took too long")]
+    [LoggerMessage(LogLevel.Warning, "dropped {Count} events because the write queue was full")]
     private static partial void LogDropped(ILogger logger, long count);
 
-    [LoggerMessage(LogLevel.Information, "event \"{Reason}\" of {Name} was refused: {Refusal}")]
+    [LoggerMessage(LogLevel.Information, "event \"{Reason}\" for {Name} was rejected: {Refusal}")]
     private static partial void LogRefused(ILogger logger, string reason, string name, string refusal);
 
-    [LoggerMessage(LogLevel.Warning, "event \"{Reason}\" of {Name} was not written")]
+    [LoggerMessage(LogLevel.Warning, "failed to write event \"{Reason}\" for {Name}")]
     private static partial void LogNotWritten(ILogger logger, Exception error, string reason, string name);
 }

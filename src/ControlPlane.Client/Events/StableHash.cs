@@ -2,11 +2,12 @@ using System.Text;
 
 namespace ControlPlane.Client.Events;
 
-/// <summary>A hash for names: the same in every process and version, which <see cref="string.GetHashCode()"/> is
-/// not.</summary>
+/// <summary>
+/// A hash for generated names that, unlike <see cref="string.GetHashCode()"/>, is stable across processes and versions.
+/// </summary>
 public static class StableHash
 {
-    /// <summary>FNV-1a over the UTF-8 bytes, then a finaliser that spreads the low bits.</summary>
+    /// <summary>Computes FNV-1a over the UTF-8 bytes, followed by a finalizer that mixes the bits.</summary>
     public static ulong Of(string text)
     {
         var hash = 14_695_981_039_346_656_037UL;

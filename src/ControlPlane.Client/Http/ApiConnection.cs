@@ -9,19 +9,21 @@ using ControlPlane.Client.Configuration;
 
 namespace ControlPlane.Client.Http;
 
-/// <summary>Requests to a cluster of one or several servers. Stays with a server while it works; moves on when it
-/// cannot be reached or says it cannot serve (503). Repeats a request only where nothing can have happened: it was not
-/// sent, it only reads, or the server refused it and said when to come back. Safe from any thread.</summary>
+/// <summary>
+/// Sends HTTP requests to a cluster of one or more servers. It uses one server until that is unreachable or returns
+/// 503, and then fails over. A request is retried only if that is safe: it was not sent, it is a read, or the server
+/// rejected it with <c>Retry-After</c>. Thread-safe.
+/// </summary>
 public sealed class ApiConnection : IDisposable
 {
-    // A change of leader takes a second or two; five rounds with the server's own pauses outlast it, and a person's
-    // patience is not tried longer.
+    // A leader change takes a second or two. Five rounds with Retry-After delays outlast it without a long wait for
+    // users.
     private const int RoundsMax = 5;
 
     private static readonly TimeSpan RetryAfterMax = TimeSpan.FromSeconds(10);
 
-    // Covers TCP and TLS. The first is short, so that a dead server is left quickly. The second is for one more round
-    // after a timeout: on a loaded host, this process alone may need longer than the first to start TLS.
+    // The timeouts cover TCP and TLS. The first is short, for fast failover. The second applies to one more round after
+    // a timeout, because on a loaded host the client's own TLS setup can exceed the first.
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan SlowConnectTimeout = TimeSpan.FromSeconds(20);
 
@@ -32,9 +34,10 @@ public sealed class ApiConnection : IDisposable
     private volatile Uri[] _servers;
     private int _current;
 
-    /// <param name="config">The servers and the credentials.</param>
-    /// <param name="handler">For tests; null: the network.</param>
-    /// <param name="time">Null: the system's.</param>
+    /// <summary>Creates a connection.</summary>
+    /// <param name="config">The servers and credentials.</param>
+    /// <param name="handler">A handler for tests, or null to use the network.</param>
+    /// <param name="time">Defaults to the system clock.</param>
     public ApiConnection(ClientConfig config, HttpMessageHandler? handler = null, TimeProvider? time = null)
     {
         _config = config;
@@ -44,15 +47,15 @@ public sealed class ApiConnection : IDisposable
         _slowHttp = new(handler ?? NewHandler(config, SlowConnectTimeout), disposeHandler: handler is null);
     }
 
-    /// <summary>Told when a request has to wait or move to another server; for progress lines.</summary>
+    /// <summary>Called with a progress message when a request waits or fails over.</summary>
     public Action<string>? OnWaiting { get; init; }
 
-    /// <summary>Told of every <c>Warning:</c> header's text.</summary>
+    /// <summary>Called with the text of each <c>Warning</c> header.</summary>
     public Action<string>? OnWarning { get; init; }
 
     public ClientConfig Config => _config;
 
-    /// <summary>The clock of all pauses and limits.</summary>
+    /// <summary>The clock for all delays and timeouts.</summary>
     internal TimeProvider Time => _time;
 
     /// <summary>The server in use.</summary>
@@ -65,17 +68,19 @@ public sealed class ApiConnection : IDisposable
         }
     }
 
-    /// <summary>Servers besides the configured ones, such as Endpoints <c>default/kubernetes</c> names them; replaces
-    /// what was learnt before.</summary>
+    /// <summary>
+    /// Sets the servers to use in addition to the configured ones, such as those in the <c>default/kubernetes</c>
+    /// Endpoints. Replaces any previously discovered servers.
+    /// </summary>
     public void LearnServers(IEnumerable<Uri> servers) =>
         _servers = [.. _config.Servers.Concat(servers).DistinctBy(server => server.Authority)];
 
-    /// <summary>Sends, and answers when the headers of a success have arrived.</summary>
-    /// <param name="pathAndQuery">From the server's root, escaped.</param>
-    /// <param name="body">Null: none.</param>
-    /// <returns>A success (2xx); the caller disposes it.</returns>
-    /// <exception cref="ApiException">The server refused.</exception>
-    /// <exception cref="ServerUnreachableException">No server answered, or the answer was cut off.</exception>
+    /// <summary>Sends a request and returns once the headers of a successful response arrive.</summary>
+    /// <param name="pathAndQuery">The escaped path and query, relative to the server's root.</param>
+    /// <param name="body">The request body, or null.</param>
+    /// <returns>A 2xx response, which the caller must dispose.</returns>
+    /// <exception cref="ApiException">The server rejected the request.</exception>
+    /// <exception cref="ServerUnreachableException">No server responded, or the connection was lost.</exception>
     public async Task<HttpResponseMessage> SendAsync(
         HttpMethod method,
         string pathAndQuery,
@@ -103,8 +108,8 @@ public sealed class ApiConnection : IDisposable
                 var wasSent = !IsConnectionFailure(broken);
                 if (wasSent && !isRead) throw Unreachable(server, method, wasSent, broken);
                 hasTimedOut |= broken.InnerException is OperationCanceledException;
-                // One round of all servers, and a slower one after a timeout. A caller that waits longer has its own
-                // back-off.
+                // Try each server once, and once more with the longer timeout if any timed out. Callers handle further
+                // retries.
                 if (++unreachable >= servers.Length)
                 {
                     if (!hasTimedOut || http == _slowHttp) throw Unreachable(server, method, wasSent, broken);
@@ -112,7 +117,7 @@ public sealed class ApiConnection : IDisposable
                 }
 
                 MoveOn(at);
-                OnWaiting?.Invoke($"{server.Authority} does not answer, trying {CurrentServer.Authority}");
+                OnWaiting?.Invoke($"{server.Authority} is not responding, trying {CurrentServer.Authority}");
                 continue;
             }
 
@@ -126,8 +131,7 @@ public sealed class ApiConnection : IDisposable
                     await response.Content.ReadAsByteArrayAsync(cancellationToken));
                 var isBusy = response.StatusCode is HttpStatusCode.ServiceUnavailable or HttpStatusCode.TooManyRequests;
                 var retryAfter = RetryAfter(response, refusal);
-                // Without Retry-After a write may have happened; with it the server says it has not and asks to come
-                // back.
+                // A write is safe to retry only with Retry-After, which means that the server did not apply it.
                 if (!isBusy || (!isRead && retryAfter is null) || attempt >= RoundsMax * servers.Length)
                 {
                     throw new ApiException(refusal);
@@ -144,7 +148,7 @@ public sealed class ApiConnection : IDisposable
         }
     }
 
-    /// <summary>Sends and reads the whole answer.</summary>
+    /// <summary>Sends a request and reads the whole response body.</summary>
     /// <inheritdoc cref="SendAsync"/>
     public async Task<byte[]> FetchAsync(
         HttpMethod method,
@@ -165,9 +169,11 @@ public sealed class ApiConnection : IDisposable
         }
     }
 
-    /// <summary>A watch as the server words it, for those who show it: the event's type and its object, in whatever
-    /// form <paramref name="accept"/> asks for.</summary>
-    /// <exception cref="ApiException">The server refused, or sent an ERROR event.</exception>
+    /// <summary>
+    /// Streams raw watch events: each event's type and its object, in the format that <paramref name="accept"/>
+    /// selects.
+    /// </summary>
+    /// <exception cref="ApiException">The server rejected the request or sent an <c>ERROR</c> event.</exception>
     public async IAsyncEnumerable<(string Type, JsonObject Object)> WatchAsync(
         string pathAndQuery, string accept, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
@@ -198,7 +204,7 @@ public sealed class ApiConnection : IDisposable
         string contentType,
         string accept)
     {
-        // A server behind a path prefix keeps it.
+        // Preserve any path prefix in the server's URL.
         var address = new Uri(server.AbsoluteUri.TrimEnd('/') + pathAndQuery);
         var request = new HttpRequestMessage(method, address)
         {
@@ -221,8 +227,8 @@ public sealed class ApiConnection : IDisposable
         return request;
     }
 
-    /// <summary>Leaves a server for the next, unless another request has done so already.</summary>
-    /// <returns>False when there is only one.</returns>
+    /// <summary>Switches to the next server, unless another request already has.</summary>
+    /// <returns>False if there is only one server.</returns>
     private bool MoveOn(int from)
     {
         if (_servers.Length == 1) return false;
@@ -236,21 +242,21 @@ public sealed class ApiConnection : IDisposable
         if (broken is HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError })
         {
             return new($"cannot make a secure connection to {server.GetLeftPart(UriPartial.Authority)}{origin}:"
-                + $" {Innermost(broken)}; is the kubeconfig the one of this cluster?", false, broken);
+                + $" {Innermost(broken)}; is this the right kubeconfig for the cluster?", false, broken);
         }
 
         if (wasSent)
         {
             var unknown = method == HttpMethod.Get
                 ? ""
-                : "; whether the change was made is not known, look before you repeat it";
+                : "; the change may or may not have been applied, check before you retry";
             return new($"the connection to {server.GetLeftPart(UriPartial.Authority)} was lost:"
                 + $" {Innermost(broken)}{unknown}", true, broken);
         }
 
         var servers = string.Join(", ", _servers.Select(one => one.GetLeftPart(UriPartial.Authority)));
         var cause = broken.InnerException is OperationCanceledException
-            ? "connecting timed out; is the server down, a firewall in the way, or this machine overloaded?"
+            ? "connecting timed out; is the server down, a firewall in the way, or this host overloaded?"
             : $"{Innermost(broken)}; is the server running?";
         return new($"cannot reach {servers}{origin}: {cause}", false, broken);
     }
@@ -261,7 +267,7 @@ public sealed class ApiConnection : IDisposable
         return broken.Message.TrimEnd('.');
     }
 
-    // The handler words a connection that took too long as a cancellation; it is a server that cannot be reached.
+    // The handler reports a connect timeout as a cancellation. Treat it as a connection error.
     private static async Task<HttpResponseMessage> SendOnceAsync(
         HttpMessageInvoker http, HttpRequestMessage request, CancellationToken cancellationToken)
     {
@@ -271,7 +277,7 @@ public sealed class ApiConnection : IDisposable
         }
         catch (OperationCanceledException late) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new HttpRequestException(HttpRequestError.ConnectionError, "the connection took too long", late);
+            throw new HttpRequestException(HttpRequestError.ConnectionError, "the connection timed out", late);
         }
     }
 
@@ -293,12 +299,12 @@ public sealed class ApiConnection : IDisposable
 
     private static SocketsHttpHandler NewHandler(ClientConfig config, TimeSpan connectTimeout) => new()
     {
-        // Watches are many and long: they share connections over HTTP/2, and over 1.1 each has its own.
+        // Long-lived watches can exhaust the stream limit of one HTTP/2 connection.
         EnableMultipleHttp2Connections = true,
-        // A busy server hears late that a watch was read. With the usual 64 KiB it would wait for that.
+        // A busy server processes window updates late, so the default 64 KiB window would stall watches.
         InitialHttp2StreamWindowSize = 2 << 20,
         ConnectTimeout = connectTimeout,
-        // A peer that vanished without a word is noticed by unanswered pings, not by the next write.
+        // Keep-alive pings detect a dead peer without waiting for the next write.
         KeepAlivePingDelay = TimeSpan.FromSeconds(15),
         KeepAlivePingTimeout = TimeSpan.FromSeconds(10),
         KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,

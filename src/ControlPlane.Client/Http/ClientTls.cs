@@ -4,28 +4,35 @@ using ControlPlane.Client.Configuration;
 
 namespace ControlPlane.Client.Http;
 
-/// <summary>The client's side of a handshake. Like kubectl, it downloads nothing that a certificate points to.
+/// <summary>
+/// Builds TLS client options. Like kubectl, they never download intermediate certificates or revocation lists.
 /// </summary>
 public static class ClientTls
 {
-    /// <summary>Checks the server and presents a certificate as the configuration says.</summary>
+    /// <summary>
+    /// Returns options that verify the server and present a client certificate according to the configuration.
+    /// </summary>
     public static SslClientAuthenticationOptions Of(ClientConfig config)
     {
         var tls = config.SkipsServerVerification ? AcceptingAnyServer() : Trusting(config.CertificateAuthorities);
         tls.TargetHost = config.ServerName;
         if (config.ClientCertificate is { } certificate)
         {
-            // The server may not list our CA among those it accepts; the certificate is offered all the same.
+            // Offer the certificate even if the server does not list its CA as acceptable.
             tls.LocalCertificateSelectionCallback = (_, _, _, _, _) => certificate();
         }
 
         return tls;
     }
 
-    /// <summary>For servers outside the cluster, such as registries of images.</summary>
+    /// <summary>
+    /// Returns options that trust the system's root CAs, for external servers such as image registries.
+    /// </summary>
     public static SslClientAuthenticationOptions TrustingMachineRoots() => Trusting([]);
 
-    /// <summary>For a caller that need not know who answers, or finds it out in another way.</summary>
+    /// <summary>
+    /// Returns options that skip server verification, for callers that do not need it or verify the server another way.
+    /// </summary>
     public static SslClientAuthenticationOptions AcceptingAnyServer()
     {
         var tls = Trusting([]);

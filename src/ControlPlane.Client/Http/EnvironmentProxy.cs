@@ -23,10 +23,10 @@ public sealed class EnvironmentProxy : IWebProxy, ICredentials
         Credentials = this;
     }
 
-    /// <summary>By default, the user and password in the proxy's URL.</summary>
+    /// <summary>The proxy credentials. Defaults to the user and password in the proxy's URL.</summary>
     public ICredentials? Credentials { get; set; }
 
-    /// <summary>The proxy's URL without its credentials. Null: connect directly.</summary>
+    /// <summary>Returns the proxy's URL without credentials, or null to connect directly.</summary>
     public Uri? GetProxy(Uri destination)
     {
         if ((destination.Scheme is "https" or "wss" ? _https : _http) is not { } proxy) return null;
@@ -58,7 +58,7 @@ public sealed class EnvironmentProxy : IWebProxy, ICredentials
             return endpoint.Address.Equals(address) && (endpoint.Port == 0 || endpoint.Port == port);
         }
 
-        // "example.com" is that host and all below it; ".example.com" and "*.example.com" only those below.
+        // "example.com" matches that host and its subdomains. ".example.com" and "*.example.com" match only subdomains.
         var parts = exception.TrimStart('*').Split(':', 2);
         return (parts.Length == 1 || parts[1] == port.ToString(CultureInfo.InvariantCulture))
             && (host == parts[0] || host.EndsWith($".{parts[0].TrimStart('.')}", StringComparison.Ordinal));

@@ -8,19 +8,21 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Client.Http;
 
-/// <summary>The API over HTTP, of this server or of any Kubernetes. Besides <see cref="ApiException"/>, members throw
-/// <see cref="ServerUnreachableException"/> when no server answers.</summary>
+/// <summary>
+/// An HTTP client for ControlPlane or any Kubernetes API server. In addition to <see cref="ApiException"/>, members
+/// throw <see cref="ServerUnreachableException"/> if no server responds.
+/// </summary>
 public sealed class HttpResourceClient(ApiConnection connection) : IResourceClient
 {
-    // Pages bound the memory of one answer; all pages of a list are read at the same revision.
+    // Paging bounds the size of each response. All pages are read at the same revision.
     private const int PageSize = 5_000;
 
-    // Over HTTP each binding is a request; so many at once fill a connection and leave room for others.
+    // Each binding is one request. This many keep a connection busy while leaving streams for other requests.
     private const int BindingsAtOnce = 32;
 
     private readonly ReportSender _reports = new(connection);
 
-    /// <summary>The connection all requests go through.</summary>
+    /// <summary>The connection that all requests use.</summary>
     public ApiConnection Connection => connection;
 
     public async Task<ResourceObject> GetAsync(ResourceKey key, CancellationToken cancellationToken) =>
@@ -45,8 +47,7 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
         }
         catch (ApiException expired) when (expired.Status.Code == 410)
         {
-            // The revision of the first page was forgotten while the others were fetched: one large answer cannot
-            // expire.
+            // The first page's revision was compacted during paging. Fall back to a single unpaged request.
             return await ListAsync(resource, query, null, cancellationToken);
         }
     }
@@ -107,7 +108,7 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
             PatchKind.Json => "application/json-patch+json",
             PatchKind.Merge => "application/merge-patch+json",
             PatchKind.StrategicMerge => "application/strategic-merge-patch+json",
-            _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "no such patch over HTTP"),
+            _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "unsupported patch type"),
         };
         return ObjectBytes.Parse(key.Resource, await connection.FetchAsync(
             HttpMethod.Patch, PathOf(key, subresource)
@@ -125,7 +126,7 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
     {
         var answer = await connection.FetchAsync(
             HttpMethod.Delete, PathOf(key, null), DeleteOptions(query), cancellationToken: cancellationToken);
-        // A server may answer with the object or with a Status that names it; both mean it is gone or going.
+        // On success the server returns either the object or a Status that identifies it.
         return IsStatus(answer)
             ? new(key.Resource, key.Namespace, key.Name, StatusBody.TryParse(answer)?.Details?.Uid ?? "", 0, answer)
             : ObjectBytes.Parse(key.Resource, answer);
@@ -162,7 +163,7 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
         string? next = null;
         do
         {
-            // The token of a further page names the revision itself.
+            // A continue token already contains the revision.
             var at = next is null ? query.AtRevision?.ToString(CultureInfo.InvariantCulture) : null;
             var path = resource.Path(query.Namespace)
                 + QueryString.Of(
@@ -223,7 +224,7 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
     private static string PathOf(ResourceKey key, string? subresource) =>
         key.Resource.Path(key.Namespace, Uri.EscapeDataString(key.Name), subresource);
 
-    // Strict, as kubectl asks: a misspelt field is refused, not dropped in silence.
+    // Request strict validation, as kubectl does, so that a misspelled field is rejected instead of dropped.
     private static string WriteParameters(WriteQuery query) =>
         QueryString.Of(
             ("fieldManager", query.FieldManager), ("dryRun", query.DryRun ? "All" : null),

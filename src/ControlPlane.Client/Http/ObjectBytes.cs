@@ -6,13 +6,12 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Client.Http;
 
-/// <summary>Makes objects of the bytes a server sent: only the names in metadata are looked at, the rest is kept as it
-/// came.</summary>
+/// <summary>Wraps a server's JSON as objects. Only the identifying metadata is parsed.</summary>
 internal static class ObjectBytes
 {
-    /// <param name="json">One JSON object; the result owns the array.</param>
-    /// <param name="isChecked">A parser has read it to its end, as a part of a list or of an event.</param>
-    /// <exception cref="JsonException">Not an object of the API.</exception>
+    /// <param name="json">One JSON object. The result takes ownership of the array.</param>
+    /// <param name="isChecked">Whether the JSON was already validated as part of a list or event.</param>
+    /// <exception cref="JsonException">The JSON is not an object.</exception>
     public static ResourceObject Parse(ResourceDescriptor resource, byte[] json, bool isChecked = false)
     {
         var reader = new Utf8JsonReader(json);
@@ -38,12 +37,14 @@ internal static class ObjectBytes
             else reader.Skip();
         }
 
-        // The items of a list may come without them: the list has said it once.
+        // List items may omit apiVersion and kind.
         if (!hasVersion || !hasKind) json = WithKind(resource.Kind, json, hasVersion, hasKind);
         return new(resource, resource.IsNamespaced ? @namespace : null, name ?? "", uid ?? "", resourceVersion, json);
     }
 
-    /// <summary>The number in a resourceVersion; 0 when it is none (another server may use other words).</summary>
+    /// <summary>
+    /// Parses a <c>resourceVersion</c>. Returns 0 if it is not a number, which other servers may send.
+    /// </summary>
     public static long Revision(ReadOnlySpan<byte> text) =>
         Utf8Parser.TryParse(text, out long revision, out var length) && length == text.Length ? revision : 0;
 

@@ -1,19 +1,24 @@
 namespace ControlPlane.Client.Http;
 
-/// <summary>A source of containers' logs: the server over HTTP, or something else in tests and in process.</summary>
+/// <summary>A source of container logs: a server over HTTP, or an in-process or test implementation.</summary>
 public interface ILogSource
 {
-    /// <summary>Opens a log; it ends when the container has ended and all was read (with
-    /// <see cref="LogQuery.Follow"/>), or with what there is now.</summary>
-    /// <exception cref="Api.Errors.ApiException">No such pod or container, or it has not started yet (400).</exception>
+    /// <summary>
+    /// Opens a log stream. It ends after the existing output or, with <see cref="LogQuery.Follow"/>, after the
+    /// container exits.
+    /// </summary>
+    /// <exception cref="Api.Errors.ApiException">
+    /// The pod or container does not exist, or has not started yet (400).
+    /// </exception>
     Task<Stream> OpenAsync(string @namespace, string pod, LogQuery query, CancellationToken cancellationToken);
 }
 
-/// <param name="Container">Null: the only one.</param>
-/// <param name="Follow">Stay for what is written later.</param>
-/// <param name="Previous">The log of the container's former run.</param>
-/// <param name="TailLines">Only the last lines; null: all.</param>
-/// <param name="Since">Only what is younger; null: all.</param>
+/// <summary>Options for reading a log.</summary>
+/// <param name="Container">The container. May be null if the pod has only one.</param>
+/// <param name="Follow">Whether to keep streaming new output.</param>
+/// <param name="Previous">Whether to read the log of the container's previous run.</param>
+/// <param name="TailLines">The number of lines to return from the end, or null for all.</param>
+/// <param name="Since">The maximum age of the returned lines, or null for no limit.</param>
 public sealed record LogQuery(
     string? Container = null,
     bool Follow = false,
@@ -22,7 +27,7 @@ public sealed record LogQuery(
     long? TailLines = null,
     TimeSpan? Since = null);
 
-/// <summary>Logs over the API.</summary>
+/// <summary>Reads logs through the <c>pods/log</c> API.</summary>
 public sealed class PodLogs(ApiConnection connection) : ILogSource
 {
     public async Task<Stream> OpenAsync(
@@ -35,7 +40,7 @@ public sealed class PodLogs(ApiConnection connection) : ILogSource
             ("timestamps", query.Timestamps ? "true" : null),
             ("tailLines", query.TailLines?.ToString()),
             ("sinceSeconds", SecondsOf(query.Since)));
-        // The response lives as long as its stream: disposing the stream ends the request.
+        // The response is not disposed here. Disposing the stream ends the request.
         var response = await connection.SendAsync(
             HttpMethod.Get, path, accept: "*/*", cancellationToken: cancellationToken);
         return await response.Content.ReadAsStreamAsync(cancellationToken);

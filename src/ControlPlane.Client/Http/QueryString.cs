@@ -2,11 +2,13 @@ using System.Text;
 
 namespace ControlPlane.Client.Http;
 
-/// <summary>The part of an address behind the question mark.</summary>
+/// <summary>Builds URL query strings.</summary>
 public static class QueryString
 {
-    /// <summary>Escapes and joins parameters, <c>?</c> included; those that are null or empty are left out, and without
-    /// any the result is "".</summary>
+    /// <summary>
+    /// Escapes and joins parameters, with a leading <c>?</c>. Null and empty values are omitted. Returns "" if none
+    /// remain.
+    /// </summary>
     public static string Of(params ReadOnlySpan<(string Name, string? Value)> parameters)
     {
         var query = new StringBuilder();

@@ -6,17 +6,19 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Client.Http;
 
-/// <summary>Sends <see cref="PodReports"/>. A report leaves at once, unless a request is under way: then it waits
-/// for the answer, or until enough others have come to fill a request. Safe from any thread.</summary>
+/// <summary>
+/// Batches and sends <see cref="PodReports"/>. A report is sent immediately unless a request is in flight, in which
+/// case it waits for that response or for a full batch. Thread-safe.
+/// </summary>
 internal sealed class ReportSender(ApiConnection connection)
 {
-    // Larger bodies have to queue in the server.
+    // The server queues larger bodies.
     private const int SizeMaxBytes = 192 * 1024;
 
     private readonly Queue<Report> _waiting = [];
     private int _senderCount;
 
-    /// <returns>False: the patch was not stored, and must be sent alone.</returns>
+    /// <returns>False if the patch was not stored and must be sent separately.</returns>
     public Task<bool> TrySendAsync(ResourceKey pod, ReadOnlyMemory<byte> patch, CancellationToken cancellationToken)
     {
         var report = new Report(pod, patch, cancellationToken);
@@ -32,7 +34,7 @@ internal sealed class ReportSender(ApiConnection connection)
         return report.IsStored.Task.WaitAsync(cancellationToken);
     }
 
-    // Never fails: the callers get the exceptions.
+    // Never throws. Exceptions are passed to the waiting callers.
     private async Task SendWaitingAsync()
     {
         while (Take() is { Count: > 0 } reports)
@@ -47,7 +49,7 @@ internal sealed class ReportSender(ApiConnection connection)
             catch (Exception trouble) when (reports[0].Cancellation.IsCancellationRequested
                 || trouble is ApiException { Status.Code: 400 or 403 or 404 or 405 or 413 })
             {
-                // An older server does not know the path, or one report has spoilt the request for the others.
+                // An older server lacks the endpoint, or one report caused the whole batch to fail.
                 foreach (var report in reports) report.IsStored.TrySetResult(false);
             }
             catch (Exception trouble)
@@ -57,7 +59,7 @@ internal sealed class ReportSender(ApiConnection connection)
         }
     }
 
-    // Empty: the caller is no sender any more. The last sender stays until no report waits.
+    // An empty result tells the calling sender to exit. The last sender runs until the queue is empty.
     private List<Report> Take()
     {
         var (reports, sizeBytes) = (new List<Report>(), 0);

@@ -6,8 +6,9 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Client.Http;
 
-/// <summary>Finds how a kind is served: among the built-in ones first, and only for others by asking the server,
-/// once.</summary>
+/// <summary>
+/// Resolves kinds to resources. Built-in kinds are resolved locally, and others through API discovery, which is cached.
+/// </summary>
 public sealed class ResourceDiscovery(ApiConnection connection, ResourceRegistry? builtIn = null)
 {
     private const string Aggregated =
@@ -17,21 +18,23 @@ public sealed class ResourceDiscovery(ApiConnection connection, ResourceRegistry
     private readonly ResourceRegistry _builtIn = builtIn ?? KindTable.Served;
     private ImmutableArray<ResourceDescriptor>? _served;
 
-    /// <summary>The resource of a kind, or null when neither this program nor the server knows it.</summary>
+    /// <summary>Returns the resource of a kind, or null if it is neither built in nor served.</summary>
     public async Task<ResourceDescriptor?> FindAsync(GroupVersionKind kind, CancellationToken cancellationToken) =>
         _builtIn.TryFind(kind, out var known)
             ? known
             : (await ServedAsync(cancellationToken)).FirstOrDefault(resource => resource.Kind == kind);
 
-    /// <summary>The resource a user means: plural, singular, kind in any case, short name, each also with
-    /// <c>.group</c>; or null.</summary>
+    /// <summary>
+    /// Finds a resource by plural, singular, kind or short name, optionally followed by <c>.group</c>. Returns null if
+    /// there is none.
+    /// </summary>
     public async Task<ResourceDescriptor?> FindByUserInputAsync(string typed, CancellationToken cancellationToken)
     {
         if (_builtIn.TryFindByUserInput(typed, out var known)) return known;
         return (await ServedAsync(cancellationToken)).FirstOrDefault(resource => Matches(resource, typed));
     }
 
-    /// <summary>Everything the server serves.</summary>
+    /// <summary>Returns all resources that the server serves.</summary>
     public async Task<ImmutableArray<ResourceDescriptor>> ServedAsync(CancellationToken cancellationToken)
     {
         if (_served is { } served) return served;
@@ -47,7 +50,7 @@ public sealed class ResourceDiscovery(ApiConnection connection, ResourceRegistry
         return _served.Value;
     }
 
-    /// <summary>Names close to what was typed, best first: for "did you mean".</summary>
+    /// <summary>Returns the known resource names, as candidates for "did you mean" suggestions.</summary>
     public IEnumerable<string> NamesForSuggestions() =>
         _builtIn.All.Concat(_served ?? []).SelectMany(resource => (string[])[resource.Plural, resource.Singular])
             .Distinct();
@@ -56,7 +59,7 @@ public sealed class ResourceDiscovery(ApiConnection connection, ResourceRegistry
     {
         var dot = typed.IndexOf('.');
         var name = dot < 0 ? typed : typed[..dot];
-        // "deployments.v1.apps" names the version as well; the group alone is the usual form.
+        // The suffix is usually just the group, but may include the version, as in "deployments.v1.apps".
         if (dot >= 0 && typed[(dot + 1)..] != resource.Group
             && typed[(dot + 1)..] != $"{resource.Version}.{resource.Group}")
         {

@@ -7,23 +7,23 @@ using ControlPlane.Api.Errors;
 
 namespace ControlPlane.Client.Http;
 
-/// <summary>Reads refusals: a <c>v1 Status</c> where the server sent one, else what the status line says.</summary>
+/// <summary>Parses error responses from a <c>v1 Status</c> body, or else from the HTTP status line.</summary>
 internal static class StatusBody
 {
-    // Enough of a page some proxy wrote to recognise who is speaking.
+    // Enough of a proxy's error page to identify its source.
     private const int ExcerptLengthMax = 200;
 
-    /// <summary>The refusal in a response that is not a success; never null.</summary>
+    /// <summary>Returns the error in an unsuccessful response.</summary>
     public static ApiStatus Parse(HttpStatusCode code, string? reasonPhrase, ReadOnlySpan<byte> body)
     {
         if (TryParse(body) is { } status) return status with { Code = status.Code == 0 ? (int)code : status.Code };
         var text = Encoding.UTF8.GetString(body).Trim();
         if (text.Length > ExcerptLengthMax) text = text[..ExcerptLengthMax] + "...";
         return new(
-            (int)code, ReasonOf(code), text.Length > 0 ? text : $"the server answered {(int)code} {reasonPhrase}");
+            (int)code, ReasonOf(code), text.Length > 0 ? text : $"the server returned {(int)code} {reasonPhrase}");
     }
 
-    /// <summary>The Status in a document, or null when it is something else.</summary>
+    /// <summary>Parses a <c>Status</c>. Returns null if the body is anything else.</summary>
     public static ApiStatus? TryParse(ReadOnlySpan<byte> body)
     {
         JsonObject? document;
@@ -39,7 +39,7 @@ internal static class StatusBody
         return document is null || document.Text("kind") != "Status" ? null : From(document);
     }
 
-    /// <summary>From a Status document.</summary>
+    /// <summary>Converts a <c>Status</c> document.</summary>
     public static ApiStatus From(JsonObject document)
     {
         ApiStatusDetails? details = null;

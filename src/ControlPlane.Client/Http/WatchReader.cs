@@ -6,19 +6,23 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Client.Http;
 
-/// <summary>Reads a watch: JSON values <c>{"type":"ADDED","object":{…}}</c>, one a line, that may arrive split at any
-/// byte. One pooled buffer; the only lasting allocation of an event is the object itself.</summary>
+/// <summary>
+/// Reads a watch stream: one JSON event such as <c>{"type":"ADDED","object":{…}}</c> per line, in chunks split at any
+/// byte. It uses one pooled buffer, so only the object itself is allocated per event.
+/// </summary>
 internal static class WatchReader
 {
-    // A typical pod fits many times; one event of the largest object grows the buffer once.
+    // Holds many typical pods. The buffer grows for larger events.
     private const int BufferSizeBytes = 64 * 1024;
 
-    // Ten times the largest object a server stores: a stream with a longer line is no watch.
+    // More than ten times the largest stored object. A stream with a longer line is not a watch.
     private const int LineSizeBytesMax = 32 * 1024 * 1024;
 
-    /// <summary>The lines of a stream, without their ends; empty ones are left out. A line is valid until the next one
-    /// is asked for.</summary>
-    /// <param name="read">Fills a buffer as a stream does.</param>
+    /// <summary>
+    /// Enumerates the non-empty lines of a stream, without terminators. Each line is valid only until the next is
+    /// requested.
+    /// </summary>
+    /// <param name="read">Reads into a buffer, like <c>Stream.ReadAsync</c>.</param>
     public static async IAsyncEnumerable<ReadOnlyMemory<byte>> LinesAsync(Func<Memory<byte>, ValueTask<int>> read)
     {
         var buffer = ArrayPool<byte>.Shared.Rent(BufferSizeBytes);
@@ -57,7 +61,7 @@ internal static class WatchReader
                 }
 
                 var count = await read(buffer.AsMemory(end));
-                // A line without an end was cut off: what it said is asked for again from the last whole one.
+                // Discard a truncated last line. The caller resumes the watch from the last complete event.
                 if (count == 0) yield break;
                 end += count;
             }
@@ -68,8 +72,8 @@ internal static class WatchReader
         }
     }
 
-    /// <summary>One event.</summary>
-    /// <exception cref="ApiException">The line is an ERROR event.</exception>
+    /// <summary>Parses one event.</summary>
+    /// <exception cref="ApiException">The line is an <c>ERROR</c> event.</exception>
     /// <exception cref="InvalidDataException">The line is not a watch event.</exception>
     public static WatchEvent Parse(ResourceDescriptor resource, ReadOnlySpan<byte> line)
     {
@@ -98,7 +102,7 @@ internal static class WatchReader
         }
     }
 
-    /// <summary>An event's type, and the bytes of its object within the line.</summary>
+    /// <summary>Returns an event's type and the bytes of its object.</summary>
     public static string Split(ReadOnlySpan<byte> line, out ReadOnlySpan<byte> json)
     {
         var reader = new Utf8JsonReader(line);
@@ -123,7 +127,7 @@ internal static class WatchReader
         return type;
     }
 
-    // The five words of the protocol, without a new string an event.
+    // Avoids allocating a string for the common event types.
     private static string TypeOf(ref Utf8JsonReader reader)
     {
         if (reader.ValueTextEquals("MODIFIED"u8)) return "MODIFIED";

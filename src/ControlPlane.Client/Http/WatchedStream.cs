@@ -1,11 +1,12 @@
 namespace ControlPlane.Client.Http;
 
-/// <summary>The body of a watch that asked for bookmarks. A read fails when the server has been silent for too long:
-/// a server sends a bookmark each minute, and one that vanished behind a router or a tunnel sends no end
-/// either.</summary>
+/// <summary>
+/// Applies an idle timeout to the body of a watch with bookmarks. The server sends a bookmark every minute, so a long
+/// silence reveals a connection that a router or tunnel dropped without closing it.
+/// </summary>
 internal sealed class WatchedStream : IDisposable
 {
-    // Two bookmarks may be late, or be lost with a server that is being replaced.
+    // Allows for two bookmarks that are late or lost while a server is replaced.
     private static readonly TimeSpan SilenceMax = TimeSpan.FromMinutes(3);
 
     private readonly Stream _body;
@@ -27,7 +28,7 @@ internal sealed class WatchedStream : IDisposable
         _ending.Dispose();
     }
 
-    /// <exception cref="IOException">The server has been silent for too long.</exception>
+    /// <exception cref="IOException">The idle timeout expired.</exception>
     public ValueTask<int> ReadAsync(Memory<byte> buffer)
     {
         var read = _body.ReadAsync(buffer, _ending.Token);
@@ -40,7 +41,7 @@ internal sealed class WatchedStream : IDisposable
         try
         {
             var count = await read;
-            // What the reader does with the event takes as long as it takes.
+            // The time that the consumer spends on the event does not count as idle.
             _ending.CancelAfter(Timeout.InfiniteTimeSpan);
             return count;
         }

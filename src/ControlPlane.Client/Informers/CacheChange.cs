@@ -3,13 +3,15 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Client.Informers;
 
-/// <summary>One step of a cache. <paramref name="Old"/> is null for an object that appeared, <paramref name="New"/> for
-/// one that is gone; never both.</summary>
-/// <param name="Old">As the cache had it before.</param>
-/// <param name="New">As the cache has it after.</param>
+/// <summary>
+/// A change to one cached object. <paramref name="Old"/> is null for an addition and <paramref name="New"/> for a
+/// deletion. They are never both null.
+/// </summary>
+/// <param name="Old">The cached object before the change.</param>
+/// <param name="New">The cached object after the change.</param>
 public readonly record struct CacheChange(ResourceObject? Old, ResourceObject? New)
 {
-    /// <summary>The newer of the two: the object to speak of.</summary>
+    /// <summary>The new object, or the old one for a deletion.</summary>
     public ResourceObject Latest => New ?? Old!;
 
     public ObjectName Name => new(Latest.Namespace, Latest.Name);

@@ -5,13 +5,13 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Client.Informers;
 
-/// <summary>Keeps a cache of one kind current: lists, then watches, resumes after a cut, and lists again when the
-/// server has forgotten the revision it stood at. One task writes (<see cref="RunAsync"/>); any thread reads
-/// <see cref="Cache"/>.</summary>
+/// <summary>
+/// Keeps a cache of one kind up to date. It lists, then watches, resumes after a disconnect, and relists if its
+/// revision has been compacted. Only <see cref="RunAsync"/> writes, and any thread may read <see cref="Cache"/>.
+/// </summary>
 public sealed class Informer
 {
-    // Enough to publish a burst once instead of a thousand times, small enough that no handler waits long for its
-    // change.
+    // Large enough to publish a burst at once, and small enough not to delay handlers noticeably.
     private const int BatchMax = 512;
 
     private static readonly TimeSpan FirstPatience = TimeSpan.FromMilliseconds(2);
@@ -29,13 +29,16 @@ public sealed class Informer
     private bool _isDelivering;
     private bool _hasProgressed;
 
-    // Completed when the cache moves on. Null: no caller waits for that.
+    // Completed when the cache advances. Null if no caller is waiting.
     private TaskCompletionSource? _move;
 
-    /// <param name="query">Which objects; null: all.</param>
-    /// <param name="indexes">Besides name and namespace; null: <see cref="ObjectIndex.ControllerOwner"/>.</param>
-    /// <param name="time">Null: the system's.</param>
-    /// <param name="chance">Source of jitter; null: shared.</param>
+    /// <summary>Creates an informer.</summary>
+    /// <param name="query">The objects to cache. Defaults to all.</param>
+    /// <param name="indexes">
+    /// The indexes besides namespace and name. Defaults to <see cref="ObjectIndex.ControllerOwner"/>.
+    /// </param>
+    /// <param name="time">Defaults to the system clock.</param>
+    /// <param name="chance">The random source for jitter. Defaults to <c>Random.Shared</c>.</param>
     public Informer(
         IResourceClient client,
         ResourceDescriptor resource,
@@ -56,33 +59,43 @@ public sealed class Informer
 
     public ResourceDescriptor Resource { get; }
 
-    /// <summary>The objects that exist, as far as is known; empty until the first list. Holding it costs nothing and
-    /// blocks no other thread.</summary>
+    /// <summary>
+    /// An immutable snapshot of the cached objects, which is empty until the first list. Holding it does not block the
+    /// informer.
+    /// </summary>
     public ObjectCache Cache => _cache;
 
-    /// <summary>True once the first list is in the cache; stays true.</summary>
+    /// <summary>Whether the initial list has been loaded. Once true, it stays true.</summary>
     public bool HasSynced => _synced.Task.IsCompleted;
 
     /// <summary>The revision the cache has reached.</summary>
     public long Revision => _cache.Revision;
 
-    /// <summary>Called with what interrupted the informer; it goes on by itself. For logs.</summary>
+    /// <summary>
+    /// Called with each error that interrupts a list or watch, for logging. The informer retries automatically.
+    /// </summary>
     public Action<Exception>? OnInterrupted { get; init; }
 
-    /// <summary>Called when a handler throws; other handlers and later changes are still delivered. Null: the exception
-    /// ends <see cref="RunAsync"/>.</summary>
+    /// <summary>
+    /// Called when a handler throws, after which delivery continues. If null, the exception propagates from
+    /// <see cref="RunAsync"/>.
+    /// </summary>
     public Action<CacheChange, Exception>? OnHandlerFailed { get; init; }
 
-    /// <summary>The cache keeps only name, uid and resourceVersion of an object. A handler that subscribed before the
-    /// start gets each new state whole, and keeps what it needs.</summary>
+    /// <summary>
+    /// Whether the cache stores only each object's name, UID and <c>resourceVersion</c>. Handlers that subscribe before
+    /// the informer starts still receive each new state in full.
+    /// </summary>
     public bool KeepsNamesOnly { get; init; }
 
-    /// <summary>Completes when the first list is in the cache and its changes were handed out.</summary>
+    /// <summary>Completes when the initial list is in the cache and has been delivered to the handlers.</summary>
     public Task WhenSynced(CancellationToken cancellationToken) => _synced.Task.WaitAsync(cancellationToken);
 
-    /// <summary>Completes when the cache has reached a revision that the server has given out. The cache of a kind that
-    /// does not change gets there because its watch is asked how far it has read.</summary>
-    /// <returns>False, without waiting, for a client that cannot ask: over HTTP.</returns>
+    /// <summary>
+    /// Waits until the cache reaches a revision that the server has issued. It requests bookmarks, so this also works
+    /// for a kind without changes.
+    /// </summary>
+    /// <returns>False, without waiting, if the client cannot request bookmarks, as over HTTP.</returns>
     public async Task<bool> CatchUpAsync(long revision, CancellationToken cancellationToken)
     {
         var patience = FirstPatience;
@@ -92,7 +105,7 @@ public sealed class Informer
             move = Interlocked.CompareExchange(ref _move, move, null) ?? move;
             if (Revision >= revision) break;
             if (!_client.AskForBookmark(Resource)) return false;
-            // Asked again after a while: the watch may be about to be made anew, or may not have read so far itself.
+            // Request again after a delay, because the watch may be restarting or may itself be behind.
             using var giveUp = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
             await Task.WhenAny(move.Task, Task.Delay(patience, _time, giveUp.Token));
             giveUp.Cancel();
@@ -103,10 +116,12 @@ public sealed class Informer
         return true;
     }
 
-    /// <summary>Subscribes: first to one "added" an object that is already there, then to every change in order. When a
-    /// handler is called, the cache holds its change or something later. Handlers run one at a time on the informer's
-    /// task and must be quick: put a key in a queue.</summary>
-    /// <returns>Disposing it ends the subscription.</returns>
+    /// <summary>
+    /// Subscribes a handler. It receives an addition for each cached object, and then every change in order. The cache
+    /// already reflects a change when the handler is called. Handlers run one at a time on the informer's task and must
+    /// be fast, typically just enqueuing a key.
+    /// </summary>
+    /// <returns>A subscription that is canceled by disposing it.</returns>
     public IDisposable OnChange(Action<CacheChange> handler)
     {
         lock (_delivery)
@@ -118,8 +133,10 @@ public sealed class Informer
         return new Subscription(this, handler);
     }
 
-    /// <summary>Runs until cancelled; then completes. Fails only when a handler throws and
-    /// <see cref="OnHandlerFailed"/> is null.</summary>
+    /// <summary>
+    /// Runs until canceled, and then completes normally. It fails only if a handler throws and
+    /// <see cref="OnHandlerFailed"/> is null.
+    /// </summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         var mustList = true;
@@ -149,8 +166,8 @@ public sealed class Informer
                 OnInterrupted?.Invoke(interrupted);
             }
 
-            // An event, or a stream that lived a while, starts the count again. One that ends at once must not become a
-            // busy loop, not even a list that works followed by a watch that never does.
+            // Reset the backoff only after an event or a long-lived watch. Otherwise a successful list followed by an
+            // immediately failing watch would become a busy loop.
             failures = _hasProgressed || _time.GetElapsedTime(started) >= _backoff.Cap ? 0 : failures + 1;
             if (failures > 0 && !await WaitAsync(_backoff.After(failures, _chance.NextDouble()), cancellationToken))
             {
@@ -169,7 +186,7 @@ public sealed class Informer
         {
             batch.Add(events.Current);
             var next = events.MoveNextAsync();
-            // Whatever has already arrived is taken along: one publication for the whole burst.
+            // Batch the events that have already arrived, so that a burst is published once.
             if (batch.Count < BatchMax && next.IsCompletedSuccessfully)
             {
                 hasMoved = next.Result;
@@ -182,8 +199,8 @@ public sealed class Informer
             }
             catch
             {
-                // The enumerator cannot be disposed while a move is under way, and the move may never end: leave it to
-                // the caller's cancellation.
+                // The enumerator cannot be disposed while MoveNextAsync is pending, and that call may never complete.
+                // Leave it to the caller's cancellation.
                 _ = next.AsTask().ContinueWith(static move => move.Exception, TaskScheduler.Default);
                 throw;
             }
@@ -203,7 +220,7 @@ public sealed class Informer
         foreach (var item in list.Items)
         {
             var old = before.Get(item.Namespace, item.Name);
-            // Same revision, same object: an informer that lists again after a cut tells only what is different.
+            // After a relist, notify handlers only of objects whose revision or UID changed.
             if (old is null || old.ResourceVersion != item.ResourceVersion || old.Uid != item.Uid)
             {
                 changes.Add(new(old, item));
@@ -243,8 +260,7 @@ public sealed class Informer
 
     private void Publish(ObjectCache cache, List<CacheChange> changes)
     {
-        // The lock orders a new subscriber's first look against deliveries: it sees each object once, then each change
-        // once.
+        // The lock orders a new subscriber's replay against deliveries, so it sees each object and each change once.
         lock (_delivery)
         {
             _cache = cache;

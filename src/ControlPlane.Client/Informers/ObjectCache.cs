@@ -9,12 +9,14 @@ using Shelf = System.Collections.Immutable.ImmutableSortedDictionary<
 
 namespace ControlPlane.Client.Informers;
 
-/// <summary>All objects of one kind (or of one selection) at one revision. Immutable: a reader on any thread keeps what
-/// it holds while the informer moves on; two versions share all that did not change. Everything enumerates in namespace
-/// and name order, ordinal.</summary>
+/// <summary>
+/// An immutable snapshot of the objects of one kind, or one query, at one revision. Any thread may hold it while the
+/// informer advances, and snapshots share unchanged data. Objects are enumerated in ordinal order of namespace and
+/// name.
+/// </summary>
 public sealed class ObjectCache
 {
-    // Cluster-scoped objects live on the shelf "": no namespace has that name.
+    // Cluster-scoped objects are stored under "", which is not a valid namespace name.
     private readonly IImmutableDictionary<string, ObjectsByName> _namespaces;
     private readonly ImmutableArray<ObjectIndex> _indexes;
     private readonly ImmutableArray<IImmutableDictionary<string, Shelf>> _shelves;
@@ -33,7 +35,7 @@ public sealed class ObjectCache
         Revision = revision;
     }
 
-    /// <summary>Nothing, at revision 0.</summary>
+    /// <summary>Creates an empty cache at revision 0.</summary>
     public static ObjectCache Empty(params ImmutableArray<ObjectIndex> indexes) => new(
         ImmutableSortedDictionary.Create<string, ObjectsByName>(StringComparer.Ordinal),
         indexes,
@@ -44,7 +46,7 @@ public sealed class ObjectCache
     /// <summary>The number of objects.</summary>
     public int Count { get; }
 
-    /// <summary>The revision this state was reached at.</summary>
+    /// <summary>The revision of this snapshot.</summary>
     public long Revision { get; }
 
     public bool TryGet(ObjectName name, [NotNullWhen(true)] out ResourceObject? item)
@@ -54,22 +56,23 @@ public sealed class ObjectCache
             && objects.TryGetValue(name.Name, out item);
     }
 
-    /// <summary>The object, or null.</summary>
+    /// <summary>Returns the object, or null if it is not in the cache.</summary>
     public ResourceObject? Get(string? @namespace, string name) =>
         TryGet(new(@namespace, name), out var item) ? item : null;
 
-    /// <summary>Every object.</summary>
+    /// <summary>Returns all objects.</summary>
     public IEnumerable<ResourceObject> All() => _namespaces.Values.SelectMany(objects => objects.Values);
 
-    /// <summary>The objects of one namespace.</summary>
+    /// <summary>Returns the objects in one namespace.</summary>
     public IEnumerable<ResourceObject> InNamespace(string @namespace) =>
         _namespaces.TryGetValue(@namespace, out var objects) ? objects.Values : [];
 
-    /// <summary>The objects whose controller owner has this uid. The cache must have been made with
-    /// <see cref="ObjectIndex.ControllerOwner"/>.</summary>
+    /// <summary>
+    /// Returns the objects whose controller has this UID. Requires the <see cref="ObjectIndex.ControllerOwner"/> index.
+    /// </summary>
     public IEnumerable<ResourceObject> OwnedBy(string ownerUid) => Indexed(ObjectIndex.ControllerOwner.Name, ownerUid);
 
-    /// <summary>The objects found under a key of an index.</summary>
+    /// <summary>Returns the objects under a key of an index.</summary>
     /// <exception cref="ArgumentException">The cache has no such index.</exception>
     public IEnumerable<ResourceObject> Indexed(string index, string key)
     {
@@ -82,8 +85,9 @@ public sealed class ObjectCache
             + $" {string.Join(", ", _indexes.Select(known => known.Name))}", nameof(index));
     }
 
-    /// <summary>The cache that holds exactly these objects; built in bulk, because a first list may bring tens of
-    /// thousands.</summary>
+    /// <summary>
+    /// Returns a cache with exactly these objects. It is built in bulk, because a list can have tens of thousands.
+    /// </summary>
     internal ObjectCache Replace(IReadOnlyList<ResourceObject> items, long revision)
     {
         var namespaces = items
@@ -110,7 +114,7 @@ public sealed class ObjectCache
 
     private static ObjectName NameOf(ResourceObject item) => new(item.Namespace, item.Name);
 
-    /// <summary>Makes the cache that follows from a burst of changes. One caller.</summary>
+    /// <summary>Builds the next snapshot from a batch of changes. Not thread-safe.</summary>
     internal sealed class Editor(ObjectCache before)
     {
         private readonly ShelfEditor<string> _namespaces = new(before._namespaces, EmptyObjects);
@@ -119,7 +123,7 @@ public sealed class ObjectCache
 
         private int _count = before.Count;
 
-        /// <summary>The object after the changes so far, or null.</summary>
+        /// <summary>Returns the object with the changes so far applied, or null.</summary>
         public ResourceObject? Get(string? @namespace, string name) =>
             _namespaces[@namespace ?? ""].GetValueOrDefault(name);
 

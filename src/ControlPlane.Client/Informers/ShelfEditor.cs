@@ -3,16 +3,18 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Client.Informers;
 
-/// <summary>Changes an immutable map of shelves, each a sorted set of objects. A path in a shelf is copied at its
-/// first change only, so the changes of a burst share their copies. One caller.</summary>
-/// <param name="empty">The shelf that a new key begins with.</param>
+/// <summary>
+/// Applies a batch of changes to an immutable index, which maps each key to a sorted bucket of objects. Builders copy
+/// each tree path only once per batch. Not thread-safe.
+/// </summary>
+/// <param name="empty">The initial bucket for a new key.</param>
 internal sealed class ShelfEditor<TName>(
     IImmutableDictionary<string, ImmutableSortedDictionary<TName, ResourceObject>> shelves,
     ImmutableSortedDictionary<TName, ResourceObject> empty) where TName : notnull
 {
     private Dictionary<string, ImmutableSortedDictionary<TName, ResourceObject>.Builder>? _open;
 
-    /// <summary>The shelf of a key, to read and to change.</summary>
+    /// <summary>The mutable bucket for a key.</summary>
     public ImmutableSortedDictionary<TName, ResourceObject>.Builder this[string key]
     {
         get
@@ -23,7 +25,7 @@ internal sealed class ShelfEditor<TName>(
         }
     }
 
-    /// <summary>The map with all changes, without shelves that became empty.</summary>
+    /// <summary>Returns the updated index, without buckets that became empty.</summary>
     public IImmutableDictionary<string, ImmutableSortedDictionary<TName, ResourceObject>> Finish()
     {
         if (_open is null) return shelves;

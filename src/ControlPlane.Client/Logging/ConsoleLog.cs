@@ -3,8 +3,10 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Client.Logging;
 
-/// <summary>One line an event, with the time, for people: <c>12:00:01 leading in term 3</c>. Warnings and errors name
-/// their level. Of the web server's own messages only these are shown.</summary>
+/// <summary>
+/// A human-readable logger that writes one timestamped line per event, such as <c>12:00:01 leading in term 3</c>.
+/// Warnings and errors are prefixed with their level. Framework categories log only warnings and errors.
+/// </summary>
 public sealed class ConsoleLog(TextWriter writer) : ILoggerFactory, ILogger
 {
     private readonly Lock _gate = new();
@@ -17,7 +19,7 @@ public sealed class ConsoleLog(TextWriter writer) : ILoggerFactory, ILogger
         if (!IsEnabled(level)) return;
         var name = level == LogLevel.Information ? "" : $"{level.ToString().ToLowerInvariant()}: ";
 
-        // An exception in an error is a bug; its stack helps to find it.
+        // An exception logged as an error indicates a bug, so include its stack trace.
         var reason = exception is null ? "" : $": {(level >= LogLevel.Error ? exception : exception.Message)}";
         lock (_gate)
         {
@@ -30,13 +32,15 @@ public sealed class ConsoleLog(TextWriter writer) : ILoggerFactory, ILogger
 
     public ILogger CreateLogger(string category) =>
         category.StartsWith("ControlPlane", StringComparison.Ordinal) ? this
-        // The generic host tells of a failed start that its caller tells better.
+        // The generic host logs startup failures, which its caller reports more clearly.
         : category.StartsWith("Microsoft.Extensions.Hosting", StringComparison.Ordinal) ? NullLogger.Instance
-        // With any level of this log on, each request gets an Activity and a scope. Our middleware logs failures.
+        // Enabling this category at any level creates an Activity and a scope per request. The middleware logs
+        // failures.
         : category == "Microsoft.AspNetCore.Hosting.Diagnostics" ? NullLogger.Instance
         : new WarningLog(this);
 
-    public void AddProvider(ILoggerProvider provider) => throw new NotSupportedException("the console is the only log");
+    public void AddProvider(ILoggerProvider provider) =>
+        throw new NotSupportedException("additional log providers are not supported");
 
     public void Dispose() => writer.Flush();
 

@@ -3,11 +3,14 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Client.WorkQueues;
 
-/// <summary>Keys that need work, each at most once. A key is never worked on by two takers at a time: one that is added
-/// during its work waits until <see cref="Done"/> and is then handed out again, so that no change is missed and none is
-/// worked twice. Safe from any thread.</summary>
-/// <remarks>Every taken key must be given back with <see cref="Done"/>. After a failure: <see cref="AddAfterFailure"/>,
-/// then Done; after success: <see cref="Forget"/>, then Done.</remarks>
+/// <summary>
+/// A deduplicating work queue, like client-go's. A key is never processed by two workers at once. If it is added while
+/// being processed, it is queued again after <see cref="Done"/>, so no change is missed. Thread-safe.
+/// </summary>
+/// <remarks>
+/// Call <see cref="Done"/> for every dequeued key. Before that, call <see cref="AddAfterFailure"/> on failure or
+/// <see cref="Forget"/> on success.
+/// </remarks>
 public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
 {
     private readonly Lock _lock = new();
@@ -25,10 +28,13 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
     private readonly ITimer _timer;
     private bool _isCompleted;
 
-    /// <param name="countMax">How many keys may wait, delayed ones included. Keys are names of objects, so the number
-    /// of objects is the natural bound.</param>
-    /// <param name="time">Null: the system's.</param>
-    /// <param name="chance">Source of jitter; null: shared.</param>
+    /// <summary>Creates a queue.</summary>
+    /// <param name="countMax">
+    /// The maximum number of waiting keys, including delayed ones. Keys are object names, so the number of objects is a
+    /// natural bound.
+    /// </param>
+    /// <param name="time">Defaults to the system clock.</param>
+    /// <param name="chance">The random source for jitter. Defaults to <c>Random.Shared</c>.</param>
     public WorkQueue(Backoff? backoff = null, int countMax = 1 << 20, TimeProvider? time = null, Random? chance = null)
     {
         _backoff = backoff ?? Backoff.Work;
@@ -38,7 +44,7 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
         _timer = _time.CreateTimer(_ => ReleaseDue(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
-    /// <summary>Keys that wait for a taker; delayed ones and those being worked on not counted.</summary>
+    /// <summary>The number of keys ready for a worker, excluding delayed and in-progress keys.</summary>
     public int Count
     {
         get
@@ -47,7 +53,7 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
         }
     }
 
-    /// <summary>Keys that wait for their time.</summary>
+    /// <summary>The number of delayed keys.</summary>
     public int DelayedCount
     {
         get
@@ -56,7 +62,7 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
         }
     }
 
-    /// <summary>Keys taken and not yet given back.</summary>
+    /// <summary>The number of keys being processed.</summary>
     public int TakenCount
     {
         get
@@ -65,16 +71,15 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
         }
     }
 
-    /// <summary>Asks for work on a key.</summary>
-    /// <returns>False when the queue is full or completed and the key was left out; true also when it was already
-    /// waiting.</returns>
+    /// <summary>Enqueues a key unless it is already waiting.</summary>
+    /// <returns>False if the key was dropped because the queue is full or completed.</returns>
     public bool Add(TKey key)
     {
         lock (_lock) return AddLocked(key);
     }
 
-    /// <summary>Asks for work on a key later. Of several times the earliest counts.</summary>
-    /// <returns>As <see cref="Add"/>.</returns>
+    /// <summary>Enqueues a key after a delay. If the key is already delayed, the earlier time wins.</summary>
+    /// <returns>The same as <see cref="Add"/>.</returns>
     public bool AddAfter(TKey key, TimeSpan delay)
     {
         lock (_lock)
@@ -91,8 +96,7 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
                 return false;
             }
 
-            // The later entry stays in the heap and is recognised as stale when it comes up: its time is no longer the
-            // key's.
+            // Any later entry stays in the heap and is skipped as stale, because its time no longer matches.
             _dueTimes[key] = due;
             _delayed.Enqueue(key, due);
             SetTimer();
@@ -100,9 +104,10 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
         }
     }
 
-    /// <summary>Asks for work after the key's own back-off, which grows with every call until
-    /// <see cref="Forget"/>.</summary>
-    /// <returns>The delay chosen.</returns>
+    /// <summary>
+    /// Enqueues a key after its backoff delay, which grows with each call until <see cref="Forget"/>.
+    /// </summary>
+    /// <returns>The delay.</returns>
     public TimeSpan AddAfterFailure(TKey key)
     {
         TimeSpan delay;
@@ -116,19 +121,19 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
         return delay;
     }
 
-    /// <summary>The number of times that a key failed in a row.</summary>
+    /// <summary>Returns the number of consecutive failures of a key.</summary>
     public int FailuresOf(TKey key)
     {
         lock (_lock) return _failures.GetValueOrDefault(key);
     }
 
-    /// <summary>Ends a key's back-off: it worked, or its object is gone.</summary>
+    /// <summary>Resets a key's backoff, after it succeeded or its object was deleted.</summary>
     public void Forget(TKey key)
     {
         lock (_lock) _failures.Remove(key);
     }
 
-    /// <summary>Waits for a key and takes it.</summary>
+    /// <summary>Waits for a key and dequeues it.</summary>
     /// <exception cref="ChannelClosedException">The queue is completed and empty.</exception>
     public async ValueTask<TKey> TakeAsync(CancellationToken cancellationToken)
     {
@@ -137,7 +142,7 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
         return key;
     }
 
-    /// <summary>Takes a key if one is waiting.</summary>
+    /// <summary>Dequeues a key if one is ready.</summary>
     public bool TryTake([System.Diagnostics.CodeAnalysis.MaybeNullWhen(false)] out TKey key)
     {
         if (!_ready.Reader.TryRead(out key)) return false;
@@ -145,7 +150,7 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
         return true;
     }
 
-    /// <summary>Gives a taken key back. If it was added meanwhile it is handed out again.</summary>
+    /// <summary>Marks a key as processed. If it was added in the meantime, it is queued again.</summary>
     public void Done(TKey key)
     {
         lock (_lock)
@@ -156,8 +161,9 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
         }
     }
 
-    /// <summary>No more keys: what waits is still handed out, what is delayed is dropped, then takers are
-    /// told.</summary>
+    /// <summary>
+    /// Shuts the queue down. New and delayed keys are dropped, and the queue closes once the waiting keys are drained.
+    /// </summary>
     public void Complete()
     {
         lock (_lock)
@@ -189,8 +195,8 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
     {
         lock (_lock)
         {
-            // Between the channel and here an Add sees the key still waiting and leaves it; the work that starts now
-            // will see that change.
+            // An Add between the channel read and this point is a no-op. That is safe, because processing has not
+            // started yet.
             _waiting.Remove(key);
             _taken.Add(key);
         }
@@ -198,7 +204,7 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
 
     private void CompleteWhenDrained()
     {
-        // A key that was added during its work still has to come round once; only then is the channel closed.
+        // A key that was added while being processed must be queued once more before the channel closes.
         foreach (var key in _waiting)
         {
             if (_taken.Contains(key)) return;
@@ -228,7 +234,7 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
     {
         if (!_delayed.TryPeek(out _, out var due)) return;
         var wait = _time.GetElapsedTime(_time.GetTimestamp(), due);
-        // Timers count in milliseconds: rounded up, because one that fires early would find nothing due and spin.
+        // Round up to whole milliseconds. A timer that fired early would find nothing due and spin.
         var milliseconds = (long)Math.Ceiling(Saturating.TimerWait(wait).TotalMilliseconds);
         _timer.Change(new TimeSpan(milliseconds * TimeSpan.TicksPerMillisecond), Timeout.InfiniteTimeSpan);
     }

@@ -6,12 +6,14 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Client.Yaml;
 
-/// <summary>From JSON text, one value or several in a row, to documents. JSON is almost YAML, but its tabs, escapes and
-/// long keys are not.</summary>
+/// <summary>
+/// Parses one or more concatenated JSON values. The YAML parser cannot be used, because it mishandles JSON's tabs,
+/// escapes and long keys.
+/// </summary>
 internal static class JsonComposer
 {
-    /// <exception cref="JsonException">Not JSON; the position is in it.</exception>
-    /// <exception cref="ManifestException">JSON with a comment, or with two values for one key.</exception>
+    /// <exception cref="JsonException">The input is not valid JSON.</exception>
+    /// <exception cref="ManifestException">The JSON has a comment, or two different values for one key.</exception>
     public static List<(JsonNode Root, long Line)> Compose(byte[] utf8, string file)
     {
         var documents = new List<(JsonNode, long)>();
@@ -21,7 +23,7 @@ internal static class JsonComposer
             MaxDepth = DocumentReader.DepthMax,
             CommentHandling = JsonCommentHandling.Allow,
         });
-        // Counted from document to document: a file may hold a million small ones.
+        // Count lines incrementally, because a file may contain a million small documents.
         var counted = 0;
         long line = 1;
         while (reader.Read())
@@ -80,7 +82,7 @@ internal static class JsonComposer
     }
 
     private static ManifestException Comment(byte[] utf8, long offset, string file) =>
-        At(utf8, offset, file, "JSON has no comments", "remove this one, or write the file as YAML with #");
+        At(utf8, offset, file, "JSON does not allow comments", "remove this one, or write the file as YAML with #");
 
     private static ManifestException At(byte[] utf8, long offset, string file, string problem, string remedy)
     {

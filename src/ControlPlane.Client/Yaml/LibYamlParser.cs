@@ -4,9 +4,11 @@ using Sharp = SharpYaml.Events;
 
 namespace ControlPlane.Client.Yaml;
 
-/// <summary>Parses libyaml's dialect, which kubectl reads, into YamlDotNet's events. It accepts what templates leave
-/// behind, such as a block scalar of blank lines or a quoted string that continues without indentation. It also rejects
-/// some valid YAML 1.2, so it does not replace YamlDotNet's parser.</summary>
+/// <summary>
+/// Parses libyaml's dialect, which kubectl reads, into YamlDotNet's events. It accepts typical template output, such as
+/// a block scalar of blank lines or a quoted string that continues without indentation. It also rejects some valid YAML
+/// 1.2, so it does not replace YamlDotNet's parser.
+/// </summary>
 internal sealed class LibYamlParser(string text) : IParser
 {
     private readonly SharpYaml.IParser _parser = SharpYaml.Parser.CreateParser(new StringReader(text));

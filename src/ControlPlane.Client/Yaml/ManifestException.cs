@@ -1,14 +1,14 @@
 namespace ControlPlane.Client.Yaml;
 
-/// <summary>A file of the user's cannot be read: where, what is wrong, and what to do. The message says all
-/// three.</summary>
+/// <summary>A manifest cannot be parsed. The message gives the position, the problem and the fix.</summary>
 public sealed class ManifestException : Exception
 {
-    /// <param name="file">As the user named it.</param>
-    /// <param name="line">From 1; 0 when the whole file is meant.</param>
-    /// <param name="column">From 1; 0 when the whole line is meant.</param>
-    /// <param name="problem">The mistake, without a full stop.</param>
-    /// <param name="remedy">The correction, without a full stop.</param>
+    /// <summary>Creates the exception.</summary>
+    /// <param name="file">The file name as the user gave it.</param>
+    /// <param name="line">The 1-based line, or 0 for the whole file.</param>
+    /// <param name="column">The 1-based column, or 0 for the whole line.</param>
+    /// <param name="problem">The error, without a final period.</param>
+    /// <param name="remedy">The suggested fix, without a final period.</param>
     public ManifestException(
         string file, long line, long column, string problem, string remedy, Exception? inner = null)
         : base($"{file}{(line > 0 ? $":{line}" : "")}{(column > 0 ? $":{column}" : "")}: {problem}; {remedy}", inner)

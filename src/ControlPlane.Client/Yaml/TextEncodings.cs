@@ -2,12 +2,14 @@ using System.Text;
 
 namespace ControlPlane.Client.Yaml;
 
-/// <summary>Decodes text files as editors and shells save them.</summary>
+/// <summary>Decodes text files in the encodings that editors and shells produce.</summary>
 public static class TextEncodings
 {
-    /// <summary>Decodes UTF-8, UTF-16 or UTF-32 and drops the byte order mark. Without a mark, the zero bytes of an
-    /// ASCII first character identify the encoding.</summary>
-    /// <param name="decoded">Has U+FFFD for invalid bytes.</param>
+    /// <summary>
+    /// Decodes UTF-8, UTF-16 or UTF-32 and drops the byte order mark. Without a mark, the zero bytes of an ASCII first
+    /// character identify the encoding.
+    /// </summary>
+    /// <param name="decoded">The text, with U+FFFD in place of invalid bytes.</param>
     /// <returns>False if there are invalid bytes.</returns>
     public static bool TryDecode(ReadOnlySpan<byte> bytes, out string decoded)
     {

@@ -8,16 +8,18 @@ using YamlDotNet.Core.Events;
 
 namespace ControlPlane.Client.Yaml;
 
-/// <summary>From the events of one YAML file to JSON documents. Strict where a reader could be fooled: two values for
-/// one key, unknown aliases, tabs as indentation and aliases that multiply are refused with their place.</summary>
+/// <summary>
+/// Builds JSON documents from the parser events of one YAML file. Conflicting duplicate keys, unknown aliases, tab
+/// indentation and excessive alias expansion are rejected with their position.
+/// </summary>
 internal sealed class YamlComposer
 {
-    // An honest manifest repeats a few blocks; a bomb of nine lines makes a billion nodes, and one long text with many
-    // aliases makes gigabytes.
+    // Limits against "billion laughs" attacks: nine lines can expand to a billion nodes, and one long string with many
+    // aliases to gigabytes.
     private const int AliasedNodesMax = 100_000;
     private const int AliasedLengthMax = 3 * 1024 * 1024;
 
-    // Deeper or longer names are no field of any kind, and their children would each repeat them.
+    // No real field has a longer path, and every child would repeat it.
     private const int PathLengthMax = 1024;
 
     private const char NoBreakSpace = '\u00A0';
@@ -32,9 +34,10 @@ internal sealed class YamlComposer
     private long _aliasedLength;
     private int _valueCount;
 
-    /// <param name="isLibYaml">Parses with <see cref="LibYamlParser"/>.</param>
-    /// <param name="places">Filled with the place of every field of the document numbered <see cref="PlacesOf"/>; null:
-    /// not wanted.</param>
+    /// <param name="isLibYaml">Whether to parse with <see cref="LibYamlParser"/>.</param>
+    /// <param name="places">
+    /// If not null, receives the position of every field in the document selected by <see cref="PlacesOf"/>.
+    /// </param>
     public YamlComposer(
         string text, string file, bool isLibYaml, Dictionary<string, (long Line, long Column)>? places = null)
     {
@@ -44,10 +47,10 @@ internal sealed class YamlComposer
         _parser = NewParser(text, isLibYaml);
     }
 
-    /// <summary>Which document's places are wanted, from 0, empty ones not counted.</summary>
+    /// <summary>The 0-based index of the document whose positions are recorded, not counting empty documents.</summary>
     public int PlacesOf { get; init; }
 
-    /// <summary>All documents with content, and the line each starts at.</summary>
+    /// <summary>Returns all non-empty documents with their starting lines.</summary>
     public List<(JsonNode Root, long Line)> Compose()
     {
         var documents = new List<(JsonNode, long)>();
@@ -81,11 +84,11 @@ internal sealed class YamlComposer
         }
         catch (YamlException broken)
         {
-            // The parser may blame the start of the mapping for a tab far below.
+            // The parser may report the start of the mapping for a tab many lines below.
             var isTab = broken.Message.Contains("tab", StringComparison.Ordinal);
             RefuseTabs(isTab ? long.MaxValue : broken.Start.Line + 1, isTab);
             RejectNoBreakSpace(broken.Start.Line - 1, broken.End.Line);
-            // A missing comma or bracket belongs after the last value, which may be lines above the next token.
+            // Report a missing comma or bracket at the last value, which may be several lines above the next token.
             var at = broken.Message.Contains("expected ','", StringComparison.Ordinal) ? _last : broken.Start;
             throw new ManifestException(
                 _file, at.Line, at.Column, $"not valid YAML: {Lower(broken.Message)}",
@@ -93,7 +96,7 @@ internal sealed class YamlComposer
         }
         catch (InvalidOperationException broken)
         {
-            // The parser falls over some unfinished flow collections instead of refusing them.
+            // The parser throws this instead of a YamlException for some unterminated flow collections.
             throw new ManifestException(
                 _file, _last.Line, _last.Column, "not valid YAML near here",
                 "close every [ and { that was opened, and quote text that contains : [ ] { }", broken);
@@ -103,13 +106,13 @@ internal sealed class YamlComposer
         return _parser.Current;
     }
 
-    /// <param name="path">The node's field path when places are wanted, else null.</param>
+    /// <param name="path">The node's field path if positions are being recorded, otherwise null.</param>
     private JsonNode? Node(ParsingEvent first, int depth, string? path)
     {
         if (++_valueCount > DocumentReader.ValueCountMax)
         {
             throw Refuse(first.Start, $"the document holds more than {DocumentReader.ValueCountMax} values, which is"
-                + " more than a server reads", "split it up");
+                + " more than the server accepts", "split it up");
         }
 
         if (path?.Length > PathLengthMax) path = null;
@@ -159,7 +162,7 @@ internal sealed class YamlComposer
             throw Refuse(next.Start, $"key \"{key}\" is already set on line {lines[key]}", "keep one of the two");
         }
 
-        // The mapping's own keys win, then the earlier of several merged ones.
+        // The mapping's own keys take precedence, followed by the merged mappings in order.
         foreach (var source in merged)
         {
             foreach (var (key, value) in source)
@@ -228,7 +231,7 @@ internal sealed class YamlComposer
         if (!isFinite)
         {
             throw Refuse(
-                scalar.Start, $"{scalar.Value} is not a number JSON can hold", "put it in quotes if text is meant");
+                scalar.Start, $"{scalar.Value} cannot be represented in JSON", "put it in quotes if it is a string");
         }
 
         return tag switch
@@ -264,7 +267,7 @@ internal sealed class YamlComposer
         {
             throw Refuse(
                 alias.Start, $"alias *{alias.Value.Value} has no anchor &{alias.Value.Value} above it",
-                "define the anchor first, or put the text in quotes if no alias is meant");
+                "define the anchor first, or put the text in quotes if it is not an alias");
         }
 
         Count(node, alias.Start, depth);
@@ -279,7 +282,7 @@ internal sealed class YamlComposer
         {
             throw Refuse(
                 alias.Start,
-                $"aliases repeat more than {AliasedLengthMax} characters, which is more than a server reads",
+                $"aliases repeat more than {AliasedLengthMax} characters, which is more than the server accepts",
                 "use fewer aliases, or keep the long text in one place");
         }
 
@@ -288,12 +291,12 @@ internal sealed class YamlComposer
 
     private JsonNode? Remember(AnchorName anchor, JsonNode? node)
     {
-        // Only now, when the node is complete: an alias inside its own anchor is an unknown one.
+        // Register the anchor only once the node is complete, so that a recursive alias is reported as unknown.
         if (!anchor.IsEmpty) _anchors[anchor.Value] = node;
         return node;
     }
 
-    // A server takes no deeper document either, and the limit keeps recursions off the end of the stack.
+    // The server has the same limit, which also prevents stack overflows.
     private void RequireDepth(Mark place, int depth)
     {
         if (depth >= DocumentReader.DepthMax)
@@ -325,8 +328,10 @@ internal sealed class YamlComposer
         }
     }
 
-    /// <summary>The parser takes some tabs for spaces and misplaces others; YAML knows them as indentation nowhere.
-    /// Tabs inside multi-line text and between brackets are content and stay.</summary>
+    /// <summary>
+    /// Rejects tabs used as indentation, which YAML forbids but the parser handles inconsistently. Tabs in multi-line
+    /// scalars and flow collections are allowed.
+    /// </summary>
     private void RefuseTabs(long lastLine, bool alsoInComments = false)
     {
         if (!_text.Contains('\t')) return;
@@ -347,7 +352,7 @@ internal sealed class YamlComposer
         }
     }
 
-    // Text copied from a web page has them. They look like spaces, but YAML reads them as part of a word.
+    // Text copied from web pages often has no-break spaces, which YAML treats as part of a word.
     private void RejectNoBreakSpace(long firstLine, long lastLine)
     {
         long number = 0;
@@ -389,7 +394,7 @@ internal sealed class YamlComposer
         }
         catch (Exception broken) when (broken is YamlException or InvalidOperationException)
         {
-            // The part that was read is enough: the caller looks no further than the place that broke.
+            // A partial result is enough, because the caller stops at the parse error.
             return free;
         }
 

@@ -4,15 +4,18 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Client.Yaml;
 
-/// <summary>Reads YAML and JSON files as Kubernetes reads them (YAML 1.1 words, everything ends up as JSON), and writes
-/// YAML as kubectl prints it.</summary>
+/// <summary>
+/// Reads YAML and JSON files as Kubernetes does, with YAML 1.1 scalars and JSON as the result, and writes YAML as
+/// kubectl prints it.
+/// </summary>
 public static class YamlDocuments
 {
-    /// <summary>All documents of a file that have content, in order.</summary>
-    /// <param name="utf8">The file. UTF-16, UTF-32 and byte order marks are accepted too, and so are invalid bytes in
-    /// comments.</param>
-    /// <param name="file">The file's name in errors.</param>
-    /// <exception cref="ManifestException">The file cannot be read, with place and remedy.</exception>
+    /// <summary>Parses all non-empty documents in a file, in order.</summary>
+    /// <param name="utf8">
+    /// The file's content. UTF-16, UTF-32, byte order marks and invalid bytes in comments are also accepted.
+    /// </param>
+    /// <param name="file">The file name for error messages.</param>
+    /// <exception cref="ManifestException">The file cannot be parsed.</exception>
     public static IReadOnlyList<ManifestDocument> Read(ReadOnlySpan<byte> utf8, string file)
     {
         if (TextEncodings.TryDecode(utf8, out var text)) return Read(text, file);
@@ -32,7 +35,7 @@ public static class YamlDocuments
     /// <inheritdoc cref="Read(ReadOnlySpan{byte}, string)"/>
     public static IReadOnlyList<ManifestDocument> Read(string text, string file)
     {
-        // Concatenated files have a byte order mark each.
+        // Each of several concatenated files may have a byte order mark.
         text = text.TrimStart('\uFEFF').Replace("\n\uFEFF", "\n", StringComparison.Ordinal);
         JsonException? notJson = null;
         if (text.AsSpan().TrimStart() is ['{', ..] or ['/', '/' or '*', ..])
@@ -44,7 +47,7 @@ public static class YamlDocuments
             }
             catch (JsonException broken)
             {
-                // YAML may begin with a brace as well; only if it is not that either is the JSON to blame.
+                // YAML can start with a brace too. Report the JSON error only if parsing as YAML also fails.
                 notJson = broken;
             }
         }
@@ -61,11 +64,11 @@ public static class YamlDocuments
         }
     }
 
-    /// <summary>One document as YAML that <see cref="Read(string, string)"/> reads back as the same document.</summary>
-    /// <param name="sortKeys">As kubectl prints; else the order of the document.</param>
+    /// <summary>Formats a document as YAML that round-trips through <see cref="Read(string, string)"/>.</summary>
+    /// <param name="sortKeys">Whether to sort keys as kubectl does, instead of keeping the document's order.</param>
     public static string Write(JsonNode? document, bool sortKeys = false) => YamlWriter.Write(document, sortKeys);
 
-    // Accepts YAML 1.2, and kubectl's dialect. If neither fits, the parser that read further names the error.
+    // Accepts YAML 1.2 and kubectl's dialect. If both fail, report the error of the parser that got further.
     private static List<ManifestDocument> ReadYaml(string text, string file)
     {
         try
@@ -108,7 +111,7 @@ public static class YamlDocuments
         return new(file, index + 1, 0, "not UTF-8 text", "save the file as UTF-8", inner);
     }
 
-    // Places are wanted only when something was refused: the file is read a second time then.
+    // Positions are needed only for errors, so compute them lazily by parsing the file again.
     private static Func<string, (long, long)?> PlacesIn(string text, string file, bool isLibYaml, int document)
     {
         Dictionary<string, (long, long)>? places = null;

@@ -5,13 +5,16 @@ using System.Text.RegularExpressions;
 
 namespace ControlPlane.Client.Yaml;
 
-/// <summary>The value of a plain YAML scalar, as Kubernetes reads it: YAML 1.1 words for booleans and null, numbers in
-/// four bases with underscores, and nothing else. Dates, versions (<c>1.28.0</c>) and times (<c>12:30</c>) stay
-/// strings.</summary>
+/// <summary>
+/// Resolves plain YAML scalars as Kubernetes does: YAML 1.1 booleans and nulls, and numbers in four bases with
+/// underscores. Dates, versions (<c>1.28.0</c>) and times (<c>12:30</c>) remain strings.
+/// </summary>
 internal static partial class YamlScalars
 {
-    /// <summary>The value of an unquoted scalar.</summary>
-    /// <param name="isFinite">False for infinities and NaN, which JSON cannot say; the value is then null.</param>
+    /// <summary>Returns the value of an unquoted scalar.</summary>
+    /// <param name="isFinite">
+    /// False for infinities and NaN, which JSON cannot represent. The result is then null.
+    /// </param>
     public static JsonNode? Resolve(string text, out bool isFinite)
     {
         isFinite = true;
@@ -34,8 +37,10 @@ internal static partial class YamlScalars
         return Number(text.Replace("_", "", StringComparison.Ordinal)) ?? JsonValue.Create(text);
     }
 
-    /// <summary>Whether an unquoted scalar would be read as something else than the string it shows: here, or by
-    /// readers that know dates and numbers to base 60.</summary>
+    /// <summary>
+    /// Returns whether an unquoted scalar would be read as a non-string, either here or by parsers that support dates
+    /// and base-60 numbers.
+    /// </summary>
     public static bool WouldNotStayString(string text) =>
         Ambiguous().IsMatch(text) || Resolve(text, out var isFinite) is not JsonValue value || !isFinite
             || value.GetValueKind() != System.Text.Json.JsonValueKind.String;
@@ -53,7 +58,7 @@ internal static partial class YamlScalars
             }
         }
 
-        // Also what looked like an integer and is none: 08 and 99999999999999999999 are floats to Kubernetes.
+        // This includes invalid integers: Kubernetes reads 08 and 99999999999999999999 as floats.
         if (!Float().IsMatch(text)) return null;
         var number = double.Parse(text, NumberStyles.Float, CultureInfo.InvariantCulture);
         return double.IsFinite(number) ? JsonValue.Create(number) : null;
@@ -69,7 +74,7 @@ internal static partial class YamlScalars
 
     private static BigInteger? Parse(string digits, int numberBase)
     {
-        // Longer than any 64-bit number in base 2: not worth the arithmetic.
+        // No 64-bit integer has more digits, even in base 2.
         if (digits.Length > 64) return null;
         var value = BigInteger.Zero;
         foreach (var digit in digits) value = value * numberBase + Convert.ToInt32(digit.ToString(), 16);

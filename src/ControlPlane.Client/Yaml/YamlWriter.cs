@@ -5,8 +5,10 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Client.Yaml;
 
-/// <summary>JSON as block-style YAML with Kubernetes' look: two spaces, list dashes in the column of their key, text of
-/// several lines after <c>|</c>, and quotes only where the text would read as something else.</summary>
+/// <summary>
+/// Writes JSON as block-style YAML in Kubernetes' style: two-space indentation, unindented list dashes, <c>|</c> for
+/// multi-line strings, and quotes only where needed.
+/// </summary>
 internal sealed class YamlWriter
 {
     private readonly StringBuilder _out = new();
@@ -34,7 +36,7 @@ internal sealed class YamlWriter
         return writer._out.ToString();
     }
 
-    /// <param name="isFirstIndented">The first field follows a dash on the same line.</param>
+    /// <param name="isFirstIndented">Whether the first field follows a dash on the same line.</param>
     private void Fields(JsonObject fields, int indent, bool isFirstIndented)
     {
         IEnumerable<KeyValuePair<string, JsonNode?>> ordered = fields;
@@ -122,8 +124,7 @@ internal sealed class YamlWriter
         var body = text.TrimEnd('\n');
         var newlines = text.Length - body.Length;
         _out.Append('|');
-        // Content that begins with a space would be taken for deeper indentation: the indicator says how deep it really
-        // is.
+        // Leading whitespace would be read as indentation, so add an explicit indentation indicator.
         if (text[0] is ' ' or '\n') _out.Append(2);
         _out.Append(newlines switch { 0 => "-", 1 => "", _ => "+" });
         foreach (var line in body.Split('\n'))
@@ -132,14 +133,14 @@ internal sealed class YamlWriter
             if (line.Length > 0) _out.Append(' ', indent).Append(line);
         }
 
-        // The caller writes the last newline when it ends the line.
+        // The caller writes the final newline.
         _out.Append('\n', Math.Max(0, newlines - 1));
     }
 
     private void Quoted(string text)
     {
-        // Single quotes where they are enough, as kubectl does, but double ones for text that would read as a number or
-        // a word.
+        // Like kubectl, prefer single quotes, but use double quotes for strings that look like numbers, booleans or
+        // null.
         if (!YamlScalars.WouldNotStayString(text) && text.All(IsPrintable))
         {
             _out.Append('\'').Append(text.Replace("'", "''", StringComparison.Ordinal)).Append('\'');
@@ -172,7 +173,7 @@ internal sealed class YamlWriter
             if (c is not ('\n' or '\t') && !IsPrintable(c)) return false;
         }
 
-        // A line of blanks only, or blanks before a line's end, would be lost on the eye and on some readers.
+        // Trailing whitespace is invisible in a block scalar, and some parsers drop it.
         return !text.Contains(" \n", StringComparison.Ordinal) && !text.Contains("\t\n", StringComparison.Ordinal)
             && text[^1] is not (' ' or '\t') && text[0] != '\t';
     }
@@ -205,7 +206,7 @@ internal sealed class YamlWriter
         return text.All(IsPrintable);
     }
 
-    // Surrogates are halves of characters that YAML readers take as they are; what they form is printable or harmless.
+    // Surrogates are passed through, because YAML parsers accept the code points that they form.
     private static bool IsPrintable(char c) =>
         c is (>= ' ' and <= '~') or (>= '\u00A0' and <= '\uD7FF' and not (
             '\u2028' or '\u2029')) or (>= '\uE000' and <= '\uFFFD' and not '\uFEFF')
