@@ -6,16 +6,16 @@ using ControlPlane.Plugin;
 
 namespace ControlPlane.Plugin;
 
-/// <summary>Hears from <c>dotnet watch</c> that the code of the running program has changed.</summary>
+/// <summary>Receives hot reload notifications from <c>dotnet watch</c>.</summary>
 internal static class CodeChanges
 {
     private static CancellationTokenSource _next = new();
 
-    /// <summary>Cancelled by the next change.</summary>
+    /// <summary>A token that is canceled on the next hot reload.</summary>
     public static CancellationToken Next => Volatile.Read(ref _next).Token;
 
-    /// <summary>Called by the runtime after each change, by this name.</summary>
-    /// <param name="types">Those that changed. Null: unknown.</param>
+    /// <summary>Called by the runtime after each hot reload. It is found by name, so do not rename it.</summary>
+    /// <param name="types">The changed types, or null if unknown.</param>
     public static void UpdateApplication(Type[]? types)
     {
         RecordCode.Changed();

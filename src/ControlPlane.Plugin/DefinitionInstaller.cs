@@ -9,16 +9,16 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Plugin;
 
-/// <summary>Makes a server serve the kinds of a plug-in.</summary>
+/// <summary>Installs a plug-in's CustomResourceDefinitions.</summary>
 internal sealed class DefinitionInstaller(IResourceClient client, TimeProvider time)
 {
-    // Kubernetes accepts the names of a kind a moment after the definition; this server at once.
+    // Kubernetes establishes a definition asynchronously, so poll. ControlPlane does it immediately.
     private static readonly TimeSpan AcceptancePause = TimeSpan.FromMilliseconds(100);
 
     private static readonly WriteQuery Write = new("plugin");
 
-    /// <summary>Creates the definition, or brings it up to date. Returns when the kind is served.</summary>
-    /// <exception cref="ApiException">The server refuses it, or the caller may not.</exception>
+    /// <summary>Creates or updates a definition and waits until it is established.</summary>
+    /// <exception cref="ApiException">The definition is invalid, or the caller is not authorized.</exception>
     public async Task InstallAsync(Manifest definition, CancellationToken cancellationToken)
     {
         var key = new ResourceKey(CustomResourceDefinition.Resource, null, definition.Metadata.Name);
@@ -59,8 +59,10 @@ internal sealed class DefinitionInstaller(IResourceClient client, TimeProvider t
         }
     }
 
-    /// <summary>The patch that brings a definition up to date. Versions that the plug-in knows no more stay readable:
-    /// objects may be stored in them.</summary>
+    /// <summary>
+    /// Returns the patch that updates a definition. Versions that the plug-in no longer declares are retained, because
+    /// objects may be stored in them.
+    /// </summary>
     internal static JsonObject Difference(ResourceObject existing, JsonObject wanted)
     {
         var version = wanted.Items("spec", "versions").Single();

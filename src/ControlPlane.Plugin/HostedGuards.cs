@@ -4,37 +4,39 @@ using System.Text;
 
 namespace ControlPlane.Plugin;
 
-/// <summary>Ends a plug-in that a server runs when it can do no good any more: its server is gone, its memory is used
-/// up, or a reconcile does not return. The server starts it again.</summary>
+/// <summary>
+/// Kills a server-hosted plug-in if its server has exited, it runs out of memory, or a reconcile hangs. The server then
+/// restarts it.
+/// </summary>
 internal static class HostedGuards
 {
-    // A reconcile decides and does not wait: it takes milliseconds.
+    // A reconcile must not block, so it normally takes milliseconds.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(500);
 
     private static readonly ConcurrentDictionary<Call, byte> Calls = [];
 
-    // Ready beforehand: where the memory is used up, nothing can be made any more.
-    private static readonly byte[] OutOfMemory = "the plug-in ends: its memory is used up\n"u8.ToArray();
+    // Allocated in advance, because allocation may be impossible when these are needed.
+    private static readonly byte[] OutOfMemory = "plug-in exiting: out of memory\n"u8.ToArray();
     private static readonly Stream Errors = Console.OpenStandardError();
     private static readonly Process Self = Process.GetCurrentProcess();
 
     public static bool IsHosted => Environment.GetEnvironmentVariable(PluginProtocol.HostVariable) is { Length: > 0 };
 
-    /// <summary>Starts the guards. Each has a thread of its own: a plug-in may use up all others.</summary>
+    /// <summary>Starts the watchdogs on dedicated threads, because a plug-in may starve the thread pool.</summary>
     public static void Start()
     {
         AppDomain.CurrentDomain.FirstChanceException += (_, thrown) =>
         {
-            // Caught somewhere, it would leave a program that fails at random.
+            // Exit even if the exception would be caught, because the process would then fail unpredictably.
             if (thrown.Exception is OutOfMemoryException) End(OutOfMemory);
         };
-        new Thread(WaitForServer) { IsBackground = true, Name = "server guard" }.Start();
-        new Thread(WatchCalls) { IsBackground = true, Name = "time guard" }.Start();
+        new Thread(WaitForServer) { IsBackground = true, Name = "server watchdog" }.Start();
+        new Thread(WatchCalls) { IsBackground = true, Name = "reconcile watchdog" }.Start();
     }
 
-    /// <summary>Times a call until it is disposed.</summary>
+    /// <summary>Monitors a call for the timeout until the result is disposed.</summary>
     public static IDisposable Time(string what)
     {
         var call = new Call(what, Stopwatch.GetTimestamp());
@@ -42,16 +44,16 @@ internal static class HostedGuards
         return call;
     }
 
-    // The server holds the other end of standard input, so its end is noticed however it came.
+    // The server holds the other end of stdin, so EOF signals its exit, whatever the cause.
     private static void WaitForServer()
     {
         using var input = Console.OpenStandardInput();
         while (input.ReadByte() >= 0)
         {
-            // Nothing is ever written.
+            // The server never writes to stdin.
         }
 
-        End("its server is gone");
+        End("its server has exited");
     }
 
     private static void WatchCalls()
@@ -69,12 +71,12 @@ internal static class HostedGuards
         }
     }
 
-    private static void End(string reason) => End(Encoding.UTF8.GetBytes($"the plug-in ends: {reason}\n"));
+    private static void End(string reason) => End(Encoding.UTF8.GetBytes($"plug-in exiting: {reason}\n"));
 
     private static void End(byte[] message)
     {
         Errors.Write(message);
-        // At once: an orderly end could wait for the thread that does not return.
+        // Kill the process, because a graceful exit could block on the hung thread.
         Self.Kill();
         Thread.Sleep(Timeout.Infinite);
     }

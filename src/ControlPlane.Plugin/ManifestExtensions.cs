@@ -6,7 +6,7 @@ using ControlPlane.Client.Yaml;
 
 namespace ControlPlane.Plugin;
 
-/// <summary>Makes manifests from YAML, and from the model classes of other libraries.</summary>
+/// <summary>Creates manifests from YAML and from the model classes of other libraries.</summary>
 public static class ManifestExtensions
 {
     private static readonly JsonSerializerOptions ModelOptions = new(JsonSerializerDefaults.Web)
@@ -16,35 +16,42 @@ public static class ManifestExtensions
 
     extension(Manifest)
     {
-        /// <summary>A whole object from YAML, without apiVersion and kind:
-        /// <code>Manifest.Of&lt;Service&gt;($$"""
+        /// <summary>
+        /// Creates a manifest from YAML, in which <c>apiVersion</c> and <c>kind</c> are not needed.
+        /// <code>
+        /// Manifest.Of&lt;Service&gt;($$"""
         ///     spec:
         ///       ports:
         ///       - port: {{site.Spec.Port}}
-        ///     """)</code></summary>
+        ///     """)
+        /// </code>
+        /// </summary>
         /// <typeparam name="T">The object's kind.</typeparam>
-        /// <exception cref="ManifestException">The text is no YAML, with line and remedy.</exception>
+        /// <exception cref="ManifestException">The string is not a single valid YAML object.</exception>
         public static Manifest Of<T>(ManifestText yaml) where T : class, IResource<T>
         {
             var documents = YamlDocuments.Read(yaml.Yaml, $"the manifest of a {T.Resource.Kind.Kind}");
             return documents is [{ Root: JsonObject root }] && yaml.Fill(root) is JsonObject document
                 ? new(T.Resource, document)
                 : throw new ManifestException(
-                    $"the manifest of a {T.Resource.Kind.Kind}", 1, 0, "not one object", "write fields such as spec:");
+                    $"the manifest of a {T.Resource.Kind.Kind}", 1, 0, "not a single object",
+                    "write fields such as spec:");
         }
 
-        /// <summary>A whole object from a model class of another library, such as those of the package
-        /// KubernetesClient: <c>Manifest.OfModel&lt;Deployment&gt;(new V1Deployment { … })</c>. Fields that are null
-        /// are left out.</summary>
+        /// <summary>
+        /// Creates a manifest from another library's model class, such as those in the KubernetesClient package:
+        /// <c>Manifest.OfModel&lt;Deployment&gt;(new V1Deployment { … })</c>. Null fields are omitted.
+        /// </summary>
         /// <typeparam name="T">The object's kind.</typeparam>
-        /// <exception cref="ArgumentException">The model does not become a JSON object, or is one of another
-        /// kind.</exception>
+        /// <exception cref="ArgumentException">
+        /// The model does not serialize to a JSON object, or is of another kind.
+        /// </exception>
         public static Manifest OfModel<T>(object model) where T : class, IResource<T>
         {
             var kind = T.Resource.Kind;
             if (JsonSerializer.SerializeToNode(model, ModelOptions) is not JsonObject document)
             {
-                throw new ArgumentException($"a {model.GetType().Name} is no object", nameof(model));
+                throw new ArgumentException($"a {model.GetType().Name} is not a JSON object", nameof(model));
             }
 
             if (document["kind"]?.ToString() is { } other && other != kind.Kind)

@@ -6,8 +6,10 @@ using System.Text.RegularExpressions;
 
 namespace ControlPlane.Plugin;
 
-/// <summary>YAML with values in it, as an interpolated text. A value stands where it is written and nowhere else: text
-/// with line breaks, quotes or colons stays one text, so no user can add fields to a manifest.</summary>
+/// <summary>
+/// An interpolated YAML string that is safe from injection. Values are substituted after parsing, so line breaks,
+/// quotes or colons in a value cannot add fields to the manifest.
+/// </summary>
 [InterpolatedStringHandler]
 public sealed partial class ManifestText
 {
@@ -17,18 +19,20 @@ public sealed partial class ManifestText
     public ManifestText(int literalLength, int formattedCount) =>
         _yaml = new(literalLength + (formattedCount * 8));
 
-    /// <summary>The YAML with a mark for each value.</summary>
+    /// <summary>The YAML, with a placeholder for each value.</summary>
     internal string Yaml => _yaml.ToString();
 
     public void AppendLiteral(string text) => _yaml.Append(text);
 
-    /// <param name="value">Text, a number, a flag, or anything else that JSON can hold, such as a list.</param>
+    /// <summary>Appends a value.</summary>
+    /// <param name="value">A string, number, boolean or any other JSON-serializable value, such as a list.</param>
     public void AppendFormatted<T>(T value) => Append(value, null);
 
-    /// <param name="format">As in any interpolated text; the value is then a text.</param>
+    /// <summary>Appends a value with a format.</summary>
+    /// <param name="format">A standard format string. The value then becomes a string.</param>
     public void AppendFormatted<T>(T value, string? format) => Append(value, format);
 
-    /// <summary>Puts the values where their marks stand.</summary>
+    /// <summary>Replaces the placeholders with their values.</summary>
     internal JsonNode? Fill(JsonNode? node)
     {
         switch (node)

@@ -14,17 +14,21 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Plugin;
 
-/// <summary>Runs the reconcilers of a program against a server.</summary>
+/// <summary>The entry point of a plug-in, which runs its reconcilers against a cluster.</summary>
 public static class Plugin
 {
     private static readonly TimeSpan ServerPause = TimeSpan.FromSeconds(1);
 
-    /// <summary>The whole program of a plug-in: <c>return await Plugin.RunAsync(args);</c>. Installs the kinds that the
-    /// program describes as records, then runs each of its reconcilers until Ctrl-C. Under <c>dotnet watch</c> it takes
-    /// over changed code and looks at each object again.</summary>
-    /// <param name="args"><c>--kubeconfig FILE</c> and <c>--context NAME</c>; without them the cluster that kubectl and
-    /// <c>controlplane</c> use in this folder.</param>
-    /// <returns>The exit code: 0 stopped, 1 failed, 2 wrong arguments.</returns>
+    /// <summary>
+    /// Runs a plug-in: <c>return await Plugin.RunAsync(args);</c>. Installs the custom kinds declared in the entry
+    /// assembly, and then runs its reconcilers until Ctrl-C. Under <c>dotnet watch</c>, a hot reload reconciles every
+    /// object again with the new code.
+    /// </summary>
+    /// <param name="args">
+    /// Optional <c>--kubeconfig FILE</c> and <c>--context NAME</c>. By default it uses the same cluster as
+    /// <c>controlplane</c> does in the working directory.
+    /// </param>
+    /// <returns>The exit code: 0 if stopped, 1 on failure, or 2 for invalid arguments.</returns>
     public static async Task<int> RunAsync(string[] args)
     {
         if (ArgumentsOf(args) is not var (kubeconfig, context))
@@ -67,7 +71,7 @@ public static class Plugin
         }
     }
 
-    /// <summary>Works until cancelled.</summary>
+    /// <summary>Runs until canceled.</summary>
     internal static async Task RunAsync(
         Assembly assembly, IResourceClient client, ILogger logger, TextWriter output,
         CancellationToken cancellationToken)
@@ -79,8 +83,8 @@ public static class Plugin
             if (reconcilers.Kinds.IsEmpty)
             {
                 throw new ArgumentException(
-                    "the program has no reconciler: write a class that implements IReconciler<T> and has a constructor"
-                        + " without parameters");
+                    "the plug-in has no reconciler: write a class that implements IReconciler<T> and has a"
+                    + " parameterless constructor");
             }
 
             var definitions = RecordKinds.DefinitionsIn(assembly);
@@ -128,7 +132,7 @@ public static class Plugin
                 }
                 catch (ServerUnreachableException away)
                 {
-                    // Started before its server, or while it restarts.
+                    // The server has not started yet or is restarting.
                     if (!isWaiting) output.WriteLine($"waiting for the server: {away.Message}");
                     isWaiting = true;
                     await Task.Delay(ServerPause, cancellationToken);

@@ -5,8 +5,9 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Plugin;
 
-/// <summary>Tells the server that runs a plug-in how it fares: a line on standard output whenever a figure
-/// changes.</summary>
+/// <summary>
+/// Reports a plug-in's metrics to its hosting server by writing a line to standard output whenever they change.
+/// </summary>
 internal sealed class StateReport(ILogger logger) : ILogger
 {
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(1);
@@ -15,7 +16,7 @@ internal sealed class StateReport(ILogger logger) : ILogger
     private long _errors;
     private string _lastError = "";
 
-    /// <summary>The informers of the present term.</summary>
+    /// <summary>The informers of the current leadership term.</summary>
     public InformerSet? Informers
     {
         set => _informers = value;

@@ -3,7 +3,7 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Plugin;
 
-/// <summary>A reconciler whose calls are timed by <see cref="HostedGuards"/>.</summary>
+/// <summary>Wraps a reconciler so that <see cref="HostedGuards"/> enforces a timeout on each call.</summary>
 internal sealed class TimedReconciler<T, TReconciler> : IReconciler<T>
     where T : class, IResource<T>
     where TReconciler : IReconciler<T>, new()
