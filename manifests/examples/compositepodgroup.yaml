@@ -1,4 +1,4 @@
-# Two groups that start together or not at all: readers are of no use without writers.
+# Two groups that are scheduled all-or-nothing, because the readers depend on the writers.
 apiVersion: scheduling.k8s.io/v1beta1
 kind: CompositePodGroup
 metadata:

@@ -1,5 +1,5 @@
-# A kind of your own. After this, `kubectl apply -f website.yaml`, `kubectl get websites` and
-# `kubectl explain website.spec` work like those of any other kind.
+# A custom kind. Once it is applied, `kubectl apply -f website.yaml`, `kubectl get websites` and
+# `kubectl explain website.spec` work as for any other kind.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:

@@ -1,4 +1,4 @@
-# One pod on every node, on new ones too, and on cordoned ones.
+# One pod on every node, including new and cordoned nodes.
 apiVersion: apps/v1
 kind: DaemonSet
 metadata:

@@ -1,4 +1,4 @@
-# Three copies of a small service. Change the text and apply again: new pods come one by one, old ones go.
+# Three replicas of a small service. Change the text and apply it again to see a rolling update.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

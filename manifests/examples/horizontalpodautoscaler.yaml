@@ -1,4 +1,4 @@
-# Between two and ten pods of the Deployment "web": more while they use over half of the CPU that they request.
+# Scales the Deployment "web" between 2 and 10 pods, targeting 50% of their requested CPU.
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:

@@ -1,4 +1,4 @@
-# Five pieces of work, two at a time; every pod knows which piece is its own.
+# Five work items, two at a time. Each pod gets its own completion index.
 apiVersion: batch/v1
 kind: Job
 metadata:

@@ -1,4 +1,4 @@
-# For an ingress controller that you run in the cluster. Without one, nothing acts on it.
+# Requires an ingress controller in the cluster. Without one, it has no effect.
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:

@@ -1,4 +1,4 @@
-# Ingresses that name no class belong to this one. The program named here must run in the cluster.
+# The default class for Ingresses. Its controller must run in the cluster.
 apiVersion: networking.k8s.io/v1
 kind: IngressClass
 metadata:

@@ -1,4 +1,4 @@
-# A promise that must be renewed: what agents renew for their nodes, and what programs use to elect a leader.
+# A periodically renewed lock, as used for node heartbeats and leader election.
 apiVersion: coordination.k8s.io/v1
 kind: Lease
 metadata:

@@ -1,4 +1,4 @@
-# Containers that say nothing get a tenth of a processor, and none gets more than two.
+# Containers get 0.1 CPU by default and at most 2 CPUs.
 apiVersion: v1
 kind: LimitRange
 metadata:

@@ -1,4 +1,4 @@
-# A name space of its own for a team; everything in it goes when it is deleted.
+# A namespace for a team. Deleting it deletes everything in it.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -1,4 +1,4 @@
-# Every night at half past two in Berlin, never twice at once; on the night the clocks go forward there is no half past two, and it does not run.
+# Runs at 02:30 Berlin time, never concurrently. It is skipped on the night that daylight saving time starts.
 apiVersion: batch/v1
 kind: CronJob
 metadata:

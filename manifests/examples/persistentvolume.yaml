@@ -1,4 +1,4 @@
-# A folder that exists already, for one claim of the same class.
+# An existing directory, for one claim of the same class.
 apiVersion: v1
 kind: PersistentVolume
 metadata:

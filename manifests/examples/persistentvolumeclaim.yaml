@@ -1,4 +1,4 @@
-# A folder that outlives its pods. The first pod chooses the node; every later pod with this claim returns to it.
+# A directory that outlives its pods. The first pod selects the node, and later pods with this claim run there too.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

@@ -1,4 +1,4 @@
-# One pod by itself: variables from a ConfigMap, a Secret and its own fields.
+# A standalone pod with environment variables from a ConfigMap, a Secret and its own fields.
 # Apply configmap.yaml, secret.yaml, serviceaccount.yaml and priorityclass.yaml first.
 apiVersion: v1
 kind: Pod

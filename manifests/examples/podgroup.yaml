@@ -1,4 +1,4 @@
-# Four workers that start together or not at all: a worker alone would wait for the others and hold room.
+# Four workers that are scheduled all-or-nothing. A lone worker would hold capacity while it waits for the others.
 apiVersion: scheduling.k8s.io/v1beta1
 kind: PodGroup
 metadata:

@@ -1,4 +1,4 @@
-# A pod kept for later: nothing runs from it by itself.
+# A stored pod template. It does not run anything by itself.
 apiVersion: v1
 kind: PodTemplate
 metadata:

@@ -1,4 +1,4 @@
-# Pods of this class are scheduled before others that wait.
+# Pods of this class are scheduled before other pending pods.
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata:

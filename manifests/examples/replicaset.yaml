@@ -1,4 +1,4 @@
-# Two pods that are replaced whenever one ends. A Deployment makes such sets by itself; few people write one.
+# Two pods that are replaced if they terminate. ReplicaSets are usually created by a Deployment.
 apiVersion: apps/v1
 kind: ReplicaSet
 metadata:

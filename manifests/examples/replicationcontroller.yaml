@@ -1,4 +1,4 @@
-# Two copies of a small service, in the form that came before ReplicaSets and Deployments.
+# Two replicas of a small service, using the predecessor of ReplicaSets and Deployments.
 apiVersion: v1
 kind: ReplicationController
 metadata:

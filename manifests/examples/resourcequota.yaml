@@ -1,4 +1,4 @@
-# The team's namespace may run twenty pods that together request ten processors and keep fifty config maps.
+# Limits the team's namespace to 20 pods, 10 requested CPUs and 50 ConfigMaps.
 apiVersion: v1
 kind: ResourceQuota
 metadata:

@@ -1,4 +1,4 @@
-# stringData is for writing: the server keeps it as base64 under data.
+# stringData is write-only. The server stores it under data, in base64.
 apiVersion: v1
 kind: Secret
 metadata:

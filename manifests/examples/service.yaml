@@ -1,4 +1,4 @@
-# Its endpoints follow the pods. No virtual network here carries traffic to its cluster IP: connect to the endpoints.
+# A stable name and cluster IP for the pods that match the selector.
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,4 @@
-# Who a pod is towards the API.
+# The identity that a pod runs as.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

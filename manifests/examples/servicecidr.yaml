@@ -1,4 +1,4 @@
-# One more range of cluster IPs.
+# An additional range of cluster IPs.
 apiVersion: networking.k8s.io/v1
 kind: ServiceCIDR
 metadata:

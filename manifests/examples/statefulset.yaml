@@ -1,5 +1,5 @@
-# Three members of a group, each with a name and a folder that it keeps: member-0, member-1, member-2. They start one
-# after the other, and a new version reaches the last one first.
+# Three pods with stable names (member-0, member-1, member-2) and their own volumes. They start in order, and updates
+# roll out in reverse order.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

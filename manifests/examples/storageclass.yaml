@@ -1,4 +1,4 @@
-# Folders that stay when their claim is deleted, until an administrator deletes the PersistentVolume and the folder.
+# Volumes that are retained when their claim is deleted. An administrator deletes the PersistentVolume and its directory.
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
 metadata:

@@ -1,5 +1,5 @@
-# Templates for the groups of one training run, beside the group that was made from one. Programs that start such runs
-# read the templates; the scheduler looks at the PodGroup alone.
+# Group templates for a training run, and a group created from one. Workload controllers read the templates, while the
+# scheduler uses only the PodGroup.
 apiVersion: scheduling.k8s.io/v1beta1
 kind: Workload
 metadata:
@@ -19,7 +19,7 @@ spec:
   workloadRef: {workloadName: fine-tuning, templateName: workers}
   schedulingPolicy:
     gang: {minCount: 2}
-  # A more important pod takes the place of both workers or of none: one alone could not go on.
+  # Preempt both workers or neither, because one cannot make progress alone.
   disruptionMode: {all: {}}
 ---
 apiVersion: batch/v1

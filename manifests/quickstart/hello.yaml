@@ -1,4 +1,4 @@
-# The first thing a newcomer runs: a Job of three pods, two at a time, that needs nothing but /bin/sh.
+# The quick start example: a Job of three pods, two at a time, that needs only /bin/sh.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -15,7 +15,7 @@ spec:
   parallelism: 2
   template:
     metadata:
-      annotations: {controlplane.dev/runtime: process}   # the /bin/sh of the machine: no image is pulled
+      annotations: {controlplane.dev/runtime: process}   # use the host's /bin/sh, so no image is pulled
     spec:
       restartPolicy: Never
       containers:

@@ -1,4 +1,4 @@
-# Development may use what the others leave idle: twelve pods of 8 CPUs want more than the cluster has.
+# Development may borrow idle capacity. Its twelve pods of 8 CPUs request more than the cluster has.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -19,7 +19,7 @@ spec:
       annotations: {controlplane.dev/runtime: process}
       labels: {app: experiments}
     spec:
-      nodeSelector: {controlplane.dev/simulated: "true"}   # so that the picture is the same on every machine
+      nodeSelector: {controlplane.dev/simulated: "true"}   # gives the same result on every host
       terminationGracePeriodSeconds: 5
       containers:
       - name: train

@@ -1,4 +1,4 @@
-# Production chooses first: room that comes free goes here before the others get any.
+# Production is scheduled first, so it gets freed capacity before the other queues.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -19,7 +19,7 @@ spec:
       annotations: {controlplane.dev/runtime: process}
       labels: {app: shop}
     spec:
-      nodeSelector: {controlplane.dev/simulated: "true"}   # so that the picture is the same on every machine
+      nodeSelector: {controlplane.dev/simulated: "true"}   # gives the same result on every host
       terminationGracePeriodSeconds: 5
       containers:
       - name: web

@@ -1,4 +1,4 @@
-# Staging shares with development, two to one.
+# Staging and development share capacity in a 2:1 ratio.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -19,7 +19,7 @@ spec:
       annotations: {controlplane.dev/runtime: process}
       labels: {app: preview}
     spec:
-      nodeSelector: {controlplane.dev/simulated: "true"}   # so that the picture is the same on every machine
+      nodeSelector: {controlplane.dev/simulated: "true"}   # gives the same result on every host
       terminationGracePeriodSeconds: 5
       containers:
       - name: web

@@ -1,4 +1,4 @@
-# Production is placed first; batch work takes what is left.
+# Production is scheduled first. Batch jobs use the remaining capacity.
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata:

@@ -1,4 +1,4 @@
-# Every night at half past two in Berlin. To run it now:
+# Runs every night at 02:30 Berlin time. To run it now:
 # kubectl create job report-now --from=cronjob/report
 apiVersion: batch/v1
 kind: CronJob

@@ -1,13 +1,13 @@
-# A service that is always there: three replicas, of which at least two run through rollouts and drains.
+# A highly available service: three replicas, at least two of which keep running during rollouts and drains.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: web
   annotations:
-    controlplane.dev/rollback-on-failure: "true"   # a version that does not become ready is taken back
+    controlplane.dev/rollback-on-failure: "true"   # roll back a revision that does not become ready
 spec:
   replicas: 3
-  minReadySeconds: 3            # a pod that ends before that does not count as available
+  minReadySeconds: 3            # a pod that exits sooner does not count as available
   progressDeadlineSeconds: 20
   selector:
     matchLabels: {app: web}

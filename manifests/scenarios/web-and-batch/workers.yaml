@@ -1,4 +1,4 @@
-# A pool of workers beside the service: `kubectl scale deployment/workers --replicas=10` makes it larger.
+# A worker pool next to the service. Scale it with `kubectl scale deployment/workers --replicas=10`.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
