@@ -9,32 +9,34 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Tests.InMemory;
 
-/// <summary>An API as the part under test reaches it: every write is noted, some are refused, and the API may go
-/// away.</summary>
+/// <summary>Wraps the client of the code under test to record its writes, inject errors and simulate outages.</summary>
 internal class ApiGate(IResourceClient api) : IResourceClient
 {
     private readonly ConcurrentQueue<string> _writes = [];
     private CancellationTokenSource _connection = new();
     private volatile bool _isAway;
 
-    /// <summary>Answers a write with a refusal when it returns one. The verb is <c>create</c>, <c>update</c>,
-    /// <c>patch</c>, <c>patch status of</c>, <c>delete</c> or <c>bind</c>.</summary>
+    /// <summary>
+    /// Returns the error to reject a write with, or null to allow it. The verb is <c>create</c>, <c>update</c>,
+    /// <c>patch</c>, <c>patch status of</c>, <c>delete</c> or <c>bind</c>.
+    /// </summary>
     public Func<string, ResourceKey, ApiException?> Refuse { get; set; } = (_, _) => null;
 
-    /// <summary>Fails a whole call of bindings when it returns something; asked before they are written (false) and
-    /// after (true).</summary>
+    /// <summary>
+    /// Returns the error to fail a whole bind call with, or null. Called before (false) and after (true) the write.
+    /// </summary>
     public Func<bool, ApiException?> FailBindings { get; set; } = _ => null;
 
-    /// <summary>Watches of a kind give nothing until its task completes.</summary>
+    /// <summary>Returns a task that blocks the watches of a kind until it completes.</summary>
     public Func<ResourceDescriptor, Task> DelayOf { get; set; } = _ => Task.CompletedTask;
 
-    /// <summary>The kinds whose watches were asked how far they have read.</summary>
+    /// <summary>The kinds for which a bookmark was requested.</summary>
     public Channel<ResourceDescriptor> Questions { get; } = Channel.CreateUnbounded<ResourceDescriptor>();
 
-    /// <summary>The writes that were asked for so far, such as <c>create pods/ns/a</c>.</summary>
+    /// <summary>The writes attempted so far, such as <c>create pods/ns/a</c>.</summary>
     public IReadOnlyList<string> Asked => [.. _writes];
 
-    /// <summary>While true every call fails; watches that are open are cut.</summary>
+    /// <summary>Whether the API is down. Setting it disconnects open watches, and every call fails.</summary>
     public bool IsAway
     {
         get => _isAway;
@@ -56,7 +58,7 @@ internal class ApiGate(IResourceClient api) : IResourceClient
         ResourceDescriptor resource, ListQuery query, long afterRevision,
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        // Before the look at IsAway, so that a cut in between is seen by one of the two.
+        // Read the token before checking the flag, so that one of them catches a concurrent outage.
         var connection = _connection.Token;
         if (_isAway) throw Away();
         using var open = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, connection);

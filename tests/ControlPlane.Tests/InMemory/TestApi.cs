@@ -20,12 +20,14 @@ using Record = ControlPlane.Store.Record;
 
 namespace ControlPlane.Tests.InMemory;
 
-/// <summary>The API of a real server over a store in memory. The part under test uses it as a client, through
-/// <see cref="ApiGate"/>; the test itself plays the users and the parts that are not there, with the methods here, which
-/// pass the gate by.</summary>
+/// <summary>
+/// The real API pipeline over an in-memory store. The code under test uses it as a client, through
+/// <see cref="ApiGate"/>. The test acts as users and other components through the methods here, which bypass fault
+/// injection.
+/// </summary>
 internal sealed class TestApi : ApiGate
 {
-    // A test that waits this long has failed; how long it waited says nothing.
+    // Only a failing test waits this long.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
     private readonly LocalStore _store;
@@ -58,7 +60,7 @@ internal sealed class TestApi : ApiGate
         TakeChanges();
     }
 
-    /// <summary>The warnings that a dry run of a create in the namespace <c>default</c> draws.</summary>
+    /// <summary>Returns the warnings from a dry-run create in the <c>default</c> namespace.</summary>
     public async Task<List<string>> WarningsOfAsync(ResourceDescriptor resource, JsonObject document)
     {
         var request = new WriteRequest(Caller.Server, FieldValidation.Strict, DryRun: true, []);
@@ -71,7 +73,7 @@ internal sealed class TestApi : ApiGate
 
     public long Revision => _store.Latest.Revision.Value;
 
-    /// <summary>Everything of a kind, in namespace and name order.</summary>
+    /// <summary>Returns all objects of a kind, sorted by namespace and name.</summary>
     public IReadOnlyList<ResourceObject> All(ResourceDescriptor resource, string? @namespace = null)
     {
         var prefix = ObjectKeys.Prefix(resource, @namespace);
@@ -81,7 +83,7 @@ internal sealed class TestApi : ApiGate
     public IReadOnlyList<T> All<T>(string? @namespace = null) where T : class, IResource<T> =>
         [.. All(T.Resource, @namespace).Select(item => item.As<T>())];
 
-    /// <summary>Everything of every kind, namespaces excepted.</summary>
+    /// <summary>Returns all objects of every kind except namespaces.</summary>
     public IReadOnlyList<ResourceObject> All() =>
         [.. KindTable.Served.All.Where(resource => resource != Namespace.Resource)
             .DistinctBy(ObjectKeys.FeedName).SelectMany(resource => All(resource))];
@@ -92,8 +94,9 @@ internal sealed class TestApi : ApiGate
     public T? Find<T>(string? @namespace, string name) where T : class, IResource<T> =>
         Find(new(T.Resource, @namespace, name))?.As<T>();
 
-    /// <summary>Creates an object as a user does, in <c>ns</c> unless it says otherwise, and gives it its status as the
-    /// part does that reports it.</summary>
+    /// <summary>
+    /// Creates an object, by default in <c>ns</c>, and then writes its status through the status subresource.
+    /// </summary>
     public ResourceObject Create(ResourceDescriptor resource, JsonObject document)
     {
         var @namespace = resource.IsNamespaced ? (string?)document["metadata"]!["namespace"] ?? "ns" : null;
@@ -103,8 +106,10 @@ internal sealed class TestApi : ApiGate
             : created;
     }
 
-    /// <summary>Applies a merge patch. Without a subresource each part is written where its owner writes it: the status
-    /// by the part that reports it, and a pod's node by the scheduler.</summary>
+    /// <summary>
+    /// Applies a merge patch. Without a subresource, the status is written through <c>/status</c> and a pod's node
+    /// through a binding.
+    /// </summary>
     public ResourceObject Patch(ResourceKey key, JsonObject patch, string? subresource = null)
     {
         if (subresource is null && patch["status"] is { } status)
@@ -126,11 +131,11 @@ internal sealed class TestApi : ApiGate
     public ResourceObject Delete(ResourceKey key, DeleteQuery? query = null) =>
         Now(_api.DeleteAsync(key, query ?? DeleteQuery.Default, default));
 
-    /// <summary>Gives a pod to a node, as the scheduler does.</summary>
+    /// <summary>Binds a pod to a node, as the scheduler does.</summary>
     public void Bind(Pod pod, string node) => Assert.Null(Assert.Single(Now(_api.BindAsync(
         [new(pod.Metadata.Namespace!, pod.Metadata.Name, pod.Metadata.Uid, node)], default))));
 
-    /// <summary>The changes since the last call, in the order of their revisions.</summary>
+    /// <summary>Returns the changes since the last call, in revision order.</summary>
     public IReadOnlyList<WatchEvent> TakeChanges()
     {
         var changes = new List<WatchEvent>();
@@ -145,7 +150,7 @@ internal sealed class TestApi : ApiGate
         return changes;
     }
 
-    /// <summary>Waits until something is as wanted.</summary>
+    /// <summary>Waits until a function returns a non-null value.</summary>
     public async Task<T> Until<T>(Func<T?> look, string what) where T : class
     {
         using var deadline = new CancellationTokenSource(Patience);
@@ -168,7 +173,7 @@ internal sealed class TestApi : ApiGate
 
     private static byte[] Bytes(JsonObject document) => Encoding.UTF8.GetBytes(document.ToJsonString());
 
-    // The store answers at once, so nothing here waits.
+    // The in-memory store completes synchronously, so this does not block.
     private static T Now<T>(Task<T> answer) => answer.GetAwaiter().GetResult();
 
     private static WatchEvent? ToEvent(Change change)
@@ -180,7 +185,7 @@ internal sealed class TestApi : ApiGate
         return new(type, StoredObjects.ToObject(resource, record), record.Modified.Value);
     }
 
-    // One object a revision, so that its typed view is read once.
+    // Caches one object per revision, so that its typed view is deserialized once.
     private ResourceObject Read(ResourceDescriptor resource, Record record)
     {
         var (@namespace, name) = ObjectKeys.NameOf(resource, record.Key.Span);
@@ -189,7 +194,7 @@ internal sealed class TestApi : ApiGate
             ? known : _read[place] = StoredObjects.ToObject(resource, record);
     }
 
-    /// <summary>Ids that are the same in every run.</summary>
+    /// <summary>Generates deterministic IDs.</summary>
     private sealed class CountedIds : IdSource
     {
         private int _count;

@@ -8,7 +8,7 @@ using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Plugin;
 
-/// <summary>The definition of a plug-in's kind on a server.</summary>
+/// <summary>Tests installing a plug-in's CustomResourceDefinitions on a server.</summary>
 public sealed class DefinitionInstallerTests
 {
     private static readonly ResourceKey Key = new(CustomResourceDefinition.Resource, null, "shops.example.dev");

@@ -7,7 +7,7 @@ using k8s.Models;
 
 namespace ControlPlane.Tests.Plugin;
 
-/// <summary>Manifests from the model classes of the official client.</summary>
+/// <summary>Tests manifests created from the official client's model classes.</summary>
 public sealed class ManifestModelTests
 {
     private readonly V1Deployment _model = new()

@@ -6,7 +6,7 @@ using ControlPlane.Plugin;
 
 namespace ControlPlane.Tests.Plugin;
 
-/// <summary>Manifests from YAML with values in it.</summary>
+/// <summary>Tests manifests created from interpolated YAML.</summary>
 public sealed class ManifestTextTests
 {
     [Fact]

@@ -3,23 +3,25 @@ using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Tests.Scenarios;
 
-/// <summary>The system that a scenario is played on.</summary>
+/// <summary>The system that a scenario runs against.</summary>
 internal interface IStage
 {
-    /// <summary>Carries out one command.</summary>
+    /// <summary>Executes one command.</summary>
     void Run(string line);
 
-    /// <summary>The events since the last call, line by line, each ended; "" when there were none.</summary>
+    /// <summary>Returns the output since the last call as terminated lines, or "" if there is none.</summary>
     string TakeOutput();
 }
 
-/// <summary>A text file of commands, a line of dashes, what followed, an empty line, and so on. <c>UPDATE_GOLDEN=1</c>
-/// rewrites what followed; the diff is reviewed like code.</summary>
+/// <summary>
+/// Runs data-driven test files: commands, a line of dashes, the expected output, an empty line, and so on.
+/// <c>UPDATE_GOLDEN=1</c> rewrites the expected output. Review that diff like code.
+/// </summary>
 internal static class Scenario
 {
     private const string Dashes = "----";
 
-    /// <summary>Plays a file of the repository and compares.</summary>
+    /// <summary>Runs a file in the repository and compares its output.</summary>
     public static void Check(string path, IStage stage)
     {
         var written = Repository.Read(path);
@@ -31,7 +33,7 @@ internal static class Scenario
         else Assert.Equal(written, played);
     }
 
-    /// <summary>A scenario without a claim is a recording.</summary>
+    /// <summary>Checks that each scenario starts with a comment that states what it tests.</summary>
     public static void CheckClaims(string folder) =>
         Assert.All(Repository.Files(folder, ".txt"), path => Assert.StartsWith("# ", Repository.Read(path)));
 
@@ -43,7 +45,7 @@ internal static class Scenario
         {
             if (isAnswer)
             {
-                // Written answers end with an empty line; they are replaced by what followed now.
+                // The expected output ends at an empty line. It is replaced with the actual output.
                 isAnswer = line.Length > 0;
                 continue;
             }

@@ -7,7 +7,7 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Tests.Api.Control;
 
-/// <summary>A world for tests of reconcilers, and what <see cref="Plan.Own"/> does in it.</summary>
+/// <summary>Tests the in-memory world for reconciler tests, and the effect of <see cref="Plan.Own"/> on it.</summary>
 public sealed class GivenWorldTests
 {
     private static readonly Pod Owner = new() { Metadata = new() { Name = "hello", Namespace = "ns", Uid = "u1" } };

@@ -1,6 +1,6 @@
 namespace ControlPlane.Tests.Api.Definitions;
 
-/// <summary>Work that grows with the size of the schema times the size of the object ends at a budget.</summary>
+/// <summary>A cost budget bounds work that grows with the schema size times the object size.</summary>
 public sealed class CostBudgetTests
 {
     [Fact]

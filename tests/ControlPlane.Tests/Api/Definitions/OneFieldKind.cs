@@ -8,7 +8,7 @@ using ControlPlane.Api.Schemas;
 
 namespace ControlPlane.Tests.Api.Definitions;
 
-/// <summary>A custom kind whose objects have one field, <c>x</c>, without a server.</summary>
+/// <summary>A custom kind with the single field <c>x</c>, for tests that need no server.</summary>
 internal sealed class OneFieldKind
 {
     public OneFieldKind(string schema)
@@ -25,15 +25,15 @@ internal sealed class OneFieldKind
 
     public JsonObject Definition { get; }
 
-    /// <summary>The validation errors that creating the definition would get.</summary>
+    /// <summary>The validation errors that creating the definition would produce.</summary>
     public FieldErrors DefinitionErrors =>
         ObjectValidation.Validate(Definition, null, CustomResourceDefinition.Resource, null);
 
-    /// <summary>The kind as served from the store, whether or not the definition would be accepted today.</summary>
+    /// <summary>The kind as served from the store, even if the definition would now be rejected.</summary>
     public ResourceDescriptor Resource => field ??= CustomDefinition.Read(Definition, 1)!.Stored;
 
     /// <summary>Prunes, defaults and validates a value.</summary>
-    /// <returns>The errors; empty if it is valid.</returns>
+    /// <returns>The errors, or "" if the value is valid.</returns>
     public string Check(string value, out JsonNode? stored)
     {
         var document = JsonNode.Parse(

@@ -7,7 +7,7 @@ namespace ControlPlane.Tests.Api.Definitions;
 
 public sealed class RecordedVerdictTests
 {
-    /// <summary>The file holds what kube-apiserver 1.34.3 responded to each schema and value.</summary>
+    /// <summary>The file records the response of kube-apiserver 1.34.3 to each schema and value.</summary>
     [Fact]
     public void Patterns_formats_numbers_and_rules_get_the_verdicts_of_kube_apiserver()
     {

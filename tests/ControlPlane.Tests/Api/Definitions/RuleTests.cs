@@ -4,7 +4,7 @@ using ControlPlane.Api.Errors;
 
 namespace ControlPlane.Tests.Api.Definitions;
 
-/// <summary>Validation rules of custom kinds.</summary>
+/// <summary>Tests the CEL validation rules of custom kinds.</summary>
 public sealed class RuleTests
 {
     private const string Schema = """
@@ -83,7 +83,7 @@ public sealed class RuleTests
         Assert.Equal("", Check(schema, """{"replicas":2}""", """{"replicas":1}"""));
         Assert.Equal("replicas: Invalid value: \"integer\": failed rule: self >= oldSelf",
             Check(schema, """{"replicas":1}""", """{"replicas":2}"""));
-        // The elements of a keyed list are found again at another place.
+        // The items of a map list are correlated by key even if they move.
         Assert.Equal("widgets[0].foo: Invalid value: \"integer\": failed rule: self == oldSelf",
             Check(schema, """{"widgets":[{"key":"b","foo":3},{"key":"a","foo":1}]}""",
                 """{"widgets":[{"key":"a","foo":1},{"key":"b","foo":2}]}"""));
@@ -107,7 +107,7 @@ public sealed class RuleTests
         const string Before = """{"health":"ill","names":["bad"],"replicas":1}""";
         Assert.Equal("", Check(schema, """{"health":"ill","names":["bad"],"replicas":2}""", Before));
         Assert.NotEqual("", Check(schema, """{"health":"worse","names":["bad"]}""", Before));
-        // It cannot be told which element of a plain list is which, so the whole list has to be as it was.
+        // The items of an atomic list cannot be correlated, so the whole list must be unchanged.
         Assert.NotEqual("", Check(schema, """{"health":"ill","names":["bad","new"]}""", Before));
     }
 

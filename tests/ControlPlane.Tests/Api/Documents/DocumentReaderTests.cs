@@ -176,7 +176,7 @@ public sealed class DocumentReaderTests
     [Fact]
     public void A_key_repeated_under_a_long_one_is_told_once_and_takes_memory_in_proportion_to_the_body()
     {
-        // The path of each repeat holds the long key: kept whole, 60 KB of body make a gigabyte.
+        // Each duplicate's path contains the long key. Without truncation, a 60 KB body would allocate a gigabyte.
         var body = Encoding.UTF8.GetBytes($"{{\"{new string('k', 30_000)}\":{{{string.Join(',', Enumerable.Repeat("\"a\":1", 5_000))}}}}}");
         var before = GC.GetAllocatedBytesForCurrentThread();
         List<string> duplicates = [];

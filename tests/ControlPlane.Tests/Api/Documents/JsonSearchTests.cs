@@ -60,7 +60,7 @@ public sealed class JsonSearchTests
         {
             for (var count = 0; count < 70; count++)
             {
-                // An odd number of backslashes escapes the quote behind them, and the text goes on.
+                // An odd number of backslashes escapes the following quote, so the string continues.
                 var text = new string('x', lead) + new string('\\', count) + (count % 2 == 1 ? "\"]}" : "");
                 var value = $"{new string('[', count + 1)}\"{text}\"{new string(']', count + 1)}";
                 var json = Encoding.UTF8.GetBytes($$"""{"a":{{value}},"b":["}"]}""");

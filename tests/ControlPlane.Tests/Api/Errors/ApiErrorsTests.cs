@@ -42,7 +42,7 @@ public sealed partial class ApiErrorsTests
     [Fact]
     public void No_refusal_is_made_outside_the_table()
     {
-        // The table itself, and what passes on the refusal of a server or an agent.
+        // ApiErrors itself, and code that forwards an error from a server or agent.
         string[] exempt =
         [
             "Errors/ApiErrors.cs", "Client/Http/StatusBody.cs", "Logs/AgentConnection.cs", "Sessions/AgentSessions.cs",

@@ -2,7 +2,7 @@ using ControlPlane.Api.Expressions;
 
 namespace ControlPlane.Tests.Api.Expressions;
 
-/// <summary>Each line of language.txt is an expression and its value, or what is wrong with it.</summary>
+/// <summary>Each line of language.txt has an expression and its expected value or error.</summary>
 public sealed class LanguageTests
 {
     private static readonly string[] Marks = [" =>", " !! ", " ?? "];

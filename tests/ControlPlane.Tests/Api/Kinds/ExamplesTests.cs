@@ -42,7 +42,7 @@ public class ExamplesTests
                 document, new WriteContext(new(2026, 1, 2, 3, 4, 5, TimeSpan.Zero), metadata["uid"]!.ToString(), "me"));
             Assert.Empty(ObjectValidation.Validate(document, null, resource, null).All);
 
-            // A kind that is only stored says so; nothing else is worth a word.
+            // The only expected warnings are those for kinds that are merely stored.
             rules.Warn(document, warnings);
             var isOnlyStored = resource.Plural != "servicecidrs"
                 && (resource.Group == "networking.k8s.io" || rules is StoredKindRules);
@@ -50,7 +50,7 @@ public class ExamplesTests
         }
     }
 
-    // The tests' agents run programs of the machine anyway, so no other test misses the annotation.
+    // Test agents always run host processes, so no other test would notice a missing annotation.
     [Theory]
     [MemberData(nameof(Examples))]
     public void An_example_needs_no_registry_unless_it_is_from_the_Kubernetes_documentation(string path)
@@ -61,7 +61,7 @@ public class ExamplesTests
             text.AsSpan().Count("annotations: {controlplane.dev/runtime: process}"));
     }
 
-    // The kinds that examples define for others.
+    // The custom kinds that some examples define and others use.
     private static IEnumerable<ResourceDescriptor> Defined()
     {
         const string Path = "manifests/examples/customresourcedefinition.yaml";

@@ -12,7 +12,9 @@ using ControlPlane.Api.Rules;
 
 namespace ControlPlane.Tests.Api.Kinds;
 
-/// <summary>Against what a real server stored and refused; the facts beside this file were recorded from one.</summary>
+/// <summary>
+/// Compares defaulting and validation with results recorded from kube-apiserver, in the JSON files next to this one.
+/// </summary>
 public class KindRulesTests
 {
     private static readonly DateTimeOffset Now = new(2026, 1, 2, 3, 4, 5, TimeSpan.Zero);
@@ -263,8 +265,8 @@ public class KindRulesTests
         return (rules, document);
     }
 
-    // What admission adds: the account and its token, the tolerations of dying nodes, the priority; and the address
-    // that an allocator gives a service.
+    // Removes what admission adds: the service account and its token, the default tolerations, the priority, and a
+    // service's allocated IP.
     private static void LeaveOutAdmission(JsonObject stored)
     {
         if (stored["spec"] is not JsonObject spec) return;
@@ -283,7 +285,7 @@ public class KindRulesTests
             {
                 if (value is null) map.Remove(name);
                 else DropNulls(value);
-                // A template's empty metadata is an artefact of how a real server encodes a zero time.
+                // A template's empty metadata is an artifact of how kube-apiserver encodes a zero time.
                 if (name == "metadata" && map[name] is JsonObject { Count: 0 }) map.Remove(name);
             }
         }

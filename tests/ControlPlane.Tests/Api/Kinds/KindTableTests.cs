@@ -13,8 +13,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Tests.Api.Kinds;
 
-/// <summary>A kind is one row, and the row is all that it takes: the toy kind below is added as CONTRIBUTING
-/// says.</summary>
+/// <summary>Adding a kind takes only one row. The toy kind below follows the steps in CONTRIBUTING.md.</summary>
 public sealed class KindTableTests
 {
     private static readonly KindRow Toy =
@@ -43,7 +42,7 @@ public sealed class KindTableTests
         foreach (var row in KindTable.Rows) CheckRow(row);
     }
 
-    // The view is of the kind that the row serves, and an object has as many cells as the kind has columns.
+    // Checks that the view matches the row's kind and that there is one cell per column.
     private static void CheckRow(KindRow row)
     {
         if (row.View is { } view)

@@ -5,8 +5,10 @@ using ControlPlane.Api.Rules;
 
 namespace ControlPlane.Tests.Api.Kinds;
 
-/// <summary>Ingresses and network policies are stored for programs of the users. These rely on a server that refuses
-/// what Kubernetes refuses.</summary>
+/// <summary>
+/// Ingresses and network policies are stored for third-party controllers, which rely on the same validation as in
+/// Kubernetes.
+/// </summary>
 public sealed class NetworkKindsTests
 {
     [Theory]

@@ -5,8 +5,9 @@ using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Tests.Api.Kinds;
 
-/// <summary>Every field of the pod schema is honoured, with a test that <c>pod-fields.txt</c> names, or draws a
-/// warning that the manual lists.</summary>
+/// <summary>
+/// Every pod field is either supported, with a test listed in <c>pod-fields.txt</c>, or produces a documented warning.
+/// </summary>
 public sealed class PodFieldTests
 {
     private const string Tests = "tests/ControlPlane.Tests";
@@ -33,7 +34,7 @@ public sealed class PodFieldTests
                 unseen.Remove(name);
                 if (Honoured.Exists(row => row.Field == name))
                 {
-                    // A claim's template is another kind's spec.
+                    // A claim template holds another kind's spec.
                     if (field.Name == "volumeClaimTemplate") continue;
                     if (field.Node.Type != SchemaType.Array) Walk(field.Node, at, SpecWith);
                     else Walk(field.Node.Element!.Node, $"{at}[0]", item => SpecWith(new JsonArray(item)));

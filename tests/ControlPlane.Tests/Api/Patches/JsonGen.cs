@@ -2,7 +2,7 @@ using CsCheck;
 
 namespace ControlPlane.Tests.Api.Patches;
 
-/// <summary>Small JSON texts over few names, so that patches and documents meet.</summary>
+/// <summary>Generates small JSON documents from few names, so that patches and documents overlap.</summary>
 internal static class JsonGen
 {
     private static readonly Gen<string> Name = Gen.OneOf("a", "b", "c", "d");

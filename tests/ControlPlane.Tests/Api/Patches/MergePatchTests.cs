@@ -11,7 +11,7 @@ public sealed class MergePatchTests
 {
     private static readonly ResourceDescriptor ConfigMaps = KindTable.Served.Get(new("", "v1", "ConfigMap"));
 
-    // The table of RFC 7386, appendix A, where both sides are objects.
+    // The examples in RFC 7386, appendix A, in which both sides are objects.
     [Theory]
     [InlineData("""{"a":"b"}""", """{"a":"c"}""", """{"a":"c"}""")]
     [InlineData("""{"a":"b"}""", """{"b":"c"}""", """{"a":"b","b":"c"}""")]
@@ -41,7 +41,7 @@ public sealed class MergePatchTests
         });
     }
 
-    // RFC 7386, section 2, line by line.
+    // The pseudocode of RFC 7386, section 2.
     private static JsonNode? Standard(JsonNode? target, JsonNode? patch)
     {
         if (patch is not JsonObject members) return patch?.DeepClone();

@@ -12,7 +12,7 @@ public sealed class PlainStatusMergeTests
 {
     private const string Head = """{"apiVersion":"v1","kind":"Pod","metadata":{"name":"p"},"spec":{},"status":""";
 
-    // Each is wrong for most fields, or needs another spelling, or is a directive.
+    // Values that have the wrong type for most fields, are not canonical, or are directives.
     private static readonly string[] Odd =
     [
         "null", "0", "\"\"", "1.5", "-0", "3000000000", "true", "[]", "{}", "[null]", "[{}]", "[1]",
@@ -62,7 +62,7 @@ public sealed class PlainStatusMergeTests
             merged["status"]!["conditions"]!.ToJsonString());
     }
 
-    /// <param name="oddShare">The chance of each value to be one of <see cref="Odd"/>.</param>
+    /// <param name="oddShare">The probability that a value is taken from <see cref="Odd"/>.</param>
     private string Status(double oddShare)
     {
         return Members(

@@ -12,7 +12,7 @@ public sealed class StrategicMergePatchTests
     private static readonly ResourceDescriptor Pods = KindTable.Served.Get(new("", "v1", "Pod"));
 
     [Theory]
-    // Elements meet by their merge key; what the patch adds stands first.
+    // Elements are matched by merge key, and added elements come first.
     [InlineData("""{"containers":[{"name":"x","image":"1","args":["a"]},{"name":"y"}]}""",
         """{"containers":[{"name":"x","image":"9"}]}""",
         """{"containers":[{"name":"x","image":"9","args":["a"]},{"name":"y"}]}""")]
@@ -21,7 +21,7 @@ public sealed class StrategicMergePatchTests
     [InlineData("""{"containers":[{"name":"x","env":[{"name":"A","value":"1"}]}]}""",
         """{"containers":[{"name":"x","env":[{"name":"B","value":"2"},{"name":"A","value":"3"}]}]}""",
         """{"containers":[{"name":"x","env":[{"name":"B","value":"2"},{"name":"A","value":"3"}]}]}""")]
-    // Lists without marks are replaced.
+    // Lists without a patch strategy are replaced.
     [InlineData("""{"containers":[{"name":"x","args":["a","b"]}]}""", """{"containers":[{"name":"x","args":["c"]}]}""",
         """{"containers":[{"name":"x","args":["c"]}]}""")]
     [InlineData("""{"tolerations":[{"key":"a"}]}""", """{"tolerations":[{"key":"b"}]}""",
@@ -42,7 +42,7 @@ public sealed class StrategicMergePatchTests
     [InlineData("""{"volumes":[{"name":"v","emptyDir":{}}]}""",
         """{"volumes":[{"name":"v","$retainKeys":["name","hostPath"],"hostPath":{"path":"/a"}}]}""",
         """{"volumes":[{"name":"v","hostPath":{"path":"/a"}}]}""")]
-    // Null deletes, and leaves no trace where there is nothing to delete.
+    // Null deletes a field, and is dropped if the field does not exist.
     [InlineData("""{"nodeName":"n","hostname":"h"}""", """{"nodeName":null}""", """{"hostname":"h"}""")]
     [InlineData("""{}""", """{"securityContext":{"runAsUser":null,"fsGroup":1},"nodeName":null}""",
         """{"securityContext":{"fsGroup":1}}""")]
@@ -105,7 +105,7 @@ public sealed class StrategicMergePatchTests
     [Fact]
     public void Without_marked_lists_and_directives_it_is_a_merge_patch()
     {
-        // The names of JsonGen are no fields of a pod, so no list among them is marked.
+        // JsonGen's names are not pod fields, so none of its lists has a patch strategy.
         Gen.Select(JsonGen.Object, JsonGen.Object).Sample((document, patch) =>
         {
             var strategic = Patch.Apply(PatchKind.StrategicMerge, (JsonObject)JsonNode.Parse(document)!,
@@ -138,7 +138,7 @@ public sealed class StrategicMergePatchTests
                 .Select(element => KeyValuePair.Create((string)element!["name"]!, (string)element["image"]!)).ToList();
             Assert.Equal(expected.OrderBy(pair => pair.Key, StringComparer.Ordinal),
                 merged.OrderBy(pair => pair.Key, StringComparer.Ordinal));
-            // The patch's own order is kept, and so is the document's among what the patch does not name.
+            // The patch's order is preserved, as is the document's order of unpatched elements.
             var named = patch.Where(element => !element.Item3).Select(element => element.Item1).ToList();
             Assert.Equal(named, merged.Select(pair => pair.Key).Where(named.Contains));
             var others = original.Select(element => element.Item1)
@@ -158,7 +158,7 @@ public sealed class StrategicMergePatchTests
         return container;
     }
 
-    // Inside replaced lists the two kinds of patch treat nulls differently; that is not what is compared here.
+    // The two patch types treat nulls in replaced lists differently, which is out of scope here.
     private static JsonNode WithoutNullsInLists(string patch)
     {
         var node = JsonNode.Parse(patch)!;

@@ -11,32 +11,32 @@ public sealed class ThreeWayMergeTests
     private static readonly ResourceDescriptor Pods = Find("", "v1", "pods");
 
     [Theory]
-    // What the file no longer says goes; what others said stays.
+    // Fields dropped from the file are removed, and fields set by other writers are preserved.
     [InlineData("""{"a":1,"b":2}""", """{"a":1}""", """{"a":1,"b":2,"c":3}""", """{"a":1,"c":3}""")]
     [InlineData("""{"m":{"a":1,"b":2}}""", """{"m":{"b":3}}""", """{"m":{"a":1,"b":2,"x":9}}""",
         """{"m":{"b":3,"x":9}}""")]
     [InlineData(null, """{"a":2}""", """{"a":1,"b":2}""", """{"a":2,"b":2}""")]
-    // A null asks for nothing, unless there was a value before.
+    // A null has no effect unless the field was applied before.
     [InlineData(null, """{"a":null}""", """{"a":1}""", """{"a":1}""")]
     [InlineData("""{"a":null}""", """{"a":null}""", """{"a":1}""", """{"a":1}""")]
     [InlineData("""{"a":5}""", """{"a":null}""", """{"a":1}""", "{}")]
-    // Containers are known by their names: defaults of the server stay, a container that left the file goes, a side car
-    // of others stays in its place.
+    // Containers are matched by name. Server defaults and injected sidecars are preserved, and a container dropped from
+    // the file is removed.
     [InlineData(
         """{"spec":{"containers":[{"name":"a","image":"1"},{"name":"b","image":"1"}]}}""",
         """{"spec":{"containers":[{"name":"a","image":"2"},{"name":"c","image":"1"}]}}""",
         """{"spec":{"containers":[{"name":"x"},{"name":"a","image":"1","imagePullPolicy":"Always"},{"name":"b","image":"1"},{"name":"y"}]}}""",
         """{"spec":{"containers":[{"name":"x"},{"name":"a","image":"2","imagePullPolicy":"Always"},{"name":"y"},{"name":"c","image":"1"}]}}""")]
-    // Arguments are one value.
+    // The args list is replaced as a whole.
     [InlineData(
         """{"spec":{"containers":[{"name":"a","args":["1","2"]}]}}""",
         """{"spec":{"containers":[{"name":"a","args":["2"]}]}}""",
         """{"spec":{"containers":[{"name":"a","args":["1","2"]}]}}""",
         """{"spec":{"containers":[{"name":"a","args":["2"]}]}}""")]
-    // Finalizers are a set that several write to.
+    // Finalizers are a set with several writers.
     [InlineData(
         """{"metadata":{"finalizers":["a","b"]}}""", """{"metadata":{"finalizers":["a"]}}""", """{"metadata":{"finalizers":["z","a","b"]}}""", """{"metadata":{"finalizers":["z","a"]}}""")]
-    // The same amount, spelt as the server stores it.
+    // An equal quantity in canonical form is not a change.
     [InlineData(
         null,
         """{"spec":{"containers":[{"name":"a","resources":{"limits":{"cpu":0.5,"memory":"1024Mi"}}}]}}""",

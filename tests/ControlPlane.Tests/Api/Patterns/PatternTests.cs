@@ -46,7 +46,7 @@ public sealed class PatternTests
     public void Stacked_repetitions_are_rejected() =>
         Assert.Null(Pattern.Parse("a" + string.Concat(Enumerable.Repeat("?(?i)", 15_000)), out _));
 
-    // Never matches the empty string: engines differ in loops over that.
+    // Never matches the empty string, because engines differ in how they repeat an empty match.
     private static string Expression(Random random, int depth) => random.Next(depth == 0 ? 1 : 4) switch
     {
         0 => Pick(random, "a", "b", ".", "[ab]", "[^a]", @"\d", @"\w"),

@@ -10,7 +10,7 @@ using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Api.Records;
 
-/// <summary>A record becomes a kind.</summary>
+/// <summary>Tests the CustomResourceDefinitions generated from records.</summary>
 public sealed class RecordDefinitionTests
 {
     [Fact]

@@ -63,7 +63,7 @@ public class CronScheduleTests
     [Fact]
     public void A_time_that_spring_skips_is_skipped_that_day()
     {
-        // New York, 8 March 2026: 02:00 becomes 03:00.
+        // New York, March 8, 2026: 02:00 becomes 03:00.
         var next = CronSchedule.Parse("30 2 * * *").Next(Utc("2026-03-08T05:00:00Z"), Zone("America/New_York"));
         Assert.Equal(Utc("2026-03-09T06:30:00Z"), next);
     }
@@ -71,7 +71,7 @@ public class CronScheduleTests
     [Fact]
     public void A_time_that_autumn_repeats_comes_twice()
     {
-        // New York, 1 November 2026: 02:00 becomes 01:00.
+        // New York, November 1, 2026: 02:00 becomes 01:00.
         var schedule = CronSchedule.Parse("30 1 * * *");
         var first = schedule.Next(Utc("2026-11-01T04:00:00Z"), Zone("America/New_York"));
         Assert.Equal(Utc("2026-11-01T05:30:00Z"), first);
@@ -83,7 +83,7 @@ public class CronScheduleTests
     [Fact]
     public void A_day_without_midnight_starts_when_the_clock_says_one()
     {
-        // Santiago, 6 September 2026: 00:00 becomes 01:00.
+        // Santiago, September 6, 2026: 00:00 becomes 01:00.
         var zone = Zone("America/Santiago");
         Assert.Equal(Utc("2026-09-06T04:30:00Z"),
             CronSchedule.Parse("30 1 6 9 *").Next(Utc("2026-09-01T00:00:00Z"), zone));
@@ -102,8 +102,8 @@ public class CronScheduleTests
     [Fact]
     public void It_agrees_with_another_implementation_where_the_rules_are_the_same()
     {
-        // The oracle ANDs days, so at most one of them restricts here, and knows a seventh weekday, so open steps stay
-        // below it; UTC, since its DST rules differ on purpose.
+        // Avoid the reference implementation's known differences. It ANDs the day fields, so restrict at most one. It
+        // accepts weekday 7, so keep open-ended steps below that. Its DST rules differ, so use UTC.
         var gen = Gen.Select(Field(0, 59), Field(0, 23), Field(1, 28), Field(1, 12), Field(0, 6).Where(field =>
             field.IndexOf('/') <= 0 || field[0] == '*'), Gen.Bool, Gen.Long[0, 4_000_000_000]);
         gen.Sample((minute, hour, day, month, weekday, byWeekday, seconds) =>
@@ -118,7 +118,7 @@ public class CronScheduleTests
     [Fact]
     public void Every_time_shows_the_fields_on_the_local_clock_and_none_between_is_left_out()
     {
-        // The plain definition: walk minute by minute and look at the clock.
+        // Brute force: check the local time minute by minute.
         var zones =
             new[] { "America/New_York", "Europe/Berlin", "Australia/Lord_Howe", "America/Santiago", "Asia/Kolkata" };
         Gen.Select(Gen.Int[0, zones.Length - 1].Select(i => zones[i]), Gen.Int[0, 59], Gen.Int[0, 4], Gen.Int[0, 365]).Sample((name, minute, hour, day) =>

@@ -66,7 +66,7 @@ public sealed class OpenApiDocumentsTests
         Assert.InRange(types.Count, 40, 1000);
         foreach (var (type, fields) in types)
         {
-            // What every kind has.
+            // "*" describes the fields that every kind has.
             var schema = SchemaCatalog.BuiltIn.Get(type == "*" ? "io.k8s.api.core.v1.Pod" : type);
             Assert.All(fields!.AsObject(), field => Assert.True(
                 field.Key.Length == 0 || schema.Fields.ContainsKey(field.Key), $"{type} has no field {field.Key}"));

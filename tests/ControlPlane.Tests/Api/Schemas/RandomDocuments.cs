@@ -6,7 +6,7 @@ using CsCheck;
 
 namespace ControlPlane.Tests.Api.Schemas;
 
-/// <summary>Documents that fit a kind's schema, with values that are not zero and in canonical spelling.</summary>
+/// <summary>Generates documents that match a kind's schema, with non-zero canonical values.</summary>
 internal static class RandomDocuments
 {
     private const int DepthMax = 7;
@@ -23,9 +23,9 @@ internal static class RandomDocuments
         foreach (var field in schema.OrderedFields)
         {
             if (depth == 0 && field.Name is "apiVersion" or "kind" && target.ContainsKey(field.Name)) continue;
-            // In protobuf, an object inside another one does not carry its kind.
+            // In protobuf, a nested object has no apiVersion or kind.
             if (depth > 0 && (field.Name is "apiVersion" or "kind") && schema.Fields.ContainsKey("metadata")) continue;
-            // Wide at the top, sparse below: a pod has hundreds of fields.
+            // Dense at the top and sparse below, because a pod has hundreds of fields.
             if (random.Next(depth < 2 ? 2 : 4) > 0 && !(depth == 0 && field.Name == "metadata")) continue;
             if (Value(field.Node, random, depth + 1) is { } value) target[field.Name] = value;
         }

@@ -111,7 +111,7 @@ public sealed class LabelSelectorTests
             var selector = LabelSelector.Parse(string.Join(",", requirements));
             Assert.Equal(selector.Matches(of), LabelSelector.Parse(selector.ToString()).Matches(of));
             Assert.Equal(selector.Matches(of), selector.Matches(Document(of)));
-            // Requirements are ANDed: the whole selects what every part selects.
+            // Requirements are ANDed: the selector matches if every part does.
             Assert.Equal(requirements.All(part => LabelSelector.Parse(part).Matches(of)), selector.Matches(of));
         });
     }

@@ -57,7 +57,7 @@ public sealed class SharedPartTests
     [Fact]
     public void Equal_parts_are_shared_and_a_pod_never_gets_the_parts_of_another()
     {
-        // More than there are slots, and other tests use these meanwhile.
+        // More than the cache has slots. Other tests use the cache concurrently.
         const int count = 5_000;
         var sharedCount = 0;
         for (var number = 0; number < count; number++)

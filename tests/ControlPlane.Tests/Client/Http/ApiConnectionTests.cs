@@ -74,7 +74,7 @@ public sealed class ApiConnectionTests
     [Fact]
     public async Task During_a_change_of_leader_all_servers_are_asked_until_one_serves()
     {
-        // The old leader is dead, the others have no new one yet, then they do.
+        // The old leader is down. The others return 503 until they elect a new one.
         var pause = TimeSpan.FromSeconds(1);
         _servers.Refuse("a").Answer("b", HttpStatusCode.ServiceUnavailable, NoLeader, pause)
             .Answer("c", HttpStatusCode.ServiceUnavailable, NoLeader, pause)

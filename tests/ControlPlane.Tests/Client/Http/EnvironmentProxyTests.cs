@@ -2,7 +2,7 @@ using ControlPlane.Client.Http;
 
 namespace ControlPlane.Tests.Client.Http;
 
-/// <summary>Only the choice of a proxy is tested; nothing is connected to.</summary>
+/// <summary>Tests only proxy selection. No connections are made.</summary>
 public sealed class EnvironmentProxyTests
 {
     private static readonly EnvironmentProxy Proxy = new(name => name switch

@@ -3,13 +3,14 @@ using System.Text;
 
 namespace ControlPlane.Tests.Client.Http;
 
-/// <summary>Servers behind an <see cref="HttpMessageHandler"/>: what they answer is queued up by host, what they were
-/// asked is written down.</summary>
+/// <summary>
+/// Fake servers behind an <see cref="HttpMessageHandler"/>, with responses queued per host. Requests are recorded.
+/// </summary>
 internal sealed class FakeServers : HttpMessageHandler
 {
     private readonly Dictionary<string, Queue<Func<HttpResponseMessage>>> _answers = [];
 
-    /// <summary><c>GET https://a/path</c>, in order.</summary>
+    /// <summary>The requests in order, such as <c>GET https://a/path</c>.</summary>
     public List<string> Asked { get; } = [];
 
     /// <summary>The bodies and headers of the same requests.</summary>
@@ -63,7 +64,7 @@ internal sealed class FakeServers : HttpMessageHandler
     }
 }
 
-/// <summary>A stream that hands out its bytes in pieces of a given size.</summary>
+/// <summary>A stream that returns its bytes in chunks of a given size.</summary>
 internal sealed class PiecewiseStream(byte[] bytes, int pieceSize) : MemoryStream(bytes)
 {
     public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>

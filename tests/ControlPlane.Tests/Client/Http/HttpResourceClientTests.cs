@@ -63,7 +63,7 @@ public sealed class HttpResourceClientTests : IDisposable
         Assert.Equal(
             "GET https://s/api/v1/namespaces/n/pods?labelSelector=a%3Db&fieldSelector=status.phase%3DRunning&limit=5000&continue=c1",
             _servers.Asked[1]);
-        // Items of a list may leave out what the list has said; an object by itself may not.
+        // List items may omit apiVersion and kind, so the client adds them.
         Assert.Equal("""{"apiVersion":"v1","kind":"Pod","metadata":{"name":"a","namespace":"n","uid":"u","resourceVersion":"3"}}""", Encoding.UTF8.GetString(list.Items[0].Json.Span));
     }
 
@@ -140,7 +140,7 @@ public sealed class HttpResourceClientTests : IDisposable
             await wire.Writer.WriteAsync(Encoding.UTF8.GetBytes(Bookmark.Replace("R\"", $"{revision}\"") + "\n"));
             Assert.True(await move);
             Assert.Equal(revision, watch.Current.Revision);
-            // A reader that is slow is no silence of the server.
+            // A slow consumer does not trigger the idle timeout.
             time.Advance(TimeSpan.FromMinutes(10));
         }
 

@@ -73,7 +73,7 @@ public sealed class InformerTests : IAsyncDisposable
         Start();
         await _informer.WhenSynced(_stop.Token);
 
-        // A client over HTTP cannot ask, so there is nothing to wait for.
+        // An HTTP client cannot request bookmarks, so the call does not wait.
         Assert.False(await _informer.CatchUpAsync(40, _stop.Token));
         Assert.Equal(5, _informer.Revision);
 
@@ -175,7 +175,7 @@ public sealed class InformerTests : IAsyncDisposable
         Assert.Equal(50_000, cache.Count);
         Assert.Equal(10, cache.OwnedBy("owner77").Count());
 
-        // A change copies a path, not the cache: a few kilobytes, whatever the size.
+        // A change copies one tree path of a few kilobytes, regardless of the cache's size.
         var before = GC.GetAllocatedBytesForCurrentThread();
         for (var i = 0; i < 1_000; i++)
         {
@@ -246,7 +246,7 @@ public sealed class InformerTests : IAsyncDisposable
 
     private Task<string> AskedAsync() => _client.Asked.Reader.ReadAsync().AsTask().WaitAsync(Deadline);
 
-    /// <summary>Writes down how long it was asked to wait, and does not.</summary>
+    /// <summary>Records the requested delays and skips them.</summary>
     private sealed class ImpatientTime : TimeProvider
     {
         public ConcurrentQueue<TimeSpan> Pauses { get; } = new();

@@ -9,8 +9,9 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Tests.Client.Informers;
 
-/// <summary>A server that does what a test says: its lists and its watch streams are queued up, and what it was asked
-/// is written down.</summary>
+/// <summary>
+/// A scripted client whose list results and watch streams are queued by the test. Requests are recorded.
+/// </summary>
 internal sealed class ScriptedClient : IResourceClient
 {
     public static readonly ResourceDescriptor Pods = new(
@@ -19,7 +20,7 @@ internal sealed class ScriptedClient : IResourceClient
     private readonly Channel<Func<ResourceList>> _lists = Channel.CreateUnbounded<Func<ResourceList>>();
     private readonly Channel<Channel<WatchEvent>> _streams = Channel.CreateUnbounded<Channel<WatchEvent>>();
 
-    /// <summary>"list" and "watch 17", in order.</summary>
+    /// <summary>The requests in order, such as "list" and "watch 17".</summary>
     public Channel<string> Asked { get; } = Channel.CreateUnbounded<string>();
 
     public void WillList(long revision, params ImmutableArray<ResourceObject> items) =>
@@ -27,7 +28,7 @@ internal sealed class ScriptedClient : IResourceClient
 
     public void WillRefuseList(Exception refusal) => _lists.Writer.TryWrite(() => throw refusal);
 
-    /// <summary>The next watch; complete it, with or without an error, to cut it.</summary>
+    /// <summary>Queues the next watch. Complete the writer, with or without an error, to disconnect it.</summary>
     public ChannelWriter<WatchEvent> WillWatch(params ReadOnlySpan<WatchEvent> events)
     {
         var stream = Channel.CreateUnbounded<WatchEvent>();
@@ -72,7 +73,9 @@ internal sealed class ScriptedClient : IResourceClient
         await foreach (var step in stream.Reader.ReadAllAsync(cancellationToken)) yield return step;
     }
 
-    /// <summary>Called when a watch is asked how far it is. Null: it cannot be asked, as over HTTP.</summary>
+    /// <summary>
+    /// Called when a bookmark is requested. If null, bookmark requests are unsupported, as over HTTP.
+    /// </summary>
     public Action? OnAsked { get; set; }
 
     public bool AskForBookmark(ResourceDescriptor resource)

@@ -3,7 +3,7 @@ using ControlPlane.Client.Yaml;
 
 namespace ControlPlane.Tests.Client.Yaml;
 
-/// <summary>Files as editors, shells and templates leave them. The expected values are kubectl's.</summary>
+/// <summary>Tests files as editors, shells and templates produce them. The expected values are kubectl's.</summary>
 public sealed class SavedFilesTests
 {
     [Theory]

@@ -9,7 +9,7 @@ namespace ControlPlane.Tests.Client.Yaml;
 public sealed class YamlDocumentsTests
 {
     [Theory]
-    // YAML 1.1 words, as Kubernetes reads them.
+    // YAML 1.1 booleans and nulls, as Kubernetes reads them.
     [InlineData("yes", "true")]
     [InlineData("On", "true")]
     [InlineData("y", "true")]
@@ -35,7 +35,7 @@ public sealed class YamlDocumentsTests
     [InlineData(".5", "0.5")]
     [InlineData("1e3", "1000")]
     [InlineData("9223372036854775808", "9223372036854775808")]
-    // What only looks like a number or a date.
+    // Strings that resemble numbers or dates.
     [InlineData("1.28.0", "\"1.28.0\"")]
     [InlineData("100m", "\"100m\"")]
     [InlineData("12:30", "\"12:30\"")]
@@ -46,7 +46,7 @@ public sealed class YamlDocumentsTests
     [InlineData("!!str 12", "\"12\"")]
     [InlineData("!!binary aGVsbG8=", "\"hello\"")]
     [InlineData("!custom x", "\"x\"")]
-    // Forms of text.
+    // String styles.
     [InlineData("|\n  a\n  \tb\n", "\"a\\n\\tb\\n\"")]
     [InlineData(">-\n  a\n  b\n", "\"a b\"")]
     [InlineData("{a: [1, 'x'], \"b\": {}}", """{"a":[1,"x"],"b":{}}""")]
@@ -149,7 +149,7 @@ public sealed class YamlDocumentsTests
     public void Files_and_requests_may_be_nested_equally_deep(int depth, bool isTaken)
     {
         var json = string.Concat(Enumerable.Repeat("{\"a\":", depth)) + "1" + new string('}', depth);
-        // Each line goes one level deeper than the anchor it repeats.
+        // Each line nests one level deeper than the anchor that it references.
         var aliases = "a1: &a1 {x: 1}\n"
             + string.Concat(Enumerable.Range(2, depth - 2).Select(i => $"a{i}: &a{i} {{x: *a{i - 1} }}\n"));
         Action[] readers =
@@ -240,7 +240,7 @@ public sealed class YamlDocumentsTests
         Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
     };
 
-    // Text that YAML likes to take for something else, and every kind of blank.
+    // Strings that YAML could misread as another type, and all kinds of whitespace.
     private static readonly Gen<string> Nasty = Gen.OneOf(
         Gen.OneOf(
             "", " ", "yes", "null", "~", "0x1f", "1e3", "- a", "a: b", "a #b", "#a", "\n", "a\n", "a\n\n", "\n\na",

@@ -37,7 +37,7 @@ public sealed class QueueRulesTests
         Assert.Equal("", Refusal("d", "c"));
         Assert.Equal("a queue cannot stand below itself: a → c → b → a", Refusal("a", "c"));
         Assert.Equal("a queue cannot stand below itself: new → new", Refusal("new", "new"));
-        // The parent is gone: the queue can be changed all the same.
+        // The queue can still be updated after its parent is deleted.
         _stored.Remove("b");
         Assert.Equal("", Refusal("c", "b"));
     }
