@@ -68,7 +68,7 @@ public sealed class DrainTests(DevServer server) : IClassFixture<DevServer>
         var drained = await kubectl.RunAsync(["drain", node, "--timeout=110s"], null, Deadline);
 
         Assert.True(drained.ExitCode == 0, drained.ToString());
-        Assert.Contains("is the only one of its service and stays until its replacement", drained.Error);
+        Assert.Contains("only replica and cannot be evicted until its replacement", drained.Error);
         Assert.EndsWith($"node/{node} drained\n", drained.Output);
         Assert.DoesNotContain(node, await kubectl.OkAsync("get", "pods", "-o", Node));
         // The time of the last change is in it: it has been available all the while.

@@ -13,7 +13,7 @@ public sealed class NetworkKindsTests(DevServer server) : IClassFixture<DevServe
         var created = await kubectl.RunAsync(
             "-n", space, "create", "ingress", "web", "--class=nginx", "--rule=web.example.com/*=web:80");
         Assert.Equal("ingress.networking.k8s.io/web created\n", created.Output);
-        Assert.Contains("Warning: spec: nothing on this server routes requests by an Ingress", created.Error);
+        Assert.Contains("Warning: spec: there is no built-in ingress controller", created.Error);
         const string Policy =
             """
             apiVersion: networking.k8s.io/v1
@@ -30,7 +30,7 @@ public sealed class NetworkKindsTests(DevServer server) : IClassFixture<DevServe
             """;
         var applied = await kubectl.RunAsync(["-n", space, "apply", "-f", "-"], Policy);
         Assert.Equal("networkpolicy.networking.k8s.io/db created\n", applied.Output);
-        Assert.Contains("Warning: spec: nothing on this server filters traffic by a NetworkPolicy", applied.Error);
+        Assert.Contains("Warning: spec: NetworkPolicies are not enforced by this server", applied.Error);
 
         Assert.Matches(
             @"NAME\s+CLASS\s+HOSTS\s+ADDRESS\s+PORTS\s+AGE\s+web\s+nginx\s+web\.example\.com\s+80\s+\d+s",

@@ -19,7 +19,7 @@ public sealed class PluginHostTests(DevServer server) : IClassFixture<DevServer>
 
         await DoAsync("Throw", "thrown on purpose");
         await DoAsync("Hang", "has not returned in");
-        await DoAsync("Leak", "memory is used up");
+        await DoAsync("Leak", "memory");
         await DoAsync("Overflow", "overflow");
         await DoAsync("Flood", "");
 

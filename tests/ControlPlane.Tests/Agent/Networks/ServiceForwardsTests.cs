@@ -106,7 +106,7 @@ public sealed class ServiceForwardsTests
         List<string> warnings = [];
         KindTable.RulesOf(Service.Resource)
             .Warn(new() { ["spec"] = new JsonObject { ["type"] = "LoadBalancer" } }, warnings);
-        Assert.Contains(warnings, warning => warning.Contains("no load balancer") && warning.Contains("nodePort"));
+        Assert.Contains(warnings, warning => warning.Contains("load balancers") && warning.Contains("nodePort"));
     }
 
     private static IEnumerable<string> Texts(IEnumerable<Service> services, params EndpointSlice[] slices) =>

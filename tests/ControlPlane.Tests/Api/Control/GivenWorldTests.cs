@@ -54,14 +54,14 @@ public sealed class GivenWorldTests
     public void Mistakes_of_a_plan_are_named()
     {
         Assert.Equal(
-            "configmaps/hello: two objects of the kind ConfigMap are named \"hello\": give each metadata.name",
+            "configmaps/hello: two objects of kind ConfigMap are named \"hello\": give each a distinct metadata.name",
             Refusal(Page("one"), Page("two")));
         Assert.Equal(
-            "configmaps/a: ConfigMap \"a\" is in the namespace \"far\", its owner in \"ns\": an owner and its"
-                + " children share one",
+            "configmaps/a: ConfigMap \"a\" is in namespace \"far\", but its owner is in \"ns\": they must be in"
+                + " the same namespace",
             Refusal(new ConfigMap { Metadata = new() { Name = "a", Namespace = "far" } }));
         Assert.Equal(
-            "priorityclasses.scheduling.k8s.io/p: PriorityClass \"p\" belongs to no namespace, so an object in \"ns\""
+            "priorityclasses.scheduling.k8s.io/p: PriorityClass \"p\" is cluster-scoped, so an object in \"ns\""
                 + " cannot own it",
             Refusal(new Manifest(PriorityClass.Resource, new() { ["metadata"] = new JsonObject { ["name"] = "p" } })));
     }

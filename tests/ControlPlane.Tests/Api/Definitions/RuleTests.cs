@@ -115,7 +115,7 @@ public sealed class RuleTests
     [InlineData("""{"rule":"self.replcas > 0"}""",
         "x-kubernetes-validations[0].rule: Invalid value: \"self.replcas > 0\": compilation failed: ERROR:"
         + " <input>:1:5: undefined field 'replcas': did you mean 'replicas'?")]
-    [InlineData("""{"rule":"self.replicas"}""", "must evaluate to a bool, and this is a int")]
+    [InlineData("""{"rule":"self.replicas"}""", "must evaluate to a bool, not a int")]
     [InlineData("""{"rule":"self.replicas == 'a'"}""",
         "found no matching overload for '_==_' applied to '(int, string)'")]
     [InlineData("""{"message":"a"}""", "x-kubernetes-validations[0].rule: Required value: rule is not specified")]

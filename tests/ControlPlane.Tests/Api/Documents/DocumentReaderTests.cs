@@ -154,7 +154,7 @@ public sealed class DocumentReaderTests
     [InlineData("null", "cannot unmarshal null into an object")]
     [InlineData("", "unexpected end of JSON input")]
     [InlineData("   ", "unexpected end of JSON input")]
-    [InlineData("{\"a\":\"\\ud800\"}", "not valid UTF-8 or has half a surrogate pair")]
+    [InlineData("{\"a\":\"\\ud800\"}", "not valid UTF-8 or has an unpaired surrogate")]
     public void What_is_not_a_json_object_is_refused_with_the_place(string text, string problem)
     {
         var refusal = Assert.Throws<ApiException>(() => DocumentReader.Parse(Encoding.UTF8.GetBytes(text), [], "Job"));

@@ -171,7 +171,7 @@ public class KindRulesTests
         {"accessModes":["ReadWriteOnce"],"capacity":{"storage":"1Gi"},"csi":{"driver":"controlplane.dev/local",
         "volumeHandle":"v","volumeAttributes":{"path":"/x"}}}
         """,
-        "spec.csi.volumeAttributes.node: Required value: the node that has the folder")]
+        "spec.csi.volumeAttributes.node: Required value: the node that stores the volume's directory")]
     public void A_refusal_names_the_field_and_the_rule(string plural, string spec, string refusal)
     {
         Assert.True(KindTable.Served.TryFindByUserInput(plural, out var resource));

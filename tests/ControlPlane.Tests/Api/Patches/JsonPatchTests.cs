@@ -39,9 +39,9 @@ public sealed class JsonPatchTests
     [InlineData("""[{"op":"remove","path":"/x"}]""", "operation 0 (remove /x): there is nothing at the path")]
     [InlineData("""[{"op":"replace","path":"/x","value":1}]""", "there is nothing at the path")]
     [InlineData("""[{"op":"add","path":"/x/y","value":1}]""", "the path's parent does not exist")]
-    [InlineData("""[{"op":"add","path":"/l/01","value":1}]""", "\"01\" is no index of a list of 2")]
-    [InlineData("""[{"op":"add","path":"/l/3","value":1}]""", "\"3\" is no index of a list of 2")]
-    [InlineData("""[{"op":"add","path":"/l/-1","value":1}]""", "is no index")]
+    [InlineData("""[{"op":"add","path":"/l/01","value":1}]""", "\"01\" is not a valid index for a list of length 2")]
+    [InlineData("""[{"op":"add","path":"/l/3","value":1}]""", "\"3\" is not a valid index for a list of length 2")]
+    [InlineData("""[{"op":"add","path":"/l/-1","value":1}]""", "is not a valid index")]
     [InlineData("""[{"op":"remove","path":"/l/-"}]""", "there is nothing at the path")]
     [InlineData("""[{"op":"add","path":"a","value":1}]""", "must start with \"/\"")]
     [InlineData("""[{"op":"add","path":"/a~2","value":1}]""", "write \"~\" as \"~0\"")]
@@ -51,7 +51,7 @@ public sealed class JsonPatchTests
     [InlineData("""[{"op":"move","from":"/o","path":"/o/p"}]""", "cannot be moved into itself")]
     [InlineData("""[{"op":"replace","path":"","value":[]}]""", "the result is not an object")]
     [InlineData("""[{"op":"remove","path":""}]""", "the whole document cannot be removed")]
-    [InlineData("""[1]""", "an operation is an object")]
+    [InlineData("""[1]""", "an operation must be an object")]
     public void A_patch_that_does_not_apply_is_refused_as_a_whole(string patch, string problem)
     {
         var refusal = Assert.Throws<ApiException>(() => Apply("""{"a":1,"l":[1,2],"o":{}}""", patch));

@@ -78,7 +78,7 @@ public sealed class StrategicMergePatchTests
         "unknown patch type found: $patch is \"explode\"")]
     [InlineData("""{"$patch":5}""", "unknown patch type found")]
     [InlineData("""{"$retainKeys":["nodeName"],"hostname":"h"}""",
-        "the patch sets \"hostname\", which the list does not name")]
+        "the patch sets \"hostname\", which is not in the list")]
     [InlineData("""{"$setElementOrder/containers":[{"name":"x"}],"containers":[{"name":"y"}]}""",
         "the order in patch list doesn't match $setElementOrder/containers list")]
     [InlineData("""{"$setElementOrder/containers":"x"}""", "invalid patch format of $setElementOrder/containers")]

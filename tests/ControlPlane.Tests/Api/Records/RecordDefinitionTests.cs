@@ -55,9 +55,10 @@ public sealed class RecordDefinitionTests
     public void A_record_that_cannot_be_a_kind_says_why()
     {
         Assert.Equal(
-            "Nameless does not say which kind it is: write [Resource(\"example.dev/v1\", \"namelesss\")] above it",
+            "Nameless has no [Resource] attribute: write [Resource(\"example.dev/v1\", \"namelesss\")] above it",
             ProblemOf(() => Nameless.Resource));
-        Assert.StartsWith("[Resource] of Groupless says \"v1\"", ProblemOf(() => Groupless.Resource));
+        Assert.StartsWith(
+            "[Resource] on Groupless has the invalid API version \"v1\"", ProblemOf(() => Groupless.Resource));
         Assert.StartsWith("spec.next is a Tree inside a Tree", ProblemOf(Endless.Definition));
         Assert.StartsWith("spec.wait has the type TimeSpan", ProblemOf(Waiting.Definition));
     }

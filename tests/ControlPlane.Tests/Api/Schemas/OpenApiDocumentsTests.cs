@@ -76,14 +76,14 @@ public sealed class OpenApiDocumentsTests
     [Fact]
     public void Types_and_fields_are_described_in_both_versions()
     {
-        const string NodeName = "The node that the pod runs on. Usually left empty: the scheduler fills it in.";
+        const string NodeName = "The node that the pod runs on. Usually set by the scheduler.";
         var v2 = Parse(OpenApiDocuments.V2(Registry))["definitions"]!;
         var v3 = Parse(OpenApiDocuments.V3(Registry, "", "v1"))["components"]!["schemas"]!;
         foreach (var types in new[] { v2, v3 })
         {
             Assert.Equal(
                 NodeName, (string?)types["io.k8s.api.core.v1.PodSpec"]!["properties"]!["nodeName"]!["description"]);
-            Assert.Equal("What is to run, and where it may.",
+            Assert.Equal("The pod's containers and scheduling constraints.",
                 (string?)types["io.k8s.api.core.v1.Pod"]!["properties"]!["spec"]!["description"]);
             Assert.Equal("Kind is a string value representing the kind of this object, such as Job.",
                 (string?)types["io.k8s.api.core.v1.Namespace"]!["properties"]!["kind"]!["description"]);

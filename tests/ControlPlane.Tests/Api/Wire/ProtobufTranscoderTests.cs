@@ -98,10 +98,10 @@ public sealed class ProtobufTranscoderTests
     [InlineData("", "must start with")]
     [InlineData("7b7d", "must start with")]
     [InlineData("6b387300", "no kind \"\" is registered")]
-    [InlineData("6b3873000a0f0a02763112", "is cut off")]
+    [InlineData("6b3873000a0f0a02763112", "is truncated")]
     [InlineData("6b3873000a0c0a0276311206576964676574", "no kind \"Widget\" is registered for version \"v1\"")]
-    [InlineData("6b3873000a0f0a0276311209436f6e6669674d617012050a030a01ff", "is not UTF-8")]
-    [InlineData("6b3873000a0f0a0276311209436f6e6669674d6170120208011a", "is cut off")]
+    [InlineData("6b3873000a0f0a0276311209436f6e6669674d617012050a030a01ff", "is not valid UTF-8")]
+    [InlineData("6b3873000a0f0a0276311209436f6e6669674d6170120208011a", "is truncated")]
     [InlineData("6b3873000a0f0a0276311209436f6e6669674d617012020801", "wrong wire type")]
     [InlineData("6b3873000a0f0a0276311209436f6e6669674d617012020300", "field number out of range")]
     public void What_is_not_protobuf_is_refused_with_the_place(string hex, string problem)

@@ -39,7 +39,7 @@ public sealed class DefinitionTests(ServerFixture server) : IClassFixture<Server
 
     [Theory]
     [InlineData("apps", "should be a domain with at least one dot")]
-    [InlineData("storage.k8s.io", "the kinds of this group are part of the program")]
+    [InlineData("storage.k8s.io", "this group is reserved for built-in kinds")]
     [InlineData("new.k8s.io", "protected groups must have approval annotation")]
     public async Task A_group_of_the_program_stays_its_own(string group, string message)
     {

@@ -27,10 +27,10 @@ public sealed class KubeConfigTests
     [Theory]
     [InlineData("clusters: []\n", "no current-context is set")]
     [InlineData("current-context: x\ncontexts: [{name: x, context: {cluster: c}}]\nclusters: [{name: c, cluster:"
-        + " {server: a, proxy-url: 'http://p'}}]\n", "has proxy-url http://p, which this program does not use")]
+        + " {server: a, proxy-url: 'http://p'}}]\n", "has proxy-url http://p, which this program does not support")]
     [InlineData("current-context: x\ncontexts: [{name: x, context: {cluster: c, user: u}}]\nclusters: [{name: c,"
         + " cluster: {server: a}}]\nusers: [{name: u, user: {as: joe}}]\n", "impersonates another user with \"as\"")]
-    [InlineData("current-context: x\n", "context \"x\" does not exist; there are: none")]
+    [InlineData("current-context: x\n", "context \"x\" does not exist; available: none")]
     [InlineData(
         "current-context: x\ncontexts: [{name: x, context: {cluster: c}}]\n",
         "names cluster \"c\", which does not exist")]
@@ -45,7 +45,8 @@ public sealed class KubeConfigTests
     [InlineData("current-context: x\ncontexts: [{name: x, context: {cluster: c}}]\nclusters: [{name: c, cluster:"
         + " {server: a, certificate-authority-data: '!'}}]\n", "certificate-authority-data is not base64")]
     [InlineData("current-context: x\ncontexts: [{name: x, context: {cluster: c, user: u}}]\nclusters: [{name: c,"
-        + " cluster: {server: a}}]\nusers: [{name: u, user: {exec: {}}}]\n", "signs in with exec, which this program does not run")]
+        + " cluster: {server: a}}]\nusers: [{name: u, user: {exec: {}}}]\n",
+        "authenticates with exec, which this program does not support")]
     [InlineData("current-context: x\ncontexts: [{name: x, context: {cluster: c, user: u}}]\nclusters: [{name: c,"
         + " cluster: {server: a}}]\nusers: [{name: u, user: {client-key-data: YQ==}}]\n", "has client-key but no client-certificate")]
     [InlineData("a: b: c\n", "kubeconfig file:1:5: not valid YAML")]

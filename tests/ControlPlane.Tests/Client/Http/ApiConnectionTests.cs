@@ -64,7 +64,7 @@ public sealed class ApiConnectionTests
         using var connection = Connect("https://a,https://b");
         var error = await Assert.ThrowsAsync<ServerUnreachableException>(() => Post(connection));
         Assert.True(error.WasSent);
-        Assert.Contains("whether the change was made is not known", error.Message, StringComparison.Ordinal);
+        Assert.Contains("may or may not have been applied", error.Message, StringComparison.Ordinal);
 
         _servers.Cut("a");
         await connection.FetchAsync(HttpMethod.Get, "/x");

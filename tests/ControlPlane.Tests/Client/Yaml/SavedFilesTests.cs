@@ -58,8 +58,8 @@ public sealed class SavedFilesTests
     [InlineData("a: 1\nb:\u00a02\nc: 3\n", "f:2:3: a no-break space")]
     [InlineData("a:\u00a01\nb: 2\n", "f:1:3: a no-break space")]
     [InlineData("a:\n\u00a0\u00a0b: 2\n", "f:2:1: a no-break space")]
-    [InlineData("// c\n{\"a\": 1}", "f:1:1: JSON has no comments")]
-    [InlineData("{\"a\": 1, // c\n\"b\": 2}", "f:1:10: JSON has no comments")]
+    [InlineData("// c\n{\"a\": 1}", "f:1:1: JSON does not allow comments")]
+    [InlineData("{\"a\": 1, // c\n\"b\": 2}", "f:1:10: JSON does not allow comments")]
     [InlineData("k: \"a\"#c\nj: 1\nj: 2\n", "f:3:1: key \"j\" is already set on line 2")]
     public void An_error_names_its_cause(string text, string expected) =>
         Assert.StartsWith(expected, Assert.Throws<ManifestException>(() => YamlDocuments.Read(text, "f")).Message);

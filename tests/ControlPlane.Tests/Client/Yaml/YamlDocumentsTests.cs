@@ -103,7 +103,7 @@ public sealed class YamlDocumentsTests
     [InlineData("a: \"open\n", "close the quotation mark")]
     [InlineData("a: @x\n", "put the text in quotes")]
     [InlineData("a: [1\nb: 2", "close every [ and {")]
-    [InlineData("a: .inf\n", "x.yaml:1:4: .inf is not a number JSON can hold")]
+    [InlineData("a: .inf\n", "x.yaml:1:4: .inf cannot be represented in JSON")]
     [InlineData("? [1]\n: b\n", "x.yaml:1:3: a key must be a single word")]
     [InlineData("<<: 5\n", "x.yaml:1:5: << merges a mapping")]
     [InlineData("{\"a\": 1, \"a\": 2}", "x.yaml:1:10: key \"a\" is set twice")]

@@ -108,7 +108,7 @@ public sealed class OwnedChildrenTests : IAsyncLifetime
         var told = await _api.Until(
             () => _api.All<Event>().FirstOrDefault(item => item.Reason == "CannotOwn"), "the event");
         Assert.Equal(
-            "Secret \"site\" exists and does not belong to ConfigMap \"site\": delete it, or give the child"
+            "Secret \"site\" exists and is not owned by ConfigMap \"site\": delete it, or give the child"
                 + " another name",
             told.Message);
         await _api.Until(() => _api.Find<Pod>("ns", "site"), "the pod all the same");

@@ -18,7 +18,7 @@ public sealed class QueueRulesTests
     [InlineData("{'guarantee':{'cpu':'2'},'limit':{'cpu':'1500m'}}",
         "spec.guarantee[cpu]: Invalid value: \"2\": must be at most the limit, which is 1500m")]
     [InlineData("{'borrowing':false}",
-        "spec.guarantee: Required value: a queue that does not borrow uses its guarantee and no more")]
+        "spec.guarantee: Required value: a queue with borrowing disabled can use only its guarantee")]
     public void A_mistake_is_named_with_its_remedy(string spec, string expected)
     {
         var errors = new FieldErrors();
@@ -35,8 +35,8 @@ public sealed class QueueRulesTests
         Store("b", "a");
         Store("c", "b");
         Assert.Equal("", Refusal("d", "c"));
-        Assert.Equal("a queue cannot stand below itself: a → c → b → a", Refusal("a", "c"));
-        Assert.Equal("a queue cannot stand below itself: new → new", Refusal("new", "new"));
+        Assert.Equal("a queue cannot be its own ancestor: a → c → b → a", Refusal("a", "c"));
+        Assert.Equal("a queue cannot be its own ancestor: new → new", Refusal("new", "new"));
         // The queue can still be updated after its parent is deleted.
         _stored.Remove("b");
         Assert.Equal("", Refusal("c", "b"));
