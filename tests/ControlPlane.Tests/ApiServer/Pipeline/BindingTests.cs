@@ -101,7 +101,7 @@ public sealed class BindingTests(ServerFixture server) : IClassFixture<ServerFix
             CancellationToken.None);
 
         Assert.Null(answers[0]);
-        Assert.Contains("persistentvolumeclaim \"data\" lies on node \"n1\"", answers[1]!.Message);
+        Assert.Contains("persistentvolumeclaim \"data\" is on node \"n1\"", answers[1]!.Message);
         Assert.Null(answers[2]);
         Assert.Contains("persistentvolumeclaim \"none\" not found", answers[3]!.Message);
     }
