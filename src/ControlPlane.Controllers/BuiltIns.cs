@@ -18,11 +18,13 @@ using ControlPlane.Controllers.ServiceAccounts;
 
 namespace ControlPlane.Controllers;
 
-/// <summary>The controllers every server has: each <see cref="IReconciler{T}"/> of this project, and those listed in
-/// <see cref="For"/>.</summary>
+/// <summary>
+/// The built-in controllers: every <see cref="IReconciler{T}"/> in this project, plus those listed in
+/// <see cref="For"/>.
+/// </summary>
 internal static class BuiltIns
 {
-    // A reconciler whose constructor wants a value cannot be made by the set; it is listed below.
+    // ReconcilerSet cannot instantiate a reconciler whose constructor takes arguments, so those are listed below.
     private static readonly ReconcilerSet Reconcilers = ReconcilerSet.Of(typeof(BuiltIns).Assembly);
 
     public static IEnumerable<IController> For(ControllerContext context, ControllerOptions options)

@@ -2,30 +2,36 @@ using ControlPlane.Controllers.Nodes;
 
 namespace ControlPlane.Controllers;
 
-/// <summary>Every time and bound of the built-in controllers; the defaults are Kubernetes'.</summary>
+/// <summary>Intervals and limits of the built-in controllers. The defaults match Kubernetes.</summary>
 public sealed record ControllerOptions
 {
     public NodeOptions Nodes { get; init; } = new();
 
-    /// <summary>The time for which an Event is kept after it last happened.</summary>
+    /// <summary>The retention of an Event after its last occurrence.</summary>
     public TimeSpan EventLifetime { get; init; } = TimeSpan.FromHours(1);
 
-    /// <summary>The time between two searches for old events and leases.</summary>
+    /// <summary>The interval between sweeps for expired events and leases.</summary>
     public TimeSpan ExpirySweepPeriod { get; init; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>The time between two searches for pods that no other controller deletes.</summary>
+    /// <summary>The interval between pod garbage collection sweeps.</summary>
     public TimeSpan PodGarbageSweepPeriod { get; init; } = TimeSpan.FromSeconds(20);
 
-    /// <summary>Finished pods beyond this number are deleted, the oldest first; 0: never.</summary>
+    /// <summary>
+    /// The maximum number of terminated pods. The excess is deleted, oldest first. 0 disables the limit.
+    /// </summary>
     public int FinishedPodsMax { get; init; } = 12_500;
 
-    /// <summary>The cluster's CA in PEM, given to every namespace as <c>kube-root-ca.crt</c>; null: it is
-    /// not.</summary>
+    /// <summary>
+    /// The cluster's CA certificate in PEM, published to every namespace as <c>kube-root-ca.crt</c>. Null disables
+    /// publishing.
+    /// </summary>
     public string? CaCertificate { get; init; }
 
-    /// <summary>Spreads retries, so that many do not return at once. Any thread uses it.</summary>
+    /// <summary>The source of retry jitter. Must be thread-safe.</summary>
     public Random Chance { get; init; } = Random.Shared;
 
-    /// <summary>Objects of one kind worked on at a time. They wait for the log, not for the processor.</summary>
+    /// <summary>
+    /// The number of concurrent reconciles per kind. Workers mostly wait for Raft commits and are not CPU-bound.
+    /// </summary>
     public int Workers { get; init; } = 8;
 }

@@ -7,14 +7,17 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Controllers;
 
-/// <summary>Runs the controllers while this server leads. One call of <see cref="RunAsync"/> is one term of leadership:
-/// it starts with empty caches and ends with every task awaited, so that two terms never overlap.</summary>
-/// <param name="client">The API; in process on a server.</param>
-/// <param name="options">Times and bounds.</param>
-/// <param name="time">Null: the system's clock.</param>
-/// <param name="logger">Null: silent.</param>
-/// <param name="others">Controllers besides the built-in ones, such as the scheduling loop; each is made anew for every
-/// term.</param>
+/// <summary>
+/// Runs the controllers while this server is the leader. Each call to <see cref="RunAsync"/> covers one leadership
+/// term: it starts with empty caches and awaits every task before returning, so terms never overlap.
+/// </summary>
+/// <param name="client">The API client. In-process on a server.</param>
+/// <param name="options">Intervals and limits.</param>
+/// <param name="time">The clock, or null for the system clock.</param>
+/// <param name="logger">The logger, or null to disable logging.</param>
+/// <param name="others">
+/// Factories for additional controllers, such as the scheduling loop. Called once per term.
+/// </param>
 public sealed class ControllerRuntime(
     IResourceClient client,
     ControllerOptions? options = null,
@@ -22,20 +25,22 @@ public sealed class ControllerRuntime(
     ILogger? logger = null,
     params ImmutableArray<Func<ControllerContext, IController>> others)
 {
-    // A fault is a bug that would come again at once; a second keeps the log readable.
+    // A crash is a bug and would recur immediately. The delay keeps it from flooding the log.
     private static readonly TimeSpan RestartDelay = TimeSpan.FromSeconds(1);
 
-    /// <summary>Whether the built-in controllers run as well: on a server, but not in a plug-in.</summary>
+    /// <summary>Whether to run the built-in controllers too. True on a server, false in a plug-in.</summary>
     public bool HasBuiltIns { get; init; } = true;
 
-    /// <summary>Called when a term begins, before any controller is made. Null: nothing is.</summary>
+    /// <summary>An optional callback invoked at the start of each term, before any controller is created.</summary>
     public Action<ControllerContext>? OnTerm { get; init; }
 
     private readonly TimeProvider _time = time ?? TimeProvider.System;
     private readonly ILogger _logger = logger ?? NullLogger.Instance;
 
-    /// <summary>Works until cancelled (leadership is lost, the server stops); then completes. Never faults: should a
-    /// controller fall, all are started anew.</summary>
+    /// <summary>
+    /// Runs until canceled (on loss of leadership or shutdown), then completes normally. Never faults: if a controller
+    /// crashes, all controllers are restarted.
+    /// </summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         while (!cancellationToken.IsCancellationRequested)
@@ -66,12 +71,12 @@ public sealed class ControllerRuntime(
             var ended = await Task.WhenAny(tasks);
             tasks.Remove(ended);
             if (ended.IsFaulted) fault ??= ended.Exception.GetBaseException();
-            // One that ends before its time has fallen; the others would go on half-blind.
+            // A controller that exits early has crashed. Stop the others, which may depend on it.
             await term.CancelAsync();
         }
 
         return cancellationToken.IsCancellationRequested
             ? null
-            : fault ?? new InvalidOperationException("a controller ended before its time");
+            : fault ?? new InvalidOperationException("a controller exited unexpectedly");
     }
 }

@@ -6,8 +6,10 @@ using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers;
 
-/// <summary>The reconcilers of a program: every <see cref="IReconciler{T}"/> that can be made without arguments, in
-/// name order. There is no list to edit.</summary>
+/// <summary>
+/// The reconcilers of an assembly: every <see cref="IReconciler{T}"/> with a parameterless constructor, sorted by name.
+/// Discovered by reflection, so no registration is needed.
+/// </summary>
 public sealed class ReconcilerSet
 {
     private readonly ImmutableArray<Make> _reconcilers;
@@ -20,12 +22,13 @@ public sealed class ReconcilerSet
 
     private delegate IController Make(ControllerContext context, int workers);
 
-    /// <summary>The kinds that they reconcile.</summary>
+    /// <summary>The kinds that the reconcilers handle.</summary>
     public ImmutableArray<ResourceDescriptor> Kinds { get; }
 
-    /// <summary>Finds those of an assembly.</summary>
-    /// <param name="wrapper">A generic reconciler of a kind and a reconciler, which is run in place of each. Null:
-    /// none.</param>
+    /// <summary>Discovers the reconcilers in an assembly.</summary>
+    /// <param name="wrapper">
+    /// An optional open generic type, parameterized by kind and reconciler, that runs in place of each reconciler.
+    /// </param>
     public static ReconcilerSet Of(Assembly assembly, Type? wrapper = null)
     {
         var found =
@@ -41,8 +44,8 @@ public sealed class ReconcilerSet
             [.. found.Select(pair => (ResourceDescriptor)Generic(nameof(KindOf), pair.Kind).Invoke(null, null)!)]);
     }
 
-    /// <summary>Makes one controller a reconciler, anew for every term.</summary>
-    /// <param name="workers">Objects that each works on at a time.</param>
+    /// <summary>Returns one controller factory per reconciler, to be called once per term.</summary>
+    /// <param name="workers">The number of concurrent reconciles per controller.</param>
     public ImmutableArray<Func<ControllerContext, IController>> With(int workers) =>
         [.. _reconcilers.Select(make => (Func<ControllerContext, IController>)(context => make(context, workers)))];
 

@@ -11,13 +11,15 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.CronJobs;
 
-/// <summary>Starts a Job at every slot of a schedule. The Job's name is the slot, so a slot runs at most once even when
-/// two leaders believe in it.</summary>
+/// <summary>
+/// Creates a Job for each scheduled time (slot) of a CronJob. The Job's name is derived from the slot, so a slot runs
+/// at most once even if two servers both act as leader.
+/// </summary>
 public sealed class CronJobReconciler : IReconciler<CronJob>
 {
     private const string ScheduledAnnotation = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 
-    // An outage of a night may have missed hundreds of runs, and a cluster that has just come back has other work too.
+    // An overnight outage can miss hundreds of runs. Limit the catch-up so that it does not swamp a recovering cluster.
     private const int MadeUpAtOnceMax = 10;
 
     public static Interest Interest => Interest.In<CronJob>().AndOwned<Job>();
@@ -30,7 +32,8 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
         ForgetOld(plan, resource, jobs);
         var clock = resource.Metadata.IsBeingDeleted ? null : ClockOf(plan, resource);
         var nextRuns = clock?.Preview(world.Now);
-        // The annotation names a time until the first round after it, which tells what became of the time.
+        // The annotation lists a slot until the first reconcile after it. Only that reconcile records events about the
+        // slot.
         var isTold = nextRuns == Annotation(resource, CronClock.NextRunsAnnotation);
         var lastScheduled = clock is null ? null : Start(plan, resource, clock, active, world, isTold);
         plan.SetStatus(resource, resource with
@@ -42,24 +45,26 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
                 LastSuccessfulTime = LastSuccess(resource, jobs),
             },
         }, new Dictionary<string, string?> { [CronClock.NextRunsAnnotation] = nextRuns });
-        // After the status that forgets them, so that each end is told once.
+        // Record after the status update that drops these Jobs, so that each completion is reported once.
         TellEnded(plan, resource, jobs);
         return plan;
     }
 
-    // Null when there is nothing to start: the cron job is suspended, or its times cannot be told.
+    // Returns null if the CronJob is suspended or its schedule or time zone is invalid.
     private static CronClock? ClockOf(Plan plan, CronJob cronJob)
     {
         if (cronJob.Spec.Suspend == true) return null;
         if (!TimeZones.TryFind(cronJob.Spec.TimeZone, out var zone))
         {
-            plan.Event(cronJob, "Warning", "UnknownTimeZone", $"invalid timeZone: \"{cronJob.Spec.TimeZone}\": unknown time zone {cronJob.Spec.TimeZone}");
+            plan.Event(cronJob, "Warning", "UnknownTimeZone",
+                $"invalid timeZone: \"{cronJob.Spec.TimeZone}\": unknown time zone {cronJob.Spec.TimeZone}");
             return null;
         }
 
         if (!CronSchedule.TryParse(cronJob.Spec.Schedule, out var schedule, out var error))
         {
-            plan.Event(cronJob, "Warning", "UnparseableSchedule", $"unparseable schedule: \"{cronJob.Spec.Schedule}\": {error}");
+            plan.Event(cronJob, "Warning", "UnparseableSchedule",
+                $"unparseable schedule: \"{cronJob.Spec.Schedule}\": {error}");
             return null;
         }
 
@@ -69,7 +74,7 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
     private static string? Annotation(CronJob cronJob, string name) =>
         cronJob.Metadata.Annotations?.GetValueOrDefault(name);
 
-    // The slot that was started now, or null.
+    // Returns the slot that was started, or null.
     private static DateTimeOffset? Start(
         Plan plan, CronJob cronJob, CronClock clock, List<Job> active, World world, bool isTold)
     {
@@ -80,14 +85,14 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
 
         if (clock.Next(world.Now) is { } next) plan.ReconcileAgain(next - world.Now);
         _ = Enum.TryParse(Annotation(cronJob, CronClock.MissedRunsAnnotation), out MissedRuns missed);
-        // Each run would end the one before it at once, so only the latest is worth a start.
+        // With Replace, each run would immediately delete the previous one, so start only the latest.
         if (missed == MissedRuns.All && cronJob.Spec.ConcurrencyPolicy == "Replace") missed = MissedRuns.Latest;
         var slots = DueSlots.Find(cronJob, clock, missed, world.Now);
         if (slots.Slot is not { } slot) return null;
         var name = NameOf(cronJob, slot);
         if (world.Get<Job>(cronJob.Metadata.Namespace, name) is { } there)
         {
-            // Started before, but the status that says so was not written: it is now, however late.
+            // The Job exists but the status update was lost. Record the slot now, regardless of the deadline.
             return there.Metadata.ControllerRef?.Uid == cronJob.Metadata.Uid ? slot : null;
         }
 
@@ -132,8 +137,11 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
         .Delete(job, DeletePropagation.Background)
         .Event(cronJob, "Normal", "SuccessfulDelete", $"Deleted job {job.Metadata.Name}");
 
-    /// <summary>The name of a slot's Job: the cron job's and the slot in minutes since 1970.</summary>
-    internal static string NameOf(CronJob cronJob, DateTimeOffset slot) => $"{cronJob.Metadata.Name}-{(slot.ToUnixTimeSeconds() / 60).ToString(CultureInfo.InvariantCulture)}";
+    /// <summary>
+    /// Returns the name of a slot's Job: the CronJob's name plus the slot in minutes since the Unix epoch.
+    /// </summary>
+    internal static string NameOf(CronJob cronJob, DateTimeOffset slot) =>
+        $"{cronJob.Metadata.Name}-{(slot.ToUnixTimeSeconds() / 60).ToString(CultureInfo.InvariantCulture)}";
 
     private static JsonObject Make(CronJob cronJob, string name, string slot)
     {
@@ -155,9 +163,16 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
 
     private static void ForgetOld(Plan plan, CronJob cronJob, List<Job> jobs)
     {
-        var finished = jobs.Where(job => job.IsFinished && !job.Metadata.IsBeingDeleted).OrderByDescending(StartOf).ThenByDescending(job => job.Metadata.Name, StringComparer.Ordinal).ToList();
-        foreach (var job in finished.Where(job => job.IsComplete).Skip(cronJob.Spec.SuccessfulJobsHistoryLimit ?? 3)) Delete(plan, cronJob, job);
-        foreach (var job in finished.Where(job => job.IsFailed).Skip(cronJob.Spec.FailedJobsHistoryLimit ?? 1)) Delete(plan, cronJob, job);
+        var finished = jobs.Where(job => job.IsFinished && !job.Metadata.IsBeingDeleted).OrderByDescending(StartOf)
+            .ThenByDescending(job => job.Metadata.Name, StringComparer.Ordinal).ToList();
+        foreach (var job in finished.Where(job => job.IsComplete).Skip(cronJob.Spec.SuccessfulJobsHistoryLimit ?? 3))
+        {
+            Delete(plan, cronJob, job);
+        }
+        foreach (var job in finished.Where(job => job.IsFailed).Skip(cronJob.Spec.FailedJobsHistoryLimit ?? 1))
+        {
+            Delete(plan, cronJob, job);
+        }
     }
 
     private static void TellEnded(Plan plan, CronJob cronJob, List<Job> jobs)
@@ -166,7 +181,11 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
         {
             var job = jobs.Find(job => job.Metadata.Uid == reference.Uid);
             if (job is null) plan.Event(cronJob, "Normal", "MissingJob", $"Active job went missing: {reference.Name}");
-            else if (job.IsFinished) plan.Event(cronJob, "Normal", "SawCompletedJob", $"Saw completed job: {job.Metadata.Name}, condition: {(job.IsComplete ? "Complete" : "Failed")}");
+            else if (job.IsFinished)
+            {
+                plan.Event(cronJob, "Normal", "SawCompletedJob", $"Saw completed job: {job.Metadata.Name}, "
+                    + $"condition: {(job.IsComplete ? "Complete" : "Failed")}");
+            }
         }
     }
 
@@ -181,8 +200,7 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
         return last;
     }
 
-    // A reference keeps the resourceVersion it was made with: following every change of the Job would be a write for
-    // each.
+    // Keep the reference's original resourceVersion. Tracking it would cost a write for every change to the Job.
     private static ObjectReference ReferenceTo(Job job, ImmutableArray<ObjectReference> known)
     {
         foreach (var reference in known)

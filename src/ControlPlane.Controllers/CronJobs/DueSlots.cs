@@ -3,15 +3,17 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Controllers.CronJobs;
 
-/// <summary>The slots of a cron job that have come since the last one that was started.</summary>
-/// <param name="Slot">The one to start. Null: none is due.</param>
-/// <param name="IsTooLate">It came longer ago than the starting deadline allows.</param>
-/// <param name="HasManyMissed">More than a hundred came: a clock jumped, or nothing led for long.</param>
+/// <summary>The scheduled times of a CronJob that have passed since the last one that was started.</summary>
+/// <param name="Slot">The slot to start, or null if none is due.</param>
+/// <param name="IsTooLate">Whether the slot is past the starting deadline.</param>
+/// <param name="HasManyMissed">
+/// Whether more than 100 slots were missed, after a clock jump or a long time without a leader.
+/// </param>
 internal readonly record struct DueSlots(DateTimeOffset? Slot, bool IsTooLate, bool HasManyMissed)
 {
     private const int MissedMax = 100;
 
-    // A new leader begins within seconds. What it finds older than this was missed.
+    // A new leader takes over within seconds, so a slot older than this counts as missed.
     private static readonly TimeSpan MissedAfter = TimeSpan.FromMinutes(1);
 
     public static DueSlots Find(CronJob cronJob, CronClock clock, MissedRuns missed, DateTimeOffset now)
@@ -32,7 +34,7 @@ internal readonly record struct DueSlots(DateTimeOffset? Slot, bool IsTooLate, b
         return new(latest, isTooLate, CountExceeds(clock, countedFrom, now));
     }
 
-    // Looks back from now in doubling steps, so that a job suspended for a year is not walked through minute by minute.
+    // Searches backward from now in doubling steps, to avoid iterating minute by minute over a year of suspension.
     private static DateTimeOffset? LatestIn(CronClock clock, DateTimeOffset since, DateTimeOffset now)
     {
         for (var step = TimeSpan.FromMinutes(1); ; step *= 2)

@@ -6,13 +6,13 @@ using ControlPlane.Controllers.History;
 
 namespace ControlPlane.Controllers.DaemonSets;
 
-/// <summary>Pods of a DaemonSet: each is made for one node.</summary>
+/// <summary>Builds and inspects the pods of a DaemonSet. Each pod targets one node.</summary>
 internal static class DaemonPods
 {
     private const string GenerationAnnotation = "deprecated.daemonset.template.generation";
     private const string GenerationLabel = "pod-template-generation";
 
-    // A daemon stays where other pods leave or are not let in.
+    // Taints that every daemon pod tolerates, so that it runs where other pods are evicted or not scheduled.
     private static readonly (string Taint, string Effect)[] Borne =
     [
         ("node.kubernetes.io/not-ready", "NoExecute"),
@@ -28,7 +28,9 @@ internal static class DaemonPods
 
     public static string HashOf(Pod pod) => pod.Metadata.Labels?.GetValueOrDefault(TemplateHistory.HashLabel) ?? "";
 
-    /// <summary>The node that the pod runs on or was made for. Null: neither can be told.</summary>
+    /// <summary>
+    /// Returns the node that the pod is bound to or targets by node affinity, or null if there is neither.
+    /// </summary>
     public static string? NodeOf(Pod pod)
     {
         if (pod.IsBound) return pod.Spec.NodeName;
@@ -38,7 +40,7 @@ internal static class DaemonPods
             .FirstOrDefault(field => field is { Key: "metadata.name", Operator: "In", Values: [_] })?.Values[0];
     }
 
-    /// <summary>The template's tolerations, and those of every daemon.</summary>
+    /// <summary>Returns the template's tolerations plus the default daemon tolerations.</summary>
     public static IEnumerable<Toleration> TolerationsOf(PodSpec spec) =>
         spec.Tolerations.Concat(BorneBy(spec).Select(borne => new Toleration
         {
@@ -47,7 +49,7 @@ internal static class DaemonPods
             Effect = borne.Effect,
         }));
 
-    /// <summary>A pod for one node; the scheduler puts it there.</summary>
+    /// <summary>Builds a pod that the scheduler will place on the given node.</summary>
     public static JsonObject DocumentOf(DaemonSet set, string name, string node, string hash)
     {
         var document = set.Spec.Template.ToPodDocument(set.Metadata.Namespace!, name, OwnerReference.To(set));

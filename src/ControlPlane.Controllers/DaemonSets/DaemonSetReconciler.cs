@@ -8,11 +8,12 @@ using ControlPlane.Controllers.Ownership;
 
 namespace ControlPlane.Controllers.DaemonSets;
 
-/// <summary>Keeps one pod of each DaemonSet on every node that fits, and brings changes of the template in node by
-/// node.</summary>
+/// <summary>
+/// Runs one pod of each DaemonSet on every eligible node and rolls out template changes node by node.
+/// </summary>
 public sealed class DaemonSetReconciler : IReconciler<DaemonSet>
 {
-    // Thousands of nodes tell their state all the time, and each look goes through all of them.
+    // Node status updates are constant in a large cluster, and each sync scans all nodes, so debounce them.
     private static readonly TimeSpan GatherTime = TimeSpan.FromMilliseconds(500);
 
     public static Interest Interest => Interest.In<DaemonSet>()
@@ -35,7 +36,7 @@ public sealed class DaemonSetReconciler : IReconciler<DaemonSet>
 
     private static ObjectName NameOf(DaemonSet set) => new(set.Metadata.Namespace, set.Metadata.Name);
 
-    // An orphan may be what some set misses.
+    // Returns the DaemonSets that could adopt an orphaned pod.
     private static IEnumerable<ObjectName> Adopters(Pod pod, World world)
     {
         if (pod.Metadata.ControllerRef is not null || pod.Metadata.Labels is null) return [];

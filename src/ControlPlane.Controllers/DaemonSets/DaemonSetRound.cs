@@ -10,10 +10,12 @@ using ControlPlane.Scheduler.Constraints;
 
 namespace ControlPlane.Controllers.DaemonSets;
 
-/// <summary>One look at a DaemonSet: what each node has and should have, and the next steps there.</summary>
+/// <summary>
+/// One sync of a DaemonSet: compares each node's pods with the desired state and plans the next steps.
+/// </summary>
 internal sealed class DaemonSetRound
 {
-    // A pod that fails at once, again and again, is replaced no more often than this.
+    // Rate-limits the replacement of a pod that keeps failing immediately.
     private static readonly TimeSpan ReplacementInterval = TimeSpan.FromSeconds(10);
 
     private readonly Plan _plan;
@@ -26,8 +28,8 @@ internal sealed class DaemonSetRound
     private readonly int _surgeMax;
     private readonly List<string> _wanting = [];
 
-    /// <param name="hash">Of the present template.</param>
-    /// <param name="pods">All pods of the set, those on their way out too.</param>
+    /// <param name="hash">The hash of the current template.</param>
+    /// <param name="pods">All pods of the set, including terminating ones.</param>
     public DaemonSetRound(Plan plan, DaemonSet set, World world, string hash, IReadOnlyList<Pod> pods)
     {
         (_plan, _set, _world, _hash, _pods) = (plan, set, world, hash, pods);
@@ -58,7 +60,7 @@ internal sealed class DaemonSetRound
     private NodeSeat SeatOf(Node node, PlacementConstraints constraints, List<Pod> pods)
     {
         var facts = NodeMirror.FactsOf(node);
-        // A taint that only keeps new pods out does not drive a daemon off.
+        // NoSchedule taints do not evict a daemon pod that is already running.
         var driving = facts with
         {
             IsUnschedulable = false,
@@ -70,7 +72,7 @@ internal sealed class DaemonSetRound
         return new(facts.Name, shouldRun, mayStay, pods);
     }
 
-    // Failed pods are replaced, surplus ones and those on nodes that do not fit any more go.
+    // Replaces failed pods, and deletes surplus pods and pods on nodes that are no longer eligible.
     private void Settle(NodeSeat seat)
     {
         if (seat.ShouldRun && seat.Pods.Count == 0) _wanting.Add(seat.Node);
@@ -79,7 +81,7 @@ internal sealed class DaemonSetRound
             Replace(failed, seat.Node);
         }
 
-        // While a new pod comes up beside the old one, one of each stays.
+        // During a surge, keep one updated pod and one old pod.
         var alive = seat.Alive;
         IEnumerable<Pod> staying = [];
         if (seat.MayStay)
@@ -107,7 +109,7 @@ internal sealed class DaemonSetRound
         Delete(failed);
     }
 
-    // Old pods that do no work go at once; of the others, as many as may be missing.
+    // Deletes unavailable old pods immediately, and available ones up to maxUnavailable.
     private void UpdateByReplacement()
     {
         var missing = _seats.Count(seat => seat.ShouldRun && !seat.Alive.Exists(IsAvailable));
@@ -123,7 +125,7 @@ internal sealed class DaemonSetRound
         }
     }
 
-    // A new pod comes first; the old one goes when the new one is available.
+    // Creates the new pod first and deletes the old one once the new one is available.
     private void UpdateBySurge()
     {
         var surging = _seats.Count(seat => seat.Alive.Exists(IsUpdated) && seat.Alive.Exists(pod => !IsUpdated(pod))
@@ -192,7 +194,7 @@ internal sealed class DaemonSetRound
     private bool IsAvailable(Pod pod) =>
         Readiness.IsAvailable(pod, _set.Spec.MinReadySeconds, _world.Now, _plan);
 
-    // The oldest one, or none.
+    // Returns the oldest pod, or an empty sequence.
     private static IEnumerable<Pod> Oldest(IEnumerable<Pod> pods) => pods
         .OrderBy(pod => pod.Metadata.CreationTimestamp)
             .ThenBy(pod => pod.Metadata.Name, StringComparer.Ordinal).Take(1);
@@ -202,14 +204,14 @@ internal sealed class DaemonSetRound
         var limits = set.Spec.UpdateStrategy.RollingUpdate;
         var surge = (limits?.MaxSurge ?? 0).CountOf(wantedCount, roundsUp: true);
         var unavailable = (limits?.MaxUnavailable ?? 1).CountOf(wantedCount, roundsUp: true);
-        // With neither, nothing could ever move.
+        // If both were zero, the rollout could never progress.
         return (surge == 0 && unavailable == 0 ? 1 : unavailable, surge);
     }
 
-    /// <summary>A node as the DaemonSet sees it.</summary>
-    /// <param name="ShouldRun">A pod belongs there.</param>
-    /// <param name="MayStay">A pod that is there may stay.</param>
-    /// <param name="Pods">Those that were made for the node, finished ones and those on their way out too.</param>
+    /// <summary>The state of one node with respect to the DaemonSet.</summary>
+    /// <param name="ShouldRun">Whether a pod should be scheduled on the node.</param>
+    /// <param name="MayStay">Whether an existing pod may keep running.</param>
+    /// <param name="Pods">The pods that target the node, including finished and terminating ones.</param>
     private sealed record NodeSeat(string Node, bool ShouldRun, bool MayStay, List<Pod> Pods)
     {
         public List<Pod> Alive { get; } = [.. Pods.Where(pod => pod.IsAlive)];

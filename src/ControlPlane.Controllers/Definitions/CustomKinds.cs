@@ -9,8 +9,9 @@ using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers.Definitions;
 
-/// <summary>Follows the objects of kinds that users have defined: one informer a kind, which begins and ends with its
-/// definition. For controllers that look at every kind.</summary>
+/// <summary>
+/// Runs one informer per custom kind, started and stopped with its CRD. Used by controllers that watch every kind.
+/// </summary>
 internal sealed class CustomKinds : IController
 {
     private readonly ControllerContext _context;
@@ -31,11 +32,12 @@ internal sealed class CustomKinds : IController
 
     public string Name => "custom-kinds-controller";
 
-    /// <summary>The informers that run now.</summary>
+    /// <summary>The running informers.</summary>
     public IEnumerable<Informer> Informers => _followed.Values.Select(followed => followed.Informer);
 
-    /// <summary>The kinds that are defined now, each in the version that it is stored in: from the store, because a
-    /// cache may not have heard of the newest.</summary>
+    /// <summary>
+    /// Lists the custom kinds at their storage versions. Reads from the API, because a cache may lack the newest CRDs.
+    /// </summary>
     public static async Task<IReadOnlyList<ResourceDescriptor>> ReadAsync(
         IResourceClient client, CancellationToken cancellationToken)
     {
@@ -44,7 +46,7 @@ internal sealed class CustomKinds : IController
             .OfType<ResourceDescriptor>()];
     }
 
-    /// <summary>The informer of a kind, whatever its version; null when users have not defined it.</summary>
+    /// <summary>Returns the informer for a kind, ignoring the version, or null if no CRD defines the kind.</summary>
     public Informer? Find(GroupVersionKind kind)
     {
         foreach (var informer in Informers)
@@ -55,10 +57,12 @@ internal sealed class CustomKinds : IController
         return null;
     }
 
-    /// <summary>Subscribes to every change of every custom object. Called before the term begins.</summary>
+    /// <summary>Subscribes to changes of all custom objects. Must be called before the term starts.</summary>
     public void OnChange(Action<CacheChange> handler) => _follow += handler;
 
-    /// <summary>Calls back whenever the objects of one more kind are known. Called before the term begins.</summary>
+    /// <summary>
+    /// Registers a callback for when the informer of a new kind has synced. Must be called before the term starts.
+    /// </summary>
     public void OnJoined(Action handler) => _joined += handler;
 
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -73,7 +77,7 @@ internal sealed class CustomKinds : IController
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            // The term of leadership is over: nothing to tell.
+            // The leadership term has ended.
         }
         finally
         {
@@ -89,7 +93,7 @@ internal sealed class CustomKinds : IController
         var inherited = new Dictionary<string, IReadOnlyList<ResourceObject>>();
         foreach (var (name, followed) in _followed)
         {
-            // An informer that has fallen throws here, and the controllers start anew.
+            // A faulted informer rethrows here, which restarts the controllers.
             if (followed.HasFallen) await followed.StopAsync();
             if (wanted.TryGetValue(name, out var definition) && definition.Fingerprint == followed.Fingerprint)
             {
@@ -101,7 +105,7 @@ internal sealed class CustomKinds : IController
             await followed.StopAsync();
             IReadOnlyList<ResourceObject> known = [.. followed.Inherited, .. followed.Informer.Cache.All()];
             if (wanted.ContainsKey(name)) inherited[name] = known;
-            // A definition goes after its last object. Its informer may not have heard of that object's end.
+            // A CRD is removed after its last object, but the informer may not have seen that object's deletion.
             else if (definitions.Get(null, name) is null) TellGone(known);
         }
 
@@ -114,7 +118,8 @@ internal sealed class CustomKinds : IController
                 Inherited = inherited.GetValueOrDefault(name, []),
             };
 
-            // In this order: a worker that is told of an object and finds no informer takes the object for gone.
+            // Register before starting: a worker that dequeues an object and finds no informer treats the object as
+            // deleted.
             _followed = _followed.Add(name, followed);
             followed.Start(_changed, Join);
         }
@@ -134,7 +139,7 @@ internal sealed class CustomKinds : IController
         }
     }
 
-    // No informer has heard of the objects that were deleted between the end of one and the first list of the next.
+    // Reports objects that were deleted between the old informer's stop and the new informer's first list.
     private void Join(Followed followed)
     {
         var cache = followed.Informer.Cache;
@@ -148,7 +153,7 @@ internal sealed class CustomKinds : IController
         foreach (var gone in objects) _follow(new(gone, null));
     }
 
-    /// <summary>An informer at work.</summary>
+    /// <summary>A running informer.</summary>
     private sealed class Followed(string fingerprint, Informer informer, CancellationToken cancellationToken)
     {
         private readonly CancellationTokenSource _stopping =
@@ -162,11 +167,13 @@ internal sealed class CustomKinds : IController
 
         public Informer Informer => informer;
 
-        /// <summary>The objects that earlier informers of the kind knew, until this one has listed.</summary>
+        /// <summary>
+        /// The objects cached by previous informers of the kind. Cleared once this informer has synced.
+        /// </summary>
         public IReadOnlyList<ResourceObject> Inherited { get; set; } = [];
 
-        /// <param name="fallen">Released should the informer fall.</param>
-        /// <param name="listed">Called after its first list.</param>
+        /// <param name="fallen">Released if the informer faults.</param>
+        /// <param name="listed">Called after the initial list.</param>
         public void Start(SemaphoreSlim fallen, Action<Followed> listed)
         {
             _running = informer.RunAsync(_stopping.Token);

@@ -10,13 +10,17 @@ using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers.Definitions;
 
-/// <summary>Deletes the objects of a definition that is being deleted, then lets it go; after that, the names that it
-/// had are free for definitions that wanted them too.</summary>
-/// <remarks>Reads the store like the deletion of namespaces, and for the same reason: the last object may have been
-/// created just before the server refused new ones.</remarks>
+/// <summary>
+/// Deletes the objects of a terminating CRD and then removes its finalizer. Other CRDs that conflicted with its names
+/// can then claim them.
+/// </summary>
+/// <remarks>
+/// Like namespace deletion, reads from the API rather than a cache: the last object may have been created just before
+/// the server started rejecting new ones.
+/// </remarks>
 internal sealed class DefinitionDeletion : KeyedController<string>
 {
-    // Objects with finalizers go when their controllers have seen them; looking more often finds nothing.
+    // The poll interval while waiting for other controllers to remove their finalizers.
     private static readonly TimeSpan LookAgain = TimeSpan.FromSeconds(1);
 
     private readonly Informer _definitions;
@@ -69,14 +73,14 @@ internal sealed class DefinitionDeletion : KeyedController<string>
         }
     }
 
-    // The server settles names with every write of a definition, also with one that says nothing new.
+    // The server resolves name conflicts on every write of a CRD, even an empty patch.
     private async Task<Verdict> ClaimAgainAsync(
         ResourceObject item, CustomResourceDefinition definition, CancellationToken cancellationToken) =>
         definition.Status.Conditions.IsTrue("NamesAccepted")
             ? Verdict.Done()
             : await CarryOutAsync(new Plan().Patch(item, []), cancellationToken);
 
-    // True when no object is left.
+    // Returns true if no objects remain.
     private async Task<bool> EmptyAsync(ResourceDescriptor kind, CancellationToken cancellationToken)
     {
         while (true)

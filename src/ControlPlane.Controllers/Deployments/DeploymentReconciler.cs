@@ -6,14 +6,16 @@ using ControlPlane.Controllers.Ownership;
 
 namespace ControlPlane.Controllers.Deployments;
 
-/// <summary>Keeps one ReplicaSet a template for each Deployment, and moves pods from the old ones to the present one as
-/// its strategy allows.</summary>
+/// <summary>
+/// Maintains one ReplicaSet per template of each Deployment and moves replicas from old sets to the current one
+/// according to the strategy.
+/// </summary>
 public sealed class DeploymentReconciler : IReconciler<Deployment>
 {
     public static Interest Interest => Interest.In<Deployment>()
         .AndOwned<ReplicaSet>()
         .AndReads<ReplicaSet>(Adopters)
-        // Recreate waits until the last old pod is really gone.
+        // The Recreate strategy waits until the last old pod has been removed.
         .WhenGone<Pod>(DeploymentOf);
 
     public Plan Reconcile(Deployment resource, World world)

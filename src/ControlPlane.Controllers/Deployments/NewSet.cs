@@ -7,12 +7,12 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Deployments;
 
-/// <summary>The ReplicaSet of a template that has none yet.</summary>
+/// <summary>Builds the ReplicaSet for a new template.</summary>
 internal static class NewSet
 {
-    /// <param name="hash">What sets the template's pods apart; part of the name.</param>
-    /// <param name="replicas">Pods wanted of it at first.</param>
-    /// <param name="maxReplicas">Pods the Deployment may have at most.</param>
+    /// <param name="hash">The pod template hash, which is also the name's suffix.</param>
+    /// <param name="replicas">The initial replica count.</param>
+    /// <param name="maxReplicas">The Deployment's replicas plus <c>maxSurge</c>.</param>
     public static JsonObject Make(Deployment deployment, string hash, int replicas, long revision, int maxReplicas)
     {
         var template = (JsonObject)Templates.WithoutHash(deployment.Spec.Template).DeepClone();

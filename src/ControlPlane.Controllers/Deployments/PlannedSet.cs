@@ -5,8 +5,7 @@ using ControlPlane.Api.Kinds.ReplicaSets;
 
 namespace ControlPlane.Controllers.Deployments;
 
-/// <summary>A ReplicaSet of a Deployment and what this round makes of it; the changes are written as one
-/// patch.</summary>
+/// <summary>A Deployment's ReplicaSet with the changes planned in this sync, which are written as one patch.</summary>
 internal sealed class PlannedSet(ReplicaSet set)
 {
     private readonly Dictionary<string, string> _annotations = [];
@@ -16,7 +15,7 @@ internal sealed class PlannedSet(ReplicaSet set)
 
     public string Name => set.Metadata.Name;
 
-    /// <summary>Pods wanted of it, this round's changes included.</summary>
+    /// <summary>The desired replica count, including planned changes.</summary>
     public int Replicas { get; private set; } = set.Replicas;
 
     public bool IsScaled => Replicas != set.Replicas;
@@ -34,8 +33,7 @@ internal sealed class PlannedSet(ReplicaSet set)
         if ((set.Spec.MinReadySeconds ?? 0) != (seconds ?? 0)) _minReadySeconds = seconds ?? 0;
     }
 
-    /// <summary>Adds the patch to the plan, and the event that tells of the scaling; nothing when nothing
-    /// changes.</summary>
+    /// <summary>Adds the patch and the scaling event to the plan. Does nothing if there are no changes.</summary>
     public void WriteTo(Plan plan, Deployment deployment)
     {
         var spec = new JsonObject();

@@ -3,17 +3,20 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Controllers.Deployments;
 
-/// <summary>A Deployment that is scaled in the middle of a rollout is scaled in each of its sets, in proportion to
-/// their sizes: the risk stays what it was.</summary>
+/// <summary>
+/// Proportional scaling: a Deployment that is scaled during a rollout scales each ReplicaSet in proportion to its size,
+/// so that the rollout's risk does not change.
+/// </summary>
 internal static class Proportions
 {
-    /// <param name="active">The sets that want pods; more than one.</param>
+    /// <param name="active">The sets with replicas. There must be more than one.</param>
     public static void Scale(Deployment deployment, RolloutLimits limits, IReadOnlyList<PlannedSet> active)
     {
         var total = Saturating.Sum(active.Select(set => set.Replicas));
         var allowed = deployment.Replicas > 0 ? deployment.Replicas + limits.MaxSurge : 0;
         var toAdd = allowed - total;
-        // The biggest set gets what rounding leaves over; of equals the newest when growing, the oldest when shrinking.
+        // The largest set gets the rounding remainder. Ties go to the newest when scaling up and the oldest when
+        // scaling down.
         var byAge = active.OrderByDescending(set => set.Replicas);
         var ordered = (toAdd > 0 ? byAge.ThenByDescending(CreationOf) : byAge.ThenBy(CreationOf))
             .ThenBy(set => set.Name, StringComparer.Ordinal).ToList();

@@ -4,8 +4,9 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.Deployments;
 
-/// <summary>The annotations by which a Deployment numbers its templates and notes what its ReplicaSets were scaled
-/// for.</summary>
+/// <summary>
+/// The annotations that record a Deployment's revision numbers and the size for which its ReplicaSets were scaled.
+/// </summary>
 internal static class Revisions
 {
     public const string Revision = "deployment.kubernetes.io/revision";
@@ -13,28 +14,31 @@ internal static class Revisions
     public const string DesiredReplicas = "deployment.kubernetes.io/desired-replicas";
     public const string MaxReplicas = "deployment.kubernetes.io/max-replicas";
 
-    /// <summary>On a ReplicaSet: its rollout was completed once. Written only where a failed rollout is to roll back by
-    /// itself.</summary>
+    /// <summary>
+    /// Marks a ReplicaSet whose rollout has completed at least once. Written only if automatic rollback is enabled.
+    /// </summary>
     public const string Completed = "controlplane.dev/rollout-completed";
 
-    /// <summary>On a Deployment, <c>"true"</c>: a rollout that makes no progress in time is taken back.</summary>
+    /// <summary>
+    /// Set to <c>"true"</c> on a Deployment to roll back a rollout that exceeds its progress deadline.
+    /// </summary>
     public const string RollbackOnFailure = "controlplane.dev/rollback-on-failure";
 
-    // Of the Deployment's annotations these are not its ReplicaSets'.
+    // Deployment annotations that are not copied to its ReplicaSets.
     private static readonly HashSet<string> NotCopied =
         ["kubectl.kubernetes.io/last-applied-configuration", Revision, History, DesiredReplicas, MaxReplicas,
             "deprecated.deployment.rollback.to", RollbackOnFailure];
 
-    /// <summary>The revision of an object; 0 when it has none.</summary>
+    /// <summary>Returns the object's revision, or 0 if it has none.</summary>
     public static long Of(IResource item) => Number(item, Revision) ?? 0;
 
-    /// <summary>A number an annotation holds, or null.</summary>
+    /// <summary>Parses an integer annotation. Returns null if it is missing or malformed.</summary>
     public static long? Number(IResource item, string annotation) =>
         item.Metadata.Annotations?.GetValueOrDefault(annotation) is { } text
             && long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)
             ? number : null;
 
-    /// <summary>The annotations that a Deployment hands down to its ReplicaSets.</summary>
+    /// <summary>Returns the annotations that a Deployment propagates to its ReplicaSets.</summary>
     public static IEnumerable<KeyValuePair<string, string>> Inherited(Deployment deployment) =>
         (deployment.Metadata.Annotations ?? Enumerable.Empty<KeyValuePair<string, string>>())
             .Where(pair => !NotCopied.Contains(pair.Key));

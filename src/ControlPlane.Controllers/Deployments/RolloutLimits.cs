@@ -3,9 +3,9 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Deployments;
 
-/// <summary>The distance from the wanted number of pods that a rollout may keep, as counts.</summary>
-/// <param name="MaxSurge">Pods more than wanted, at least 0; together with the wanted ones they fit an int.</param>
-/// <param name="MaxUnavailable">Pods less than wanted, at least 0 and at most all.</param>
+/// <summary><c>maxSurge</c> and <c>maxUnavailable</c>, resolved to pod counts.</summary>
+/// <param name="MaxSurge">Non-negative. The sum with the desired replicas fits in an int.</param>
+/// <param name="MaxUnavailable">Between 0 and the desired replicas.</param>
 internal readonly record struct RolloutLimits(int MaxSurge, int MaxUnavailable)
 {
     private static readonly IntOrString Default = "25%";
@@ -17,7 +17,7 @@ internal readonly record struct RolloutLimits(int MaxSurge, int MaxUnavailable)
         var limits = deployment.Spec.Strategy.RollingUpdate;
         var surge = (limits?.MaxSurge ?? Default).CountOf(replicas, roundsUp: true);
         var unavailable = (limits?.MaxUnavailable ?? Default).CountOf(replicas, roundsUp: false);
-        // With neither, nothing could ever move.
+        // If both were zero, the rollout could never progress.
         if (surge == 0 && unavailable == 0) unavailable = 1;
         return new(Math.Min(surge, int.MaxValue - replicas), Math.Min(unavailable, replicas));
     }

@@ -9,9 +9,13 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Deployments;
 
-/// <summary>One look at a Deployment: which set is the present one, one step of scaling, and the status.</summary>
-/// <remarks>A round makes one step only (a new set, or pods more, or pods less) and waits to see it: that is what keeps
-/// the limits.</remarks>
+/// <summary>
+/// One sync of a Deployment: finds the current ReplicaSet, performs one scaling step and updates the status.
+/// </summary>
+/// <remarks>
+/// Each sync takes a single step (create a set, scale up or scale down) and waits to observe it. This keeps the rollout
+/// within its limits.
+/// </remarks>
 internal sealed class RolloutRound
 {
     private const string Progressing = "Progressing";
@@ -24,7 +28,7 @@ internal sealed class RolloutRound
     private readonly PlannedSet? _current;
     private readonly List<PlannedSet> _old;
 
-    /// <param name="sets">The Deployment's ReplicaSets, also those that want no pods.</param>
+    /// <param name="sets">All of the Deployment's ReplicaSets, including those scaled to zero.</param>
     public RolloutRound(Plan plan, Deployment deployment, IEnumerable<ReplicaSet> sets, World world)
     {
         _plan = plan;
@@ -65,7 +69,7 @@ internal sealed class RolloutRound
         else Roll();
     }
 
-    // The sets remember what size of the Deployment they were made for.
+    // Each set's annotation records the Deployment size that it was last scaled for.
     private bool IsBeingScaled =>
         _sets.Any(set => set.Replicas > 0 && Revisions.Number(set.Set, Revisions.DesiredReplicas) is { } desired
             && desired != _deployment.Replicas);
@@ -104,7 +108,7 @@ internal sealed class RolloutRound
         Finish();
     }
 
-    // Pods that end in their own time still hold what the new ones need.
+    // Terminating pods still hold resources that the new pods need.
     private bool HasPods(PlannedSet set) => _world.OwnedBy<Pod>(set.Set).Any(pod => !pod.IsFinished);
 
     private void GrowCurrent(PlannedSet current)
@@ -127,7 +131,7 @@ internal sealed class RolloutRound
         var removable = Saturating.Sum(_sets.Select(set => set.Replicas)) - availableMin - currentUnavailable;
         if (removable <= 0) return;
 
-        // First what does not serve anyway, then what serves, as far as enough remains.
+        // Remove unavailable replicas first, then available ones down to the minimum availability.
         foreach (var set in _old)
         {
             var idle = Math.Min(removable, set.Replicas - set.Set.Status.AvailableReplicas);
@@ -146,7 +150,7 @@ internal sealed class RolloutRound
         }
     }
 
-    // Also while paused: the number of pods is followed, the template is not.
+    // Also runs while paused: a paused Deployment follows changes to replicas but not to the template.
     private void ScaleEvenly()
     {
         var active = _sets.Where(set => set.Replicas > 0).ToList();
@@ -189,7 +193,8 @@ internal sealed class RolloutRound
         var status = Count();
         if (_world.Get<ReplicaSet>(_deployment.Metadata.Namespace, name) is not null)
         {
-            // Ours with this template would be the present set: the name is another's, so the next one is tried.
+            // A set of ours with this template would be the current one, so this is a hash collision. Try the next
+            // name.
             _plan.SetStatus(
                 _deployment,
                 _deployment with
@@ -220,7 +225,8 @@ internal sealed class RolloutRound
 
     private long NextRevision => _old.Select(set => Revisions.Of(set.Set)).DefaultIfEmpty().Max() + 1;
 
-    // The set of a template that came back gets a new number and remembers the old ones.
+    // A set whose template becomes current again gets a new revision and records its old ones in the history
+    // annotation.
     private void Number(PlannedSet current)
     {
         foreach (var (key, value) in Revisions.Inherited(_deployment)) current.Annotate(key, value);
@@ -304,7 +310,8 @@ internal sealed class RolloutRound
     private static bool IsMarked(PlannedSet set) =>
         set.Set.Metadata.Annotations?.GetValueOrDefault(Revisions.Completed) == "true";
 
-    // Only to a template that once worked, and never away from one: so two broken templates can not chase each other.
+    // Rolls back only to a template that has completed a rollout, and never away from one, so two broken templates
+    // cannot alternate forever.
     private void RollBack()
     {
         if (!RollsBack || _current is null || IsMarked(_current)) return;
@@ -312,7 +319,9 @@ internal sealed class RolloutRound
         var template =
             MergePatch.Between(Templates.WithoutHash(Spec.Template), Templates.WithoutHash(good.Set.Spec.Template));
         _plan.Patch(_deployment, new() { ["spec"] = new JsonObject { ["template"] = template } });
-        _plan.Event(_deployment, "Warning", "DeploymentRollback", $"Rolled back from revision {Revisions.Of(_current.Set)} to {Revisions.Of(good.Set)}: the rollout made no progress in {Spec.ProgressDeadlineSeconds} s");
+        _plan.Event(_deployment, "Warning", "DeploymentRollback",
+            $"Rolled back from revision {Revisions.Of(_current.Set)} to {Revisions.Of(good.Set)}: "
+            + $"the rollout made no progress in {Spec.ProgressDeadlineSeconds} s");
     }
 
     private RolloutStatus Count()
@@ -329,7 +338,7 @@ internal sealed class RolloutRound
         return status;
     }
 
-    // A deadline must not run out while nothing may progress.
+    // The progress deadline must not expire while the Deployment is paused.
     private void TellPause(RolloutStatus status)
     {
         if (!HasDeadline) return;

@@ -6,8 +6,9 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Deployments;
 
-/// <summary>A Deployment's status as counted from its ReplicaSets, and the conditions that follow from what has changed
-/// since.</summary>
+/// <summary>
+/// Calculates a Deployment's status from its ReplicaSets, and its conditions from the changes since the last status.
+/// </summary>
 internal sealed class RolloutStatus
 {
     private const string Progressing = "Progressing";
@@ -17,8 +18,8 @@ internal sealed class RolloutStatus
     private readonly DeploymentStatus _counted;
     private ImmutableArray<Condition> _conditions;
 
-    /// <param name="current">The set of the present template, or null.</param>
-    /// <param name="sets">All sets; their sizes as planned.</param>
+    /// <param name="current">The set with the current template, or null.</param>
+    /// <param name="sets">All sets, with their planned sizes.</param>
     public RolloutStatus(Deployment deployment, RolloutLimits limits, PlannedSet? current,
         IReadOnlyCollection<PlannedSet> sets, DateTimeOffset now)
     {
@@ -42,21 +43,23 @@ internal sealed class RolloutStatus
         else Set("Available", "False", "MinimumReplicasUnavailable", "Deployment does not have minimum availability.");
     }
 
-    /// <summary>Every wanted pod is of the present template and available, and nothing else is left.</summary>
+    /// <summary>Whether all desired replicas are updated and available, and no old replicas remain.</summary>
     public bool IsComplete =>
         _counted.UpdatedReplicas == _deployment.Replicas && _counted.Replicas == _deployment.Replicas
             && _counted.AvailableReplicas == _deployment.Replicas;
 
-    /// <summary>The rollout made no progress for as long as the Deployment allows.</summary>
+    /// <summary>Whether the rollout has exceeded its progress deadline.</summary>
     public bool HasTimedOut { get; private set; }
 
-    /// <summary>When to look again whether it has timed out; null: never.</summary>
+    /// <summary>The time until the progress deadline, or null if none is pending.</summary>
     public TimeSpan? DeadlineIn { get; private set; }
 
-    /// <summary>The result. May be asked once, after the calls that say what happened.</summary>
+    /// <summary>The resulting status. Read it once, after all conditions have been set.</summary>
     public DeploymentStatus Result => _counted with { Conditions = _conditions };
 
-    /// <summary>Sets a condition; one that says the same as before is left alone, times included.</summary>
+    /// <summary>
+    /// Sets a condition. If its status and reason are unchanged, it is left as is, including its timestamps.
+    /// </summary>
     public void Set(string type, string status, string reason, string message)
     {
         var known = _conditions.Find(type);
@@ -75,8 +78,8 @@ internal sealed class RolloutStatus
             });
     }
 
-    /// <summary>Judges the rollout's progress, unless the Deployment sets no deadline.</summary>
-    /// <param name="current">The set of the present template, or null.</param>
+    /// <summary>Updates the Progressing condition, unless the Deployment has no progress deadline.</summary>
+    /// <param name="current">The set with the current template, or null.</param>
     public void Judge(ReplicaSet? current)
     {
         if (_deployment.Spec.ProgressDeadlineSeconds is not { } seconds || seconds == int.MaxValue) return;
@@ -84,7 +87,7 @@ internal sealed class RolloutStatus
         var what = current is null
             ? $"Deployment \"{_deployment.Metadata.Name}\""
             : $"ReplicaSet \"{current.Metadata.Name}\"";
-        // Once complete, a rollout stays so: pods that die later are no rollout.
+        // A completed rollout stays complete, even if pods fail later.
         if (_counted.Replicas == _counted.UpdatedReplicas && known?.Reason == "NewReplicaSetAvailable") return;
         if (IsComplete)
         {
@@ -108,7 +111,7 @@ internal sealed class RolloutStatus
         }
     }
 
-    /// <summary>Passes on why the present set can not make its pods.</summary>
+    /// <summary>Copies the ReplicaFailure condition from the given sets.</summary>
     public void PassOnFailure(IEnumerable<PlannedSet> sets)
     {
         var failure = sets.Select(set => set.Set.Status.Conditions.Find("ReplicaFailure"))

@@ -9,13 +9,13 @@ using ControlPlane.Client.Events;
 
 namespace ControlPlane.Controllers.Deployments;
 
-/// <summary>Pod templates as a Deployment compares and names them.</summary>
+/// <summary>Compares and hashes pod templates.</summary>
 internal static class Templates
 {
-    /// <summary>The label that keeps the pods of one template apart from those of another.</summary>
+    /// <summary>The label that distinguishes the pods of different templates.</summary>
     public const string HashLabel = "pod-template-hash";
 
-    // As in pods' names: no vowels, nothing that is read as a letter.
+    // The same alphabet as generated pod names: no vowels and no digits that resemble letters.
     private const string Alphabet = "bcdfghjklmnpqrstvwxz2456789";
     private const int HashLength = 10;
 
@@ -51,8 +51,8 @@ internal static class Templates
         return document;
     }
 
-    /// <summary>A short name of a template; the order of its fields does not matter.</summary>
-    /// <param name="collisionCount">How often the name belonged to another set.</param>
+    /// <summary>Returns a short hash of the template that does not depend on field order.</summary>
+    /// <param name="collisionCount">The number of name collisions so far.</param>
     public static string HashOf(PodTemplate template, int collisionCount)
     {
         var text = new StringBuilder();

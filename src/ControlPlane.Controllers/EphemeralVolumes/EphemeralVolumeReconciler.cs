@@ -13,7 +13,7 @@ namespace ControlPlane.Controllers.EphemeralVolumes;
 /// collection deletes it with the pod.</summary>
 public sealed class EphemeralVolumeReconciler : IReconciler<Pod>
 {
-    // A claim of another owner, such as the pod's deleted predecessor, does not wake this pod when it goes.
+    // Poll, because deleting a claim with another owner (such as the pod's predecessor) does not requeue this pod.
     private static readonly TimeSpan ConflictRetryInterval = TimeSpan.FromSeconds(2);
 
     public static string Name => "ephemeral-volume-controller";

@@ -3,10 +3,10 @@ using ControlPlane.Api.Kinds.Events;
 
 namespace ControlPlane.Controllers.Events;
 
-/// <summary>Deletes events that did not happen again within their lifetime.</summary>
+/// <summary>Deletes events whose last occurrence is older than their TTL.</summary>
 internal static class EventExpiry
 {
-    // One sweep must not fill the log: the rest is as old at the next.
+    // Keeps one sweep from flooding the Raft log. The next sweep deletes the rest.
     private const int DeletesMax = 1000;
 
     public static Plan Sweep(World world, TimeSpan lifetime)
@@ -17,7 +17,7 @@ internal static class EventExpiry
             plan.Delete(old);
         }
 
-        // A full sweep leaves some behind: go on soon.
+        // The limit was reached, so more may remain. Sweep again soon.
         return plan.Steps.Count == DeletesMax ? plan.ReconcileAgain(TimeSpan.FromSeconds(1)) : plan;
     }
 

@@ -7,22 +7,26 @@ using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers.Garbage;
 
-/// <summary>Follows owner references over all kinds: deletes what lost its owners, holds owners back until their
-/// dependents are gone, and sets dependents free of owners that are deleted alone.</summary>
-/// <remarks>Not a plain reconciler, because it has no kind of its own, and because nothing is deleted for the lack of
-/// an owner that a cache has merely not heard of: an absent owner is looked for in the store first.</remarks>
+/// <summary>
+/// Tracks owner references across all kinds and implements background, foreground and orphan deletion.
+/// </summary>
+/// <remarks>
+/// Not a plain reconciler, because it has no kind of its own and must not delete an object only because the owner is
+/// missing from a stale cache. It confirms the owner's absence with a live read first.
+/// </remarks>
 internal sealed class GarbageCollector : KeyedController<ResourceKey>
 {
-    // Uids of owners proven absent; a uid never comes back. Forgotten all at once when full: that costs a few reads.
+    // Bounds the cache of owner UIDs confirmed absent (UIDs are never reused). It is cleared when full, at the cost of
+    // a few reads.
     private const int AbsentMax = 100_000;
 
-    // In the order of the kinds. The order of a hash differs in each process, and a seed would not replay.
+    // Ordered by kind. Hash order differs between processes, which would break the replay of a simulation seed.
     private readonly OrderedDictionary<GroupVersionKind, Informer> _informers = [];
     private readonly CustomKinds _custom;
     private readonly PlanExecutor _executor;
     private readonly ConcurrentDictionary<string, bool> _absent = [];
 
-    // Objects with an owner of a custom kind that is not followed yet: the end of that owner could be missed.
+    // Objects whose owner is of a custom kind without a synced informer, so the owner's deletion could be missed.
     private readonly ConcurrentDictionary<ResourceKey, bool> _undecided = [];
 
     public GarbageCollector(ControllerContext context, string name, int workers,
@@ -33,7 +37,7 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
         _custom.OnChange(Follow);
         _custom.OnJoined(LookAgain);
         _executor = new(context.Client, context.Events, name);
-        // Events are never owners nor owned, and there are many of them.
+        // Skip Events: they are numerous and are never owners or dependents.
         var followed = resources.Where(resource => resource.Kind.Kind != "Event" && resource.Verbs.Contains("list")
             && resource.Verbs.Contains("watch") && resource.Verbs.Contains("delete")).ToList();
         foreach (var resource in followed) _informers.Add(resource.Kind, context.Informers.For(resource));
@@ -51,20 +55,20 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
         if (InformerOf(key.Resource.Kind)?.Cache.Get(key.Namespace, key.Name) is not { } item) return Verdict.Done();
         var lineage = Lineage.Read(item.Content.Span);
         var owners = new List<OwnerState>();
-        // An object that waits for its own dependents is decided by them alone.
+        // The owners of a terminating object are irrelevant. Only its dependents matter.
         if (!lineage.IsBeingDeleted)
         {
             foreach (var owner in lineage.Owners) owners.Add(await StateOfAsync(owner, item, cancellationToken));
         }
 
-        // Nearly always every owner is there, and then the dependents are not needed.
+        // In the common case all owners exist and the dependents are not needed.
         var isQuiet = !lineage.IsBeingDeleted && owners.TrueForAll(state => state == OwnerState.Present);
         var dependents = isQuiet ? [] : DependentsOf(item.Uid);
         var cyclic = lineage.WaitsForDependents && !lineage.WaitsForOrphaning
             ? GarbageDecision.WaitingOwners(item, OwnerInCache)
             : [];
         dependents.RemoveAll(dependent => cyclic.Contains(dependent.Uid));
-        // Letting an owner go is final. A dependent made a moment ago may not have reached the cache; the store has it.
+        // Removing the owner's finalizer is irreversible, and the cache may lack a new dependent, so list from the API.
         if (lineage.WaitsForOrphaning || (lineage.WaitsForDependents && dependents.Count == 0))
         {
             dependents = await StoredDependentsOfAsync(item, cancellationToken);
@@ -98,7 +102,7 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
         var before = change.Old is null ? Lineage.None : Lineage.Read(change.Old.Content.Span);
         var isReplaced = change.New is not null && change.Old is not null && change.New.Uid != change.Old.Uid;
         var isSame = change.Old is not null && change.New is not null && !isReplaced && now.Says(before);
-        // Most changes are of a status, which garbage collection does not read.
+        // Most changes affect only the status, which is irrelevant to garbage collection.
         if (isSame) return;
         if (change.New is not null && (now.Owners.Length > 0 || now.WaitsForDependents || now.WaitsForOrphaning))
         {
@@ -109,13 +113,12 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
         if (change.IsDeleted) _undecided.TryRemove(change.Old.Key, out _);
         if (change.IsDeleted || isReplaced)
         {
-            // Its kind may be gone too, and then the store cannot be asked.
+            // The CRD may be deleted too, and then a live read could not confirm the absence.
             if (change.Old.Resource.Custom is not null) NoteAbsent(change.Old.Uid);
             foreach (var dependent in DependentsOf(change.Old.Uid)) Queue.Add(dependent.Key);
         }
 
-        // Fewer bonds than before, or an object that waits for others: its owners may be free to go, its dependents
-        // must look again.
+        // Owner references changed or a deletion started. Requeue the owners that may be unblocked, and the dependents.
         foreach (var owner in before.Owners)
         {
             if (OwnerInCache(owner, change.Old) is { } waiting
@@ -149,7 +152,7 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
         var builtIn = _informers.Values.Select(informer => informer.Resource);
         foreach (var kind in builtIn.Concat(await CustomKinds.ReadAsync(Context.Client, cancellationToken)))
         {
-            // What lives in a namespace owns only there.
+            // A namespaced object can only own objects in its own namespace.
             if (owner.Namespace is not null && !kind.IsNamespaced) continue;
             var list = await Context.Client.ListAsync(kind, new(owner.Namespace), cancellationToken);
             dependents.AddRange(list.Items
@@ -165,15 +168,15 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
         var kindName = GroupVersionKind.From(owner.ApiVersion, owner.Kind);
         if (!_informers.ContainsKey(kindName))
         {
-            // Noted before the look: from then on either the look or the kind's informer sees the owner go.
+            // Record before the lookup, so that either the lookup or the kind's informer observes the owner's deletion.
             _undecided[dependent.Key] = true;
             if (_custom.Find(kindName)?.HasSynced == true) _undecided.TryRemove(dependent.Key, out _);
         }
 
         if (OwnerInCache(owner, dependent) is { } cached) return StateOf(cached);
         if (_absent.ContainsKey(owner.Uid)) return OwnerState.Absent;
-        // A kind that the server does not serve (any more), or an owner in a namespace that cannot be named: nothing
-        // can be proven, nothing is deleted.
+        // The kind is not served, or the owner is namespaced and the dependent is not. Absence cannot be confirmed, so
+        // delete nothing.
         if (InformerOf(kindName)?.Resource is not { } kind
             || kind.IsNamespaced && dependent.Namespace is null)
         {
@@ -188,7 +191,7 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
         }
         catch (ApiException refusal) when (refusal.IsNotFound)
         {
-            // Proven: noted below.
+            // Confirmed absent. Recorded below.
         }
 
         NoteAbsent(owner.Uid);

@@ -9,22 +9,21 @@ namespace ControlPlane.Controllers.Garbage;
 /// <summary>The state of an owner.</summary>
 internal enum OwnerState
 {
-    /// <summary>It is there (or nothing can be proven against it): it keeps its dependents.</summary>
+    /// <summary>The owner exists, or its absence cannot be confirmed. Its dependents are kept.</summary>
     Present,
 
-    /// <summary>It is gone, proven by the store.</summary>
+    /// <summary>A live read confirmed that the owner no longer exists.</summary>
     Absent,
 
-    /// <summary>It is deleted in the foreground and waits for its dependents to go first.</summary>
+    /// <summary>The owner is in foreground deletion and is waiting for its dependents to be deleted.</summary>
     Waiting,
 }
 
-/// <summary>Decides about one object, given its owners and its dependents. Pure.</summary>
+/// <summary>Plans the garbage collection of one object, given its owners and dependents. Pure.</summary>
 internal static class GarbageDecision
 {
-    /// <param name="owners">One element an owner reference, in order; may be empty for an object that is being
-    /// deleted.</param>
-    /// <param name="dependents">Objects of any kind that name it as an owner.</param>
+    /// <param name="owners">One state per owner reference, in order. May be empty for a terminating object.</param>
+    /// <param name="dependents">The objects of any kind that reference it as an owner.</param>
     public static Plan For(ResourceObject item, Lineage lineage,
         IReadOnlyList<OwnerState> owners, IReadOnlyList<ResourceObject> dependents)
     {
@@ -33,9 +32,11 @@ internal static class GarbageDecision
         return lineage.IsBeingDeleted || owners.Count == 0 ? new() : Keep(item, lineage, owners, dependents);
     }
 
-    /// <summary>The UIDs of the objects that, directly or through others, wait for the deletion of this one. It must
-    /// not wait for them in turn: their owner references form a cycle.</summary>
-    /// <param name="findOwner">The owner that a reference of an object names, or null.</param>
+    /// <summary>
+    /// Returns the UIDs of the objects that are waiting, directly or transitively, for this object's deletion. The
+    /// object must not wait for them in turn, because the owner references form a cycle.
+    /// </summary>
+    /// <param name="findOwner">Resolves an object's owner reference, or returns null.</param>
     public static HashSet<string> WaitingOwners(
         ResourceObject item, Func<Lineage.Owner, ResourceObject, ResourceObject?> findOwner)
     {
@@ -68,7 +69,7 @@ internal static class GarbageDecision
     {
         var isBlocked = dependents.Any(dependent =>
             Lineage.Read(dependent.Content.Span).Owners.Any(owner => owner.Uid == item.Uid && owner.BlocksDeletion));
-        // The dependents are woken by the same change and see that their owner waits for them.
+        // The same change requeues the dependents, which then see that their owner is waiting.
         return isBlocked ? new() : RemoveFinalizer(new(), item, lineage, Lineage.ForegroundFinalizer);
     }
 
@@ -85,17 +86,17 @@ internal static class GarbageDecision
             return plan;
         }
 
-        // As it was seen: an owner that is deleted alone may be setting it free this very moment.
+        // Delete only if unchanged: the owner's orphan deletion may be removing the reference concurrently.
         return new Plan().DeleteUnchanged(item, PropagationFor(item, lineage, owners, dependents));
     }
 
     private static DeletePropagation PropagationFor(ResourceObject item, Lineage lineage,
         IReadOnlyList<OwnerState> owners, IReadOnlyList<ResourceObject> dependents)
     {
-        // A policy that a client chose for this object goes before its owner's.
+        // A propagation policy set on this object takes precedence over its owner's.
         if (lineage.Finalizers.Contains(Lineage.OrphanFinalizer)) return DeletePropagation.Orphan;
         if (lineage.Finalizers.Contains(Lineage.ForegroundFinalizer)) return DeletePropagation.Foreground;
-        // "Foreground" goes on downwards only where something below it must go first.
+        // Propagate foreground deletion only if this object has dependents of its own.
         var hasDependents = dependents.Any(dependent => dependent.Uid != item.Uid);
         return owners.Contains(OwnerState.Waiting) && hasDependents
             ? DeletePropagation.Foreground

@@ -12,23 +12,26 @@ using ControlPlane.Controllers.Ownership;
 
 namespace ControlPlane.Controllers.History;
 
-/// <summary>Keeps a ControllerRevision for each template that an owner has had, so that <c>kubectl rollout</c> can show
-/// them and go back.</summary>
+/// <summary>
+/// Maintains a ControllerRevision for each template that an owner has had, for <c>kubectl rollout history</c> and
+/// <c>kubectl rollout undo</c>.
+/// </summary>
 internal static class TemplateHistory
 {
-    /// <summary>The label by which pods and revisions tell their template.</summary>
+    /// <summary>The label that identifies the template of a pod or revision.</summary>
     public const string HashLabel = "controller-revision-hash";
 
     private const int KeptDefault = 10;
 
     private static readonly ConditionalWeakTable<ControllerRevision, PodTemplate> Parsed = [];
 
-    /// <summary>Plans the writes that make the present template the newest revision, and forgets what is too old. A
-    /// revision is recognized by its content. Orphans that match the selector are adopted.</summary>
-    /// <param name="isInUse">Whether a pod still has the template of that revision: it is kept whatever its age.
-    /// </param>
-    /// <param name="keptCount">Old revisions to keep; null is ten.</param>
-    /// <returns>The revision of the present template.</returns>
+    /// <summary>
+    /// Plans the writes that make the current template the newest revision, and prunes old revisions. Revisions are
+    /// matched by content. Orphans that match the selector are adopted.
+    /// </summary>
+    /// <param name="isInUse">Returns whether a pod still uses the revision. Such revisions are never pruned.</param>
+    /// <param name="keptCount">The number of old revisions to retain. Defaults to 10.</param>
+    /// <returns>The revision of the current template.</returns>
     public static RevisionId Settle<T>(Plan plan, World world, T owner, LabelSelectorSpec? selector,
         PodTemplate template, Func<RevisionId, bool> isInUse, int? keptCount)
         where T : class, IResource<T>
@@ -54,7 +57,9 @@ internal static class TemplateHistory
         return id;
     }
 
-    /// <summary>The template that a revision restores. Empty if its data, which is free-form, holds none.</summary>
+    /// <summary>
+    /// Returns the template stored in a revision, or an empty template if its free-form data contains none.
+    /// </summary>
     public static PodTemplate TemplateOf(ControllerRevision revision) => Parsed.GetValue(revision, Parse);
 
     private static PodTemplate Parse(ControllerRevision revision)
@@ -114,7 +119,7 @@ internal static class TemplateHistory
         };
     }
 
-    // What `kubectl rollout history` shows beside the number.
+    // Copies the owner's annotations, from which `kubectl rollout history` reads the change cause.
     private static JsonObject Causes(IResource owner)
     {
         var annotations = new JsonObject();

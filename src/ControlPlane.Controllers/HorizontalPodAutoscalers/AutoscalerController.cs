@@ -15,11 +15,13 @@ using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers.HorizontalPodAutoscalers;
 
-/// <summary>Looks at every autoscaler's pods at a steady pace. No plain reconciler, because what pods use stands in no
-/// cache: agents are asked.</summary>
+/// <summary>
+/// Evaluates every HorizontalPodAutoscaler periodically. Not a plain reconciler, because pod metrics are fetched from
+/// the agents rather than from a cache.
+/// </summary>
 internal sealed class AutoscalerController : KeyedController<ObjectName>
 {
-    // As often as Kubernetes does, and as agents take samples.
+    // Matches the Kubernetes default and the agents' sampling interval.
     private static readonly TimeSpan Period = TimeSpan.FromSeconds(15);
 
     private readonly Informer _autoscalers;
@@ -41,7 +43,7 @@ internal sealed class AutoscalerController : KeyedController<ObjectName>
         ];
         _autoscalers.OnChange(change =>
         {
-            // Its own writes change the status, and must not make it look again.
+            // Ignore status-only changes, so that the controller's own writes do not trigger a sync.
             if (change is { Old: { } old, New: { } now } && old.Uid == now.Uid
                 && JsonNode.DeepEquals(old.ToDocument()["spec"], now.ToDocument()["spec"]))
             {

@@ -5,7 +5,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.HorizontalPodAutoscalers;
 
-/// <summary>One look of an autoscaler at its pods. Conditions and events have Kubernetes' words.</summary>
+/// <summary>One sync of a HorizontalPodAutoscaler. Conditions and events use the same messages as Kubernetes.</summary>
 internal sealed class AutoscalerRound
 {
     private readonly HorizontalPodAutoscaler _autoscaler;
@@ -14,8 +14,8 @@ internal sealed class AutoscalerRound
     private readonly Plan _plan = new();
     private HorizontalPodAutoscalerStatus _status;
 
-    /// <param name="target">Null: see <paramref name="problem"/>.</param>
-    /// <param name="problem">Why there is no target.</param>
+    /// <param name="target">The scale target, or null if it was not found.</param>
+    /// <param name="problem">The reason why the target was not found.</param>
     public AutoscalerRound(HorizontalPodAutoscaler autoscaler, World world, ScaledObject? target, string problem,
         PodFigures figures, ScaleMemory memory)
     {
@@ -24,13 +24,13 @@ internal sealed class AutoscalerRound
         else Decide(target, figures);
     }
 
-    /// <summary>The change of the number of pods that <see cref="ToPlan"/> makes. Null: none.</summary>
+    /// <summary>The replica change that <see cref="ToPlan"/> makes, or null if there is none.</summary>
     public (int From, int To, string Reason)? Change { get; private set; }
 
-    /// <summary>The change, if any, and then what there is to tell.</summary>
+    /// <summary>Returns the plan: the replica change, if any, followed by events and the status.</summary>
     public Plan ToPlan() => _plan.SetStatus(_autoscaler, _autoscaler with { Status = _status });
 
-    /// <summary>What there is to tell when the server has refused the change.</summary>
+    /// <summary>Returns the event and status to write after the server has rejected the replica change.</summary>
     public Plan AfterRefusal(string refusal)
     {
         var (from, to, reason) = Change!.Value;
@@ -74,7 +74,7 @@ internal sealed class AutoscalerRound
         }
     }
 
-    // The highest number that a metric asks for. Null: they do not tell enough.
+    // Returns the highest replica count that any metric proposes, or null if the metrics are insufficient.
     private (int Replicas, string Metric)? Propose(ScaledObject target, PodFigures figures)
     {
         var pods = _world.All<Pod>(_autoscaler.Metadata.Namespace)
@@ -85,7 +85,7 @@ internal sealed class AutoscalerRound
         var failures = verdicts.Where(verdict => verdict.Replicas is null).ToList();
         foreach (var failure in failures) _plan.Event(_autoscaler, "Warning", failure.Reason, failure.Message);
         var highest = verdicts.Except(failures).MaxBy(verdict => verdict.Replicas);
-        // A metric without an answer could ask for more pods, so it holds the way down.
+        // A failed metric might have proposed more replicas, so it blocks scaling down.
         if (highest is null || (failures.Count > 0 && highest.Replicas < target.Replicas))
         {
             if (failures.Count == 0) return null;

@@ -1,11 +1,11 @@
 namespace ControlPlane.Controllers.HorizontalPodAutoscalers;
 
-/// <summary>One pod, as one metric sees it.</summary>
-/// <param name="IsReady">False: it is starting, and its use says nothing of its work yet.</param>
-/// <param name="UsedMilli">Thousandths of a core or of a byte. Null: there are no figures.</param>
-/// <param name="RequestedMilli">In the same unit; above 0 when the goal is a part of the request.</param>
+/// <summary>One pod's sample for one metric.</summary>
+/// <param name="IsReady">False while the pod is starting and its usage is not yet representative.</param>
+/// <param name="UsedMilli">The usage in millicores or millibytes, or null if there are no metrics.</param>
+/// <param name="RequestedMilli">The request in the same unit. Positive if the target is a utilization.</param>
 internal readonly record struct MeasuredPod(bool IsReady, long? UsedMilli, long RequestedMilli);
 
-/// <summary>The value that a metric is to have.</summary>
-/// <param name="IsPercentage">True: percent of the pods' requests. False: thousandths a pod.</param>
+/// <summary>The target value of a metric.</summary>
+/// <param name="IsPercentage">True for a percentage of the pods' requests, false for milli-units per pod.</param>
 internal readonly record struct MetricGoal(bool IsPercentage, long Target);

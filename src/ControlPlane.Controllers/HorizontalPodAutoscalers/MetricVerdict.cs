@@ -4,13 +4,13 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Controllers.HorizontalPodAutoscalers;
 
-/// <summary>The answer of one metric to "how many pods?".</summary>
-/// <param name="Replicas">Null: it has no answer.</param>
-/// <param name="Name">For the reason of a change, in Kubernetes' words.</param>
-/// <param name="Status">Without a type when there is no answer.</param>
-/// <param name="Reason">Why there is no answer, as one word.</param>
-/// <param name="Message">Why there is no answer.</param>
-/// <param name="Failure">The same, as the sum over all metrics tells it.</param>
+/// <summary>The result of evaluating one metric.</summary>
+/// <param name="Replicas">The proposed replica count, or null if the evaluation failed.</param>
+/// <param name="Name">The metric's description in rescale events, as Kubernetes words it.</param>
+/// <param name="Status">The metric's status. Its type is unset on failure.</param>
+/// <param name="Reason">The event reason on failure.</param>
+/// <param name="Message">The error message on failure.</param>
+/// <param name="Failure">The error message as it appears in the summary of all metrics.</param>
 internal sealed record MetricVerdict(
     int? Replicas, string Name, MetricStatus Status, string Reason = "", string Message = "", string Failure = "")
 {

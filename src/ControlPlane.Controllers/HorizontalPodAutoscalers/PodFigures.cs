@@ -9,25 +9,25 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.HorizontalPodAutoscalers;
 
-/// <summary>The use of pods, as <c>metrics.k8s.io</c> tells it.</summary>
+/// <summary>Pod resource usage from <c>metrics.k8s.io</c>.</summary>
 internal sealed class PodFigures
 {
     public static readonly ResourceDescriptor Resource =
         KindTable.Served.Get(new("metrics.k8s.io", "v1beta1", "PodMetrics"));
 
-    // As in Kubernetes: so long after its start, the CPU of a pod counts only once it has been ready for a whole
-    // window, because starting costs more than working.
+    // The CPU initialization period, as in Kubernetes. During it, a pod's CPU usage counts only after the pod has been
+    // ready for a full window, because startup uses more CPU than steady state.
     private static readonly TimeSpan StartingTime = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan FirstReadinessTime = TimeSpan.FromSeconds(30);
 
     private readonly Dictionary<string, Figure> _byPod = new(StringComparer.Ordinal);
 
-    /// <summary>Why nothing is known. Null: the figures were read.</summary>
+    /// <summary>The error from fetching the metrics, or null on success.</summary>
     public string? Failure { get; private init; }
 
     public static PodFigures None(string failure) => new() { Failure = failure };
 
-    /// <param name="documents">Of the kind PodMetrics.</param>
+    /// <param name="documents">PodMetrics objects.</param>
     public static PodFigures From(IEnumerable<JsonObject> documents)
     {
         var figures = new PodFigures();
@@ -42,8 +42,8 @@ internal sealed class PodFigures
         return figures;
     }
 
-    /// <summary>The pods as a metric sees them; those that end are left out.</summary>
-    /// <exception cref="MetricException">A pod does not say how much it requests.</exception>
+    /// <summary>Returns each pod's sample for a metric, skipping terminating and finished pods.</summary>
+    /// <exception cref="MetricException">A pod has no request for the resource.</exception>
     public List<MeasuredPod> Measure(IEnumerable<Pod> pods, ResourceMetric metric, DateTimeOffset now)
     {
         var without = $"unable to get metrics for resource {metric.Name}: ";
@@ -106,7 +106,7 @@ internal sealed class PodFigures
 
     private sealed record Figure(DateTimeOffset At, TimeSpan Window, List<JsonObject> Containers)
     {
-        /// <summary>Null: the container is not measured.</summary>
+        /// <summary>Returns null if the container has no metrics.</summary>
         public long? UsedMilli(ResourceMetric metric)
         {
             var counted = Containers.Where(one => metric.Container is null || one.Text("name") == metric.Container)
@@ -118,5 +118,5 @@ internal sealed class PodFigures
     }
 }
 
-/// <summary>A metric has no value, in Kubernetes' words.</summary>
+/// <summary>A metric could not be evaluated. The message matches that of Kubernetes.</summary>
 internal sealed class MetricException(string message) : Exception(message);

@@ -1,16 +1,16 @@
 namespace ControlPlane.Controllers.HorizontalPodAutoscalers;
 
-/// <summary>The number of pods that one metric asks for.</summary>
-/// <param name="Current">The metric's value now: percent or thousandths a pod, as its goal.</param>
-/// <param name="AverageMilli">Thousandths of a core or of a byte a pod.</param>
+/// <summary>The replica count that one metric proposes.</summary>
+/// <param name="Current">The current value, in the target's unit: percent, or milli-units per pod.</param>
+/// <param name="AverageMilli">The average usage per pod, in millicores or millibytes.</param>
 internal readonly record struct ReplicaProposal(int Replicas, long Current, long AverageMilli)
 {
-    // Kubernetes' default. A change for less would be followed by the change back.
+    // The Kubernetes default. Reacting to smaller deviations would cause flapping.
     private const double Tolerance = 0.1;
 
-    /// <summary>Compares what the pods use with the goal, as Kubernetes does.</summary>
-    /// <param name="replicas">The number of pods that are wanted now.</param>
-    /// <returns>Null: no pod is ready and has figures.</returns>
+    /// <summary>Compares pod usage with the target, using the Kubernetes algorithm.</summary>
+    /// <param name="replicas">The current desired replica count.</param>
+    /// <returns>Null if no ready pod has metrics.</returns>
     public static ReplicaProposal? Of(int replicas, IReadOnlyCollection<MeasuredPod> pods, MetricGoal goal)
     {
         var measured = pods.Where(pod => pod is { IsReady: true, UsedMilli: not null }).ToList();
@@ -21,8 +21,7 @@ internal readonly record struct ReplicaProposal(int Replicas, long Current, long
         ReplicaProposal With(int wanted) => new(wanted, (long)value, (long)average);
         var ratio = value / goal.Target;
         var isMore = ratio > 1;
-        // Pods that are not measured speak against the change: they use nothing when more pods are asked for, and all
-        // that they may when fewer are.
+        // Be conservative about pods without metrics: assume no usage when scaling up and full usage when scaling down.
         var assumed = pods.Where(pod => pod is { IsReady: true, UsedMilli: null }).Select(pod => pod with
         {
             UsedMilli = isMore ? 0 : MostOf(pod, goal),
@@ -37,7 +36,7 @@ internal readonly record struct ReplicaProposal(int Replicas, long Current, long
 
         if (Math.Abs(1 - ratio) <= Tolerance) return With(replicas);
         var sum = (int)Math.Min(Math.Ceiling(ratio * measured.Count), int.MaxValue);
-        // Pods that are still to be created are not in the sum, so it could point the other way.
+        // Pods that have not been created yet are not counted, which could reverse the direction of scaling.
         return With(isMore ? Math.Max(sum, replicas) : Math.Min(sum, replicas));
     }
 

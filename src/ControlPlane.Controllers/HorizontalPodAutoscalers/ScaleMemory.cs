@@ -4,15 +4,17 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Controllers.HorizontalPodAutoscalers;
 
-/// <summary>How fast an autoscaler may change a number of pods in one direction.</summary>
-/// <param name="Stabilization">A change is made only when every proposal of so long asked for it.</param>
-/// <param name="IsLeastChange">True: the policy that allows least counts. False: the one that allows most.</param>
-/// <param name="Policies">Empty: no change in this direction.</param>
+/// <summary>An autoscaler's scaling behavior in one direction.</summary>
+/// <param name="Stabilization">
+/// The stabilization window. A change is made only if every recommendation in the window calls for it.
+/// </param>
+/// <param name="IsLeastChange">True to select the most restrictive policy, false for the least restrictive.</param>
+/// <param name="Policies">The scaling policies. Empty disables scaling in this direction.</param>
 internal sealed record ScaleSpeed(TimeSpan Stabilization, bool IsLeastChange, ImmutableArray<ScalePolicy> Policies)
 {
     private static readonly ScalePolicy Doubling = new("Percent", 100, 15);
 
-    // Kubernetes' own.
+    // The Kubernetes defaults.
     private static readonly ScaleSpeed Up = new(TimeSpan.Zero, false, [new("Pods", 4, 15), Doubling]);
     private static readonly ScaleSpeed Down = new(TimeSpan.FromMinutes(5), false, [Doubling]);
 
@@ -26,17 +28,21 @@ internal sealed record ScaleSpeed(TimeSpan Stabilization, bool IsLeastChange, Im
         rules.SelectPolicy == "Disabled" ? [] : rules.Policies.IsEmpty ? standard.Policies : rules.Policies);
 }
 
-/// <summary>The recent proposals and changes of one autoscaler. Lost with the leader: the next one begins without a
-/// past, as in Kubernetes.</summary>
+/// <summary>
+/// The recent recommendations and scale events of one autoscaler. Held in memory only, so a new leader starts with no
+/// history, as in Kubernetes.
+/// </summary>
 internal sealed class ScaleMemory
 {
     private readonly List<(DateTimeOffset At, int Replicas)> _proposals = [];
     private readonly List<(DateTimeOffset At, int Change)> _changes = [];
 
-    /// <summary>The number that the proposals of late agree on, and takes note of this one.</summary>
+    /// <summary>
+    /// Records a recommendation and returns the replica count after applying the stabilization windows.
+    /// </summary>
     public int Stabilize(DateTimeOffset now, int current, int proposed, ScaleSpeed up, ScaleSpeed down)
     {
-        // The number that a new autoscaler finds counts as its first proposal.
+        // The initial replica count serves as the first recommendation.
         if (_proposals.Count == 0) _proposals.Add((now, current));
         var lowest = Since(now - up.Stabilization).Append(proposed).Min();
         var highest = Since(now - down.Stabilization).Append(proposed).Max();
@@ -46,7 +52,9 @@ internal sealed class ScaleMemory
         return current < lowest ? lowest : current > highest ? highest : current;
     }
 
-    /// <summary>The number that policies allow at most, or at least on the way down.</summary>
+    /// <summary>
+    /// Returns the policies' limit on the replica count: the maximum when scaling up, the minimum when scaling down.
+    /// </summary>
     public int Bound(DateTimeOffset now, int current, ScaleSpeed speed, bool isUp)
     {
         if (speed.Policies.IsEmpty) return current;
@@ -61,10 +69,10 @@ internal sealed class ScaleMemory
         return speed.IsLeastChange == isUp ? bounds.Min() : bounds.Max();
     }
 
-    /// <summary>Takes note of a change that was made.</summary>
+    /// <summary>Records a scale event.</summary>
     public void Note(DateTimeOffset now, int before, int after)
     {
-        // The longest period that a policy may have.
+        // 30 minutes is the longest valid policy period.
         _changes.RemoveAll(change => change.At <= now - TimeSpan.FromMinutes(30));
         _changes.Add((now, after - before));
     }

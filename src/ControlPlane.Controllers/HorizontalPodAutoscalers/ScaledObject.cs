@@ -11,17 +11,18 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.HorizontalPodAutoscalers;
 
-/// <summary>The object whose number of pods an autoscaler sets.</summary>
-/// <param name="Replicas">The number of pods that are wanted now.</param>
-/// <param name="Scale">Adds the change of that number to a plan; it is refused when the object has changed
-/// meanwhile.</param>
+/// <summary>The scale target of an autoscaler.</summary>
+/// <param name="Replicas">The current desired replica count.</param>
+/// <param name="Scale">
+/// Adds a replica change to a plan. The write fails if the object has changed since it was read.
+/// </param>
 internal sealed record ScaledObject(int Replicas, LabelSelectorSpec Selector, Action<Plan, int> Scale)
 {
-    /// <summary>The selector as a list request spells it.</summary>
+    /// <summary>The selector in <c>labelSelector</c> query syntax.</summary>
     public string Query => LabelSelectorSpec.Spell(
         (JsonObject)JsonSerializer.SerializeToNode(Selector, LabelSelectorSpec.TypeInfo)!);
 
-    /// <param name="problem">Why there is none, in Kubernetes' words.</param>
+    /// <param name="problem">The reason why the target was not found, as Kubernetes words it.</param>
     public static ScaledObject? Find(World world, HorizontalPodAutoscaler autoscaler, out string problem)
     {
         var target = autoscaler.Spec.ScaleTargetRef;

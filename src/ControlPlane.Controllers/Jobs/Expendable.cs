@@ -2,8 +2,10 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Controllers.Jobs;
 
-/// <summary>Orders pods by how little is lost when they go: unbound before bound, pending before running, not ready
-/// before ready, young before old.</summary>
+/// <summary>
+/// Orders pods for deletion, least valuable first: unbound before bound, pending before running, not ready before
+/// ready, newer before older.
+/// </summary>
 internal sealed class Expendable : IComparer<Pod>
 {
     public static readonly Expendable First = new();

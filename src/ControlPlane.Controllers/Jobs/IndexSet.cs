@@ -3,9 +3,10 @@ using System.Text;
 
 namespace ControlPlane.Controllers.Jobs;
 
-/// <summary>A set of completion indexes, kept as sorted intervals and written as Kubernetes writes
-/// <c>status.completedIndexes</c>:
-/// <c>0,2,3,5-9</c> (two neighbours stay two numbers). Immutable.</summary>
+/// <summary>
+/// An immutable set of completion indexes, stored as sorted intervals. Formats like <c>status.completedIndexes</c> in
+/// Kubernetes: <c>0,2,3,5-9</c> (a run of two is not written as a range).
+/// </summary>
 internal sealed class IndexSet
 {
     public static readonly IndexSet Empty = new([], 0);
@@ -21,7 +22,9 @@ internal sealed class IndexSet
     /// <summary>The number of indexes in the set.</summary>
     public int Count { get; }
 
-    /// <summary>Any order, repeats allowed, indexes at or above <paramref name="limit"/> left out.</summary>
+    /// <summary>
+    /// Creates a set from indexes in any order. Ignores duplicates and indexes at or above <paramref name="limit"/>.
+    /// </summary>
     public static IndexSet From(IEnumerable<int> indexes, int limit = int.MaxValue)
     {
         var sorted = indexes.Where(index => index >= 0 && index < limit).Distinct().Order().ToArray();
@@ -35,15 +38,15 @@ internal sealed class IndexSet
         return new([.. intervals], sorted.Length);
     }
 
-    /// <summary>Reads <c>1,3-5</c> from a status. Skips parts that are malformed.</summary>
+    /// <summary>Parses <c>1,3-5</c> from a status, skipping malformed parts.</summary>
     public static IndexSet Parse(string? text, int limit = int.MaxValue)
     {
         _ = TryParse(text ?? "", limit, out var indexes);
         return indexes;
     }
 
-    /// <summary>Reads <c>1,3-5</c>, without the indexes at or above <paramref name="limit"/>.</summary>
-    /// <returns>False if the text is empty or a part is malformed; the set then holds the other parts.</returns>
+    /// <summary>Parses <c>1,3-5</c>, dropping indexes at or above <paramref name="limit"/>.</summary>
+    /// <returns>False if the string is empty or a part is malformed. The set then holds the valid parts.</returns>
     public static bool TryParse(string text, int limit, out IndexSet indexes)
     {
         var isValid = true;
@@ -85,7 +88,7 @@ internal sealed class IndexSet
         return false;
     }
 
-    /// <summary>The number of <paramref name="other"/>'s indexes that are in this set.</summary>
+    /// <summary>Returns the size of the intersection with <paramref name="other"/>.</summary>
     public int CountIn(IndexSet other)
     {
         int count = 0, mine = 0, theirs = 0;

@@ -4,15 +4,16 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Jobs;
 
-/// <summary>The time that a Job waits before it replaces failed pods: 10 s after the first failure, doubled by each
-/// further one, 6 minutes at most; a success starts the count again. Read from the pods that exist, so a new leader
-/// waits as the old one did.</summary>
+/// <summary>
+/// The backoff before a Job replaces failed pods: 10 s after the first failure, doubling up to 6 minutes, and reset by
+/// a success. Computed from the existing pods, so it survives a leader change.
+/// </summary>
 internal static class JobBackoff
 {
     private static readonly TimeSpan Base = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan Cap = TimeSpan.FromMinutes(6);
 
-    /// <summary>The rest of the wait; zero when pods may be created now.</summary>
+    /// <summary>Returns the remaining backoff, or zero if pods may be created now.</summary>
     public static TimeSpan Remaining(IEnumerable<Pod> finished, DateTimeOffset now)
     {
         var failures = 0;
@@ -26,8 +27,9 @@ internal static class JobBackoff
         return Remaining(failures, lastFailure, now);
     }
 
-    /// <summary>The rest of the wait after so many failures in a row, the last of them at
-    /// <paramref name="lastFailure"/>.</summary>
+    /// <summary>
+    /// Returns the remaining backoff after consecutive failures, the last one at <paramref name="lastFailure"/>.
+    /// </summary>
     public static TimeSpan Remaining(int failures, DateTimeOffset lastFailure, DateTimeOffset now)
     {
         if (failures <= 0) return TimeSpan.Zero;
@@ -36,8 +38,10 @@ internal static class JobBackoff
         return remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero;
     }
 
-    /// <summary>When the last container ended; where no agent told (a node that was lost), when the pod was deleted or
-    /// ceased to be ready, or else was made.</summary>
+    /// <summary>
+    /// Returns the time at which the last container exited. If none was reported (a lost node), falls back to the time
+    /// at which the pod was deleted, became unready or was created.
+    /// </summary>
     public static DateTimeOffset FinishedAt(Pod pod)
     {
         DateTimeOffset? last = null;
@@ -46,7 +50,7 @@ internal static class JobBackoff
             if (status.State.Terminated?.FinishedAt is { } time && !(last >= time)) last = time;
         }
 
-        // The deletion timestamp is when the grace ends, not when it began.
+        // The deletion timestamp marks the end of the grace period, not its start.
         DateTimeOffset? deleted = pod.Metadata.DeletionTimestamp is { } end
             ? Saturating.Add(end, -Saturating.Seconds(pod.Metadata.DeletionGracePeriodSeconds ?? 0))
             : null;

@@ -6,7 +6,7 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.Jobs;
 
-/// <summary>The pods of a Job: how they are made, marked and read.</summary>
+/// <summary>Builds and inspects the pods of a Job.</summary>
 internal static class JobPods
 {
     /// <summary>Keeps a finished pod in the store until the Job has counted it, so that no count is ever
@@ -15,27 +15,27 @@ internal static class JobPods
 
     public const string IndexAnnotation = "batch.kubernetes.io/job-completion-index";
     private const string FailureCountAnnotation = "batch.kubernetes.io/job-index-failure-count";
-    // Counts are read back from annotations, which a user can edit; a few of them must still add up.
+    // Users can edit the annotations that hold the counts. The cap keeps a sum of them from overflowing.
     private const int FailureCountMax = int.MaxValue / 4;
     private const string IgnoredFailureCountAnnotation = "batch.kubernetes.io/job-index-ignored-failure-count";
 
-    /// <summary>Not yet counted.</summary>
+    /// <summary>Returns whether the pod still has the tracking finalizer, and so has not been counted.</summary>
     public static bool IsTracked(Pod pod) => pod.Metadata.Finalizers?.Contains(TrackingFinalizer) == true;
 
-    /// <summary>The completion index, or null when the pod has none (or a wrong one).</summary>
+    /// <summary>Returns the completion index, or null if it is missing or malformed.</summary>
     public static int? IndexOf(Pod pod) => NumberIn(pod, IndexAnnotation);
 
-    /// <summary>The number of failures that the pod's index had before it.</summary>
+    /// <summary>Returns the number of earlier failures of the pod's index.</summary>
     public static int FailureCountOf(Pod pod) => Math.Min(NumberIn(pod, FailureCountAnnotation) ?? 0, FailureCountMax);
 
-    /// <summary>The number of failures before it that the failure policy ignored.</summary>
+    /// <summary>Returns the number of earlier failures of the pod's index that the failure policy ignored.</summary>
     public static int IgnoredFailureCountOf(Pod pod) =>
         Math.Min(NumberIn(pod, IgnoredFailureCountAnnotation) ?? 0, FailureCountMax);
 
-    /// <summary>A pod document made from the Job's template.</summary>
-    /// <param name="index">The completion index, or null for a Job that is not indexed.</param>
-    /// <param name="predecessor">The index's last failed pod, when failures are counted by index; else null.</param>
-    /// <param name="isPredecessorIgnored">Whether the failure policy ignores its failure.</param>
+    /// <summary>Builds a pod from the Job's template.</summary>
+    /// <param name="index">The completion index, or null if the Job is not indexed.</param>
+    /// <param name="predecessor">The index's last failed pod if failures are counted per index, otherwise null.</param>
+    /// <param name="isPredecessorIgnored">Whether the failure policy ignores the predecessor's failure.</param>
     public static JsonObject Make(
         Job job, string name, int? index, Pod? predecessor = null, bool isPredecessorIgnored = false)
     {
@@ -86,7 +86,7 @@ internal static class JobPods
         }
     }
 
-    // A DNS label: the Job's name gives way, the index must stay.
+    // The hostname must be a DNS label. Truncate the Job's name, never the index.
     private static string Hostname(string job, string index)
     {
         var room = 63 - 1 - index.Length;

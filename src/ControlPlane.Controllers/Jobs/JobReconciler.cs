@@ -8,12 +8,14 @@ using ControlPlane.Controllers.Ownership;
 
 namespace ControlPlane.Controllers.Jobs;
 
-/// <summary>Runs a Job's pods until enough of them succeeded or too many failed, counts them exactly, and tells how it
-/// ended.</summary>
+/// <summary>
+/// Runs a Job's pods until enough have succeeded or too many have failed, counts each exactly once, and reports the
+/// outcome.
+/// </summary>
 public sealed class JobReconciler : IReconciler<Job>
 {
-    // A wave of pods that become ready or end together costs one status write instead of one each; people do not see
-    // the difference.
+    // Batches pods that become ready or finish together into one status write. The delay is too short for users to
+    // notice.
     private static readonly TimeSpan GatherTime = TimeSpan.FromMilliseconds(100);
 
     private const string OwnName = "kubernetes.io/job-controller";
@@ -22,7 +24,7 @@ public sealed class JobReconciler : IReconciler<Job>
 
     public Plan Reconcile(Job resource, World world)
     {
-        // Another program runs the Job. Only its time to live after its end is kept here, as in Kubernetes.
+        // For a Job managed by an external controller, only the TTL after finishing applies, as in Kubernetes.
         var isOurs = resource.Spec.ManagedBy is null or "" or OwnName;
         if (!isOurs && !resource.IsFinished) return new();
         if (resource.IsFinished) return Finished(resource, isOurs ? [.. world.OwnedBy<Pod>(resource)] : [], world.Now);
@@ -63,7 +65,7 @@ public sealed class JobReconciler : IReconciler<Job>
         return left <= TimeSpan.Zero ? plan.Delete(job, DeletePropagation.Foreground) : plan.ReconcileAgain(left);
     }
 
-    // The counts end with the Job; what matters is that the pods can go.
+    // The Job is being deleted, so its counts no longer matter. Remove the finalizers so that the pods can be deleted.
     private static Plan Leaving(Job job, List<Pod> pods)
     {
         var plan = new Plan();
@@ -80,7 +82,7 @@ public sealed class JobReconciler : IReconciler<Job>
         });
     }
 
-    /// <summary>Takes the Job's finalizer off a pod.</summary>
+    /// <summary>Removes the tracking finalizer from a pod.</summary>
     internal static void Release(Plan plan, Pod pod)
     {
         var others = new JsonArray();

@@ -8,10 +8,14 @@ using ControlPlane.Controllers.Pods;
 
 namespace ControlPlane.Controllers.Jobs;
 
-/// <summary>One look at a Job that has not finished: count, judge, then end it, pause it, or see that the right number
-/// of pods run.</summary>
-/// <remarks>The steps stand in the order that is safe to be cut anywhere: pods first, then the status that tells of
-/// them, then the finalizers that the status makes dispensable, then the events.</remarks>
+/// <summary>
+/// One sync of an unfinished Job: counts its pods, evaluates the success and failure criteria, and then finishes,
+/// suspends or scales it.
+/// </summary>
+/// <remarks>
+/// The steps are ordered so that a crash between any two is safe: pods first, then the status that records them, then
+/// the finalizers that the status makes unnecessary, then the events.
+/// </remarks>
 internal sealed class JobRound
 {
     private readonly Job _job;
@@ -57,23 +61,34 @@ internal sealed class JobRound
         else TellSuspension(hasResumed);
 
         WriteStatus(isFinal && verdict!.IsSuccess);
-        // A pod deleted just now has another resourceVersion than the one we know: its finalizer goes with the next
-        // round.
-        foreach (var pod in Without(_tally.Releasable(isEnding: verdict is not null), _removed)) JobReconciler.Release(_plan, pod);
-        foreach (var pod in _removed) _plan.Event(_job, "Normal", "SuccessfulDelete", $"Deleted pod: {pod.Metadata.Name}");
+        // Deleting a pod changes its resourceVersion, so its finalizer is removed in the next sync.
+        foreach (var pod in Without(_tally.Releasable(isEnding: verdict is not null), _removed))
+        {
+            JobReconciler.Release(_plan, pod);
+        }
+
+        foreach (var pod in _removed)
+        {
+            _plan.Event(_job, "Normal", "SuccessfulDelete", $"Deleted pod: {pod.Metadata.Name}");
+        }
+
         if (isFinal) Announce(verdict!);
         else if (verdict is null) AnnounceSuspension(hasResumed);
         return _plan;
     }
 
-    /// <summary>Nothing runs, nothing ends, nothing waits to be counted.</summary>
-    private bool IsSettled => _tally.Active.Count == 0 && _tally.Terminating.Count == 0 && _tally.IsAllCounted && !_pods.Any(JobPods.IsTracked);
+    /// <summary>Whether no pod is active, terminating or uncounted.</summary>
+    private bool IsSettled => _tally.Active.Count == 0 && _tally.Terminating.Count == 0
+        && _tally.IsAllCounted && !_pods.Any(JobPods.IsTracked);
 
     private JobVerdict? JudgeFailure()
     {
         foreach (var pod in _pods)
         {
-            if (PodFailureRules.Judge(Spec.PodFailurePolicy, pod) is ("FailJob", var reason)) return new(false, "PodFailurePolicy", reason);
+            if (PodFailureRules.Judge(Spec.PodFailurePolicy, pod) is ("FailJob", var reason))
+            {
+                return new(false, "PodFailurePolicy", reason);
+            }
         }
 
         var backoffLimit = Spec.BackoffLimit ?? 6;
@@ -88,7 +103,7 @@ internal sealed class JobRound
         return _tally.FailedIndexes.Count > Spec.MaxFailedIndexes ? JobVerdict.MaxFailedIndexesExceeded : null;
     }
 
-    // Pods that restart in place do not fail, but their restarts are failures all the same.
+    // With OnFailure, pods restart in place instead of failing, so restarts count toward the backoff limit.
     private bool HasRestartedTooOften(int backoffLimit)
     {
         if (Spec.Template.Spec.RestartPolicy != "OnFailure") return false;
@@ -98,7 +113,7 @@ internal sealed class JobRound
             foreach (var status in pod.Status.InitContainerStatuses) restarts += status.RestartCount;
             foreach (var status in pod.Status.ContainerStatuses) restarts += status.RestartCount;
 
-            // An agent that was stopped and started again is no failure of the program.
+            // Restarts caused by an agent restart are not failures of the workload.
             restarts -= pod.Status.AgentRestartCount;
         }
 
@@ -107,12 +122,22 @@ internal sealed class JobRound
 
     private JobVerdict? JudgeSuccess()
     {
-        if (Spec.IsIndexed && JobVerdict.FromSuccessPolicy(Spec.SuccessPolicy, _tally.Completed, Spec.Completions ?? 0) is { } met) return met;
-        // Without a number of completions the pods agree among themselves: one success says the work is done, and the
-        // others end by themselves.
-        if (Spec.Completions is not { } completions) return _tally.Succeeded > 0 && _tally.Active.Count == 0 ? JobVerdict.CompletionsReached : null;
+        if (Spec.IsIndexed
+            && JobVerdict.FromSuccessPolicy(Spec.SuccessPolicy, _tally.Completed, Spec.Completions ?? 0) is { } met)
+        {
+            return met;
+        }
+        // In a work queue Job (no completions), one success means that the work is done. The other pods exit on their
+        // own.
+        if (Spec.Completions is not { } completions)
+        {
+            return _tally.Succeeded > 0 && _tally.Active.Count == 0 ? JobVerdict.CompletionsReached : null;
+        }
+
         if (_tally.Succeeded >= completions) return JobVerdict.CompletionsReached;
-        return _tally.FailedIndexes.Count > 0 && _tally.FailedIndexes.Count + _tally.Completed.Count >= completions ? JobVerdict.FailedIndexes : null;
+        return _tally.FailedIndexes.Count > 0 && _tally.FailedIndexes.Count + _tally.Completed.Count >= completions
+            ? JobVerdict.FailedIndexes
+            : null;
     }
 
     private void End(JobVerdict verdict)
@@ -131,7 +156,11 @@ internal sealed class JobRound
 
         var missing = wanted - active.Count - (_replacesOnlyFailed ? _tally.Terminating.Count : 0);
         if (missing <= 0 || !_world.MayCreate) return;
-        if (_pods.Count == 0 && CreationLimits.Explain("Job", wanted) is { } note) _plan.Event(_job, "Normal", "PodsHeldBack", note);
+        if (_pods.Count == 0 && CreationLimits.Explain("Job", wanted) is { } note)
+        {
+            _plan.Event(_job, "Normal", "PodsHeldBack", note);
+        }
+
         missing = CreationLimits.Allow(missing, active.Count(pod => !pod.IsBound));
         if (missing <= 0) return;
         if (Spec.IsIndexed)
@@ -150,19 +179,25 @@ internal sealed class JobRound
     private int WantedActive(int active)
     {
         var parallelism = Spec.Parallelism ?? 1;
-        // After the first success of a work queue no new pods, and those that run may finish.
-        if (Spec.Completions is not { } completions) return _tally.Succeeded > 0 ? Math.Min(active, parallelism) : parallelism;
+        // After the first success in a work queue Job, create no more pods but let the running ones finish.
+        if (Spec.Completions is not { } completions)
+        {
+            return _tally.Succeeded > 0 ? Math.Min(active, parallelism) : parallelism;
+        }
+
         return Math.Max(0, Math.Min(completions - _tally.Succeeded - _tally.FailedIndexes.Count, parallelism));
     }
 
-    // Pods whose index is done, lost, not wanted any more, or held by an older pod.
+    // Returns the pods whose index has completed, has failed, is out of range or is held by an older pod.
     private List<Pod> SurplusIndexed()
     {
         var held = new HashSet<int>();
         var surplus = new List<Pod>();
-        foreach (var pod in _tally.Active.OrderBy(pod => pod.Metadata.CreationTimestamp).ThenBy(pod => pod.Metadata.Name, StringComparer.Ordinal))
+        foreach (var pod in _tally.Active.OrderBy(pod => pod.Metadata.CreationTimestamp)
+            .ThenBy(pod => pod.Metadata.Name, StringComparer.Ordinal))
         {
-            var isWanted = JobPods.IndexOf(pod) is { } index && index < Spec.Completions && !_tally.Completed.Contains(index) && !_tally.FailedIndexes.Contains(index) && held.Add(index);
+            var isWanted = JobPods.IndexOf(pod) is { } index && index < Spec.Completions
+                && !_tally.Completed.Contains(index) && !_tally.FailedIndexes.Contains(index) && held.Add(index);
             if (!isWanted) surplus.Add(pod);
         }
 
@@ -171,12 +206,17 @@ internal sealed class JobRound
 
     private void CreateIndexed(int missing)
     {
-        var busy = _tally.Active.Concat(_replacesOnlyFailed ? _tally.Terminating : []).Select(JobPods.IndexOf).OfType<int>().ToHashSet();
+        var busy = _tally.Active.Concat(_replacesOnlyFailed ? _tally.Terminating : [])
+            .Select(JobPods.IndexOf).OfType<int>().ToHashSet();
         var podsOfIndex = _pods.ToLookup(pod => JobPods.IndexOf(pod) ?? -1);
         if (Spec.BackoffLimitPerIndex is null && IsBackingOff()) return;
         for (var index = 0; index < Spec.Completions && missing > 0; index++)
         {
-            if (busy.Contains(index) || _tally.Completed.Contains(index) || _tally.FailedIndexes.Contains(index)) continue;
+            if (busy.Contains(index) || _tally.Completed.Contains(index) || _tally.FailedIndexes.Contains(index))
+            {
+                continue;
+            }
+
             var predecessor = _tally.LastFailedOfIndex.GetValueOrDefault(index);
             if (IsBackingOff(predecessor)) continue;
             Create(FreeNames(index, podsOfIndex[index]).First(), index, predecessor);
@@ -202,7 +242,8 @@ internal sealed class JobRound
 
     private void Create(string name, int? index, Pod? predecessor = null)
     {
-        var document = JobPods.Make(_job, name, index, predecessor, predecessor is not null && _tally.IsIgnored(predecessor));
+        var document = JobPods.Make(
+            _job, name, index, predecessor, predecessor is not null && _tally.IsIgnored(predecessor));
         _plan.CreateFor(
             _job, Pod.Resource, document,
             Plan.Announcement(_job, "Normal", "SuccessfulCreate", $"Created pod: {name}"));
@@ -215,7 +256,7 @@ internal sealed class JobRound
         _removed.Add(pod);
     }
 
-    // Not wanted rather than failed: they are let go before they are deleted, so that nobody counts them.
+    // These pods are surplus, not failed. Remove the finalizer before deleting them, so that they are not counted.
     private void RemoveReleased(IReadOnlyList<Pod> pods)
     {
         foreach (var pod in pods.Where(JobPods.IsTracked)) JobReconciler.Release(_plan, pod);
@@ -224,7 +265,7 @@ internal sealed class JobRound
 
     private static IEnumerable<Pod> Without(IEnumerable<Pod> pods, IReadOnlyCollection<Pod> others)
     {
-        // By uid: two views are equal only when every field is, which is slow to find out.
+        // Compare by UID. Record equality compares every field and is slow.
         var uids = others.Select(pod => pod.Metadata.Uid).ToHashSet();
         return pods.Where(pod => !uids.Contains(pod.Metadata.Uid));
     }
@@ -286,7 +327,10 @@ internal sealed class JobRound
 
     private void AnnounceSuspension(bool hasResumed)
     {
-        if (IsSuspended && !_job.Status.Conditions.IsTrue("Suspended")) _plan.Event(_job, "Normal", "Suspended", "Job suspended");
+        if (IsSuspended && !_job.Status.Conditions.IsTrue("Suspended"))
+        {
+            _plan.Event(_job, "Normal", "Suspended", "Job suspended");
+        }
         else if (hasResumed) _plan.Event(_job, "Normal", "Resumed", "Job resumed");
     }
 }

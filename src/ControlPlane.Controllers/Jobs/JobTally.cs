@@ -3,13 +3,14 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Controllers.Jobs;
 
-/// <summary>A Job's pods, counted exactly. A finished pod goes through three states: tracked (its finalizer keeps it in
-/// the store), uncounted (its uid stands in the status, so its finalizer may go), counted (its finalizer is gone, so
-/// its uid may turn into a number). A controller that crashes between two of them finds the pod where it was
-/// left.</summary>
+/// <summary>
+/// Counts a Job's pods exactly once. A finished pod passes through three states: tracked (the finalizer keeps it in the
+/// store), uncounted (its UID is listed in the status, so the finalizer can be removed) and counted (the finalizer is
+/// removed, so the UID can be folded into the counter). Each transition is safe against a controller crash.
+/// </summary>
 internal sealed class JobTally
 {
-    // Bounds the status object; the rest of a larger wave comes with the next round.
+    // Bounds the size of the status. The remaining pods are handled in the next sync.
     private const int UncountedMax = 500;
 
     private readonly Job _job;
@@ -33,32 +34,34 @@ internal sealed class JobTally
     public static JobTally Of(Job job, IReadOnlyList<Pod> pods, bool countsTerminating) =>
         new(job, pods, countsTerminating);
 
-    /// <summary>Neither finished nor being deleted.</summary>
+    /// <summary>The pods that are neither finished nor terminating.</summary>
     public IReadOnlyList<Pod> Active { get; }
 
-    /// <summary>Being deleted, not finished.</summary>
+    /// <summary>The pods that are being deleted and have not finished.</summary>
     public IReadOnlyList<Pod> Terminating { get; }
 
-    /// <summary><c>status.succeeded</c> after this round.</summary>
+    /// <summary>The value of <c>status.succeeded</c> after this sync.</summary>
     public int CountedSucceeded { get; private set; }
 
-    /// <summary><c>status.failed</c> after this round.</summary>
+    /// <summary>The value of <c>status.failed</c> after this sync.</summary>
     public int CountedFailed { get; private set; }
 
-    /// <summary>Successes to decide by: counted and not.</summary>
+    /// <summary>The total number of successes, counted and uncounted.</summary>
     public int Succeeded => CountedSucceeded + _uncountedSucceeded.Count;
 
-    /// <summary>Failures to decide by: counted and not.</summary>
+    /// <summary>The total number of failures, counted and uncounted.</summary>
     public int Failed => CountedFailed + _uncountedFailed.Count;
 
-    /// <summary>Indexes that succeeded; empty for a Job that is not indexed.</summary>
+    /// <summary>The indexes that succeeded. Empty if the Job is not indexed.</summary>
     public IndexSet Completed { get; private set; } = IndexSet.Empty;
 
-    /// <summary>Indexes that failed for good; empty unless failures are counted by index.</summary>
+    /// <summary>The indexes that failed permanently. Empty unless failures are counted per index.</summary>
     public IndexSet FailedIndexes { get; private set; } = IndexSet.Empty;
 
-    /// <summary>Each index's failed pod with the most failures behind it; it must stay until its successor carries the
-    /// count on.</summary>
+    /// <summary>
+    /// The failed pod with the highest failure count for each index. It must be kept until a replacement inherits the
+    /// count.
+    /// </summary>
     public IReadOnlyDictionary<int, Pod> LastFailedOfIndex { get; private set; } = new Dictionary<int, Pod>();
 
     public bool IsAllCounted => _uncountedSucceeded.Count == 0 && _uncountedFailed.Count == 0;
@@ -66,10 +69,10 @@ internal sealed class JobTally
     public UncountedTerminatedPods Uncounted =>
         new() { Succeeded = [.. _uncountedSucceeded], Failed = [.. _uncountedFailed] };
 
-    /// <summary>Whether the failure policy says the pod's failure does not count.</summary>
+    /// <summary>Returns whether the pod failure policy ignores the pod's failure.</summary>
     public bool IsIgnored(Pod pod) => PodFailureRules.Judge(_job.Spec.PodFailurePolicy, pod).Action == "Ignore";
 
-    /// <summary>Counts pods that are being ended as failed, whatever they say of themselves.</summary>
+    /// <summary>Counts pods that are being terminated as failed, regardless of their status.</summary>
     public void CountAsFailed(IEnumerable<Pod> pods)
     {
         foreach (var pod in pods)
@@ -81,8 +84,10 @@ internal sealed class JobTally
         }
     }
 
-    /// <summary>The tracked pods whose finalizer may go once this round's status is written.</summary>
-    /// <param name="isEnding">Whether the Job has reached its end: what ended without counting goes too.</param>
+    /// <summary>Returns the tracked pods whose finalizer can be removed once this sync's status is written.</summary>
+    /// <param name="isEnding">
+    /// Whether the Job is finishing, in which case terminating pods that do not count are released too.
+    /// </param>
     public IEnumerable<Pod> Releasable(bool isEnding)
     {
         var uncounted = new HashSet<string>(_uncountedSucceeded.Concat(_uncountedFailed));
@@ -96,7 +101,7 @@ internal sealed class JobTally
 
     private bool IsUncountable(Pod pod, bool isEnding) => pod.Status.Phase switch
     {
-        // An indexed success is counted by its index, one without a valid index not at all.
+        // An indexed success is counted by its index, and not at all if the index is invalid.
         "Succeeded" => _job.Spec.IsIndexed,
         "Failed" => IsIgnored(pod),
         _ => isEnding && pod.Metadata.IsBeingDeleted,
@@ -153,8 +158,8 @@ internal sealed class JobTally
     {
         if (!_job.Spec.IsIndexed) return;
         var completions = _job.Spec.Completions ?? 0;
-        // Not those without a finalizer. They are in the status already, or were counted as failed while they ended:
-        // then a successor has their index, and a late success must not take it away.
+        // Skip pods without the finalizer. They are either in the status already or were counted as failed while
+        // terminating. In the latter case a replacement owns the index, and a late success must not complete it.
         var succeeded = _pods.Where(pod => pod.Status.Phase == "Succeeded" && JobPods.IsTracked(pod))
             .Select(JobPods.IndexOf);
         Completed = IndexSet.Parse(_job.Status.CompletedIndexes, completions)

@@ -3,8 +3,10 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Jobs;
 
-/// <summary>That a Job has reached its end, how, and why. First told by an interim condition, while pods still end and
-/// are counted; then by the final one.</summary>
+/// <summary>
+/// The outcome of a Job and its reason. Reported first by an interim condition, while pods are still terminating and
+/// being counted, and then by the final condition.
+/// </summary>
 internal sealed record JobVerdict(bool IsSuccess, string Reason, string Message)
 {
     public const string SuccessCriteriaMet = "SuccessCriteriaMet";
@@ -24,7 +26,9 @@ internal sealed record JobVerdict(bool IsSuccess, string Reason, string Message)
         new(false, "MaxFailedIndexesExceeded", "Job has exceeded the specified maximal number of failed indexes");
     public static readonly JobVerdict FailedIndexes = new(false, "FailedIndexes", "Job has failed indexes");
 
-    /// <summary>The verdict of an earlier round: an end once told is never taken back.</summary>
+    /// <summary>
+    /// Returns the outcome recorded by an earlier sync, if any. An outcome never changes once reported.
+    /// </summary>
     public static JobVerdict? FromStatus(JobStatus status)
     {
         if (status.Conditions.Find(FailureTarget) is { IsTrue: true } failure)
@@ -40,7 +44,9 @@ internal sealed record JobVerdict(bool IsSuccess, string Reason, string Message)
         return null;
     }
 
-    /// <summary>Which rule of the success policy the completed indexes satisfy.</summary>
+    /// <summary>
+    /// Returns a successful outcome for the first success policy rule that the completed indexes satisfy, or null.
+    /// </summary>
     public static JobVerdict? FromSuccessPolicy(SuccessPolicy? policy, IndexSet completed, int completions)
     {
         for (var index = 0; index < policy?.Rules.Length; index++)

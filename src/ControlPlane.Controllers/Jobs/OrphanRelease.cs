@@ -4,8 +4,10 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Controllers.Jobs;
 
-/// <summary>Takes the tracking finalizer off pods that a Job has let go of, and off deleted ones whose Job is gone: no
-/// Job will count them any more, and they must be able to leave.</summary>
+/// <summary>
+/// Removes the tracking finalizer from pods that a Job has released, and from terminating pods whose Job no longer
+/// exists. No Job will count them, so the finalizer would block their deletion forever.
+/// </summary>
 public sealed class OrphanRelease : IReconciler<Pod>
 {
     public static string Name => "job-tracking-release";
@@ -19,8 +21,8 @@ public sealed class OrphanRelease : IReconciler<Pod>
         var owner = resource.Metadata.ControllerRef;
         if (owner?.Kind == Job.Resource.Kind.Kind)
         {
-            // The cache of Jobs may be behind that of pods, so a Job that is not in it may be a new one. The garbage
-            // collector asks the API, and deletes the pods of a Job that is gone.
+            // The Job cache may lag behind the pod cache, so a missing Job may simply be new. The garbage collector
+            // confirms with a live read and deletes the pods of a deleted Job.
             if (!resource.Metadata.IsBeingDeleted) return plan;
             if (world.Get<Job>(resource.Metadata.Namespace, owner.Name)?.Metadata.Uid == owner.Uid) return plan;
         }

@@ -4,11 +4,13 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Jobs;
 
-/// <summary>The action of <c>spec.podFailurePolicy</c> for a failed pod: the first rule that matches decides; none
-/// means <c>Count</c>.</summary>
+/// <summary>
+/// Evaluates <c>spec.podFailurePolicy</c> for a failed pod. The first matching rule wins, and the default is
+/// <c>Count</c>.
+/// </summary>
 internal static class PodFailureRules
 {
-    /// <summary>The action for a failed pod, and why.</summary>
+    /// <summary>Returns the action for a failed pod and the reason for it.</summary>
     public static (string Action, string Reason) Judge(PodFailurePolicy? policy, Pod pod)
     {
         if (policy is null || pod.Status.Phase != "Failed") return ("Count", "");
@@ -18,12 +20,14 @@ internal static class PodFailureRules
             if (rule.OnExitCodes is { } codes)
             {
                 if (FindContainer(codes, pod) is not var (container, exitCode)) continue;
-                return (rule.Action, $"Container {container} for pod {pod.Metadata.Namespace}/{pod.Metadata.Name} failed with exit code {exitCode} matching {rule.Action} rule at index {index}");
+                return (rule.Action, $"Container {container} for pod {pod.Metadata.Namespace}/{pod.Metadata.Name} "
+                    + $"failed with exit code {exitCode} matching {rule.Action} rule at index {index}");
             }
 
             if (FindCondition(rule, pod) is { } condition)
             {
-                return (rule.Action, $"Pod {pod.Metadata.Namespace}/{pod.Metadata.Name} has condition {condition} matching {rule.Action} rule at index {index}");
+                return (rule.Action, $"Pod {pod.Metadata.Namespace}/{pod.Metadata.Name} has condition {condition} "
+                    + $"matching {rule.Action} rule at index {index}");
             }
         }
 
@@ -35,7 +39,7 @@ internal static class PodFailureRules
         foreach (var status in pod.Status.ContainerStatuses.Concat(pod.Status.InitContainerStatuses))
         {
             if (codes.ContainerName is { Length: > 0 } name && status.Name != name) continue;
-            // Success is no failure to judge, whatever NotIn would say of it.
+            // Exit code 0 never matches, even with the NotIn operator.
             if (status.State.Terminated is not { ExitCode: not 0 } terminated) continue;
             if (codes.Values.Contains(terminated.ExitCode) == (codes.Operator == "In"))
             {

@@ -4,8 +4,10 @@ using ControlPlane.Api.Kinds.Nodes;
 
 namespace ControlPlane.Controllers.Leases;
 
-/// <summary>Deletes the leases of nodes that are gone. A lease may be there before its node: only one that was not
-/// renewed for long is deleted.</summary>
+/// <summary>
+/// Deletes the Leases of nodes that no longer exist. A Lease can be created before its Node, so only Leases that have
+/// not been renewed for a long time are deleted.
+/// </summary>
 internal static class LeaseCleanup
 {
     public static Plan Sweep(World world, TimeSpan silenceMax)

@@ -8,10 +8,10 @@ using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers.Namespaces;
 
-/// <summary>The steps that empty a namespace that is being deleted, and its conditions meanwhile.</summary>
+/// <summary>Plans the deletion of a terminating namespace's content and reports progress in its conditions.</summary>
 internal static class NamespaceContent
 {
-    /// <summary>Deletes what is not being deleted yet.</summary>
+    /// <summary>Deletes every object that is not already terminating.</summary>
     public static Plan Empty(IReadOnlyList<ResourceObject> content)
     {
         var plan = new Plan();
@@ -23,8 +23,8 @@ internal static class NamespaceContent
         return plan;
     }
 
-    /// <summary>Reports in the namespace's conditions what remains, and why.</summary>
-    /// <param name="content">As listed before <see cref="Empty"/> was carried out.</param>
+    /// <summary>Reports in the namespace's conditions which objects remain, and why.</summary>
+    /// <param name="content">The objects as listed before <see cref="Empty"/> was executed.</param>
     /// <param name="rejected">The deletions that failed.</param>
     public static Plan Report(Namespace @namespace, IReadOnlyList<ResourceObject> content,
         IReadOnlyList<PlanOutcome.Refused> rejected, DateTimeOffset now)
@@ -42,7 +42,8 @@ internal static class NamespaceContent
                     + $"{first.Subject.Resource.QualifiedName} \"{first.Subject.Name}\": {first.Status.Message}", now)
             : Set(conditions, "NamespaceDeletionContentFailure", false, "ContentDeleted",
                 "All content successfully deleted, may be waiting on finalization", now);
-        // What only just got its deletion is on its way; worth telling is what was still there after that.
+        // Omit objects whose deletion was only just requested. Report those that were already terminating or failed to
+        // delete.
         var waiting = remaining.Where(pair => pair.Lineage.IsBeingDeleted || failed.Contains(pair.Item.Key)).ToList();
         conditions = SetRemaining(conditions, waiting.Select(pair => pair.Item), now);
         conditions = SetFinalizers(conditions, waiting.SelectMany(pair => pair.Lineage.Finalizers), now);

@@ -9,15 +9,17 @@ using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers.Namespaces;
 
-/// <summary>Empties a namespace that is being deleted, then lets it go.</summary>
-/// <remarks>Not a plain reconciler, because caches do not suffice: the last object may have been created just before
-/// the server refused new ones, and a cache that has not heard of it would let the namespace go around it. So it reads
-/// the store, after the refusals began.</remarks>
+/// <summary>Deletes the content of a terminating namespace and then finalizes it.</summary>
+/// <remarks>
+/// Not a plain reconciler, because caches are not sufficient: the last object may have been created just before the
+/// server started rejecting new ones, and a stale cache would let the namespace be removed with that object still in
+/// it. So the controller lists from the API after the namespace has become terminating.
+/// </remarks>
 internal sealed class NamespaceDeletion : KeyedController<string>
 {
     private const string OwnFinalizer = "kubernetes";
 
-    // Pods end with their grace, which takes seconds; looking more often finds nothing.
+    // Pods take seconds to terminate, so polling more often is pointless.
     private static readonly TimeSpan LookAgain = TimeSpan.FromSeconds(1);
 
     private readonly Informer _namespaces;
@@ -79,7 +81,7 @@ internal sealed class NamespaceDeletion : KeyedController<string>
         }
         catch (ApiException refusal) when (refusal.Status.Code is 404 or 405)
         {
-            // A kind this server does not store, such as a review.
+            // The kind is not persisted, such as a review.
             return [];
         }
     }
@@ -99,7 +101,7 @@ internal sealed class NamespaceDeletion : KeyedController<string>
         }
         catch (ApiException refusal) when (refusal.IsNotFound)
         {
-            // A client finalized it by hand; there is nothing left to do.
+            // Another client has already finalized it.
             Context.Logger.FinalizedElsewhere(Name, name);
         }
     }

@@ -6,7 +6,9 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Nodes;
 
-/// <summary>Deletes pods from nodes whose NoExecute taints they do not tolerate, or no longer.</summary>
+/// <summary>
+/// Evicts pods from nodes with NoExecute taints that they do not tolerate, or whose toleration has expired.
+/// </summary>
 internal static class Evictions
 {
     public static void From(Plan plan, World world, Node node, NodeOptions options)
@@ -24,7 +26,7 @@ internal static class Evictions
         }
     }
 
-    // When the pod has to go; null: it may stay.
+    // Returns the pod's eviction time, or null if it may stay.
     private static DateTimeOffset? TimeOf(Pod pod, List<Taint> taints, NodeOptions options)
     {
         DateTimeOffset? earliest = null;
@@ -41,7 +43,8 @@ internal static class Evictions
     {
         var added = taint.TimeAdded ?? DateTimeOffset.MinValue;
         var fitting = pod.Spec.Tolerations.Where(toleration => NodeTaints.Tolerates(toleration, taint)).ToList();
-        // Admission gives every pod a toleration for lost nodes; a pod that came without gets the same time.
+        // Admission adds default tolerations for not-ready and unreachable nodes. Give a pod that lacks them the same
+        // period.
         if (fitting.Count == 0)
         {
             return taint.Key is NodeTaints.NotReady or NodeTaints.Unreachable

@@ -11,8 +11,10 @@ using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers.Nodes;
 
-/// <summary>When each node was last heard of, by our own clock: a node whose clock is wrong is not taken for dead, and
-/// a new leader, who has heard nothing yet, grants every node its grace again.</summary>
+/// <summary>
+/// Tracks each node's last heartbeat by this server's clock, so that clock skew on a node cannot mark it dead. A new
+/// leader starts with no history and gives every node a full grace period.
+/// </summary>
 internal sealed class Heartbeats : IController
 {
     private readonly ConcurrentDictionary<string, Pulse> _pulses = [];
@@ -29,8 +31,10 @@ internal sealed class Heartbeats : IController
 
     public string Name => "node-heartbeat-controller";
 
-    /// <summary>The plan for the nodes that are troubled, or may fall silent before the next sweep. In a large cluster
-    /// a look at all nodes is mostly a wait for memory.</summary>
+    /// <summary>
+    /// Plans for only the nodes that are unhealthy or may time out before the next sweep. In a large cluster, scanning
+    /// every node is dominated by cache misses.
+    /// </summary>
     public Plan Sweep(World world)
     {
         var lately = world.Now + _options.SweepPeriod - _options.GracePeriod;
@@ -48,8 +52,8 @@ internal sealed class Heartbeats : IController
         _options.Beats?.LeadTo(null);
     }
 
-    /// <summary>Takes a beat in the place of renewed leases (ADR 53).</summary>
-    /// <returns>Null: the cluster is small enough for every node to renew its lease.</returns>
+    /// <summary>Accepts a heartbeat in place of Lease renewals (ADR 53).</summary>
+    /// <returns>Null if the cluster is small enough for every node to renew its Lease.</returns>
     public BeatAnswer? Hear(NodeBeat beat)
     {
         var leaseSeconds = _nodes.Cache.Count / _options.RenewalsPerSecondMax;
@@ -66,13 +70,13 @@ internal sealed class Heartbeats : IController
 
     private void OnLease(CacheChange change)
     {
-        // A node that becomes known after its lease counts as heard then.
+        // If the Lease arrives before its Node, the Node's arrival counts as the heartbeat.
         if (change.Latest.Namespace != NodeLeases.Namespace || !_pulses.TryGetValue(change.Latest.Name, out var pulse))
         {
             return;
         }
 
-        // An agent that wants the node's name touches the lease, and waits whether a living one renews it.
+        // An agent that claims the node's name touches the Lease and waits to see whether a live agent renews it.
         pulse.IsLeaseWanted = change.New is null
             || (change.Old is not null && change.Old.As<Lease>().Spec == change.New.As<Lease>().Spec);
         if (!pulse.IsLeaseWanted) pulse.HeardAt = _time.GetUtcNow();
@@ -89,8 +93,8 @@ internal sealed class Heartbeats : IController
         var pulse = _pulses.GetOrAdd(change.New.Name, _ => new() { HeardAt = _time.GetUtcNow() });
         pulse.IsReady = node.IsReady;
         pulse.IsUntroubled = node.IsReady && NodeTaints.IsUntroubled(node);
-        // Only the node itself moves its heartbeat time; a condition that this server wrote, or a
-        // label that a client set, is no sign of life.
+        // Only the node updates its heartbeat time. Conditions written by this server and labels set by clients do not
+        // prove liveness.
         if (change.Old is null || HeartbeatOf(change.Old.As<Node>()) == HeartbeatOf(node)) return;
         pulse.HeardAt = _time.GetUtcNow();
     }
@@ -99,7 +103,7 @@ internal sealed class Heartbeats : IController
 
     private sealed class Pulse
     {
-        // One word, because several threads write it.
+        // Stored as one 64-bit word so that concurrent writes are atomic.
         private long _heardAtTicks;
 
         public DateTimeOffset HeardAt

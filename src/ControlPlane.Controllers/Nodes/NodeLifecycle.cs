@@ -8,8 +8,10 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Nodes;
 
-/// <summary>Marks nodes that fell silent, and moves their pods away slowly. When most nodes are silent, this server is
-/// more likely cut off than they are, and then no pod is moved.</summary>
+/// <summary>
+/// Marks unresponsive nodes and evicts their pods at a limited rate. If most nodes are unreachable, a network partition
+/// is more likely than mass failure, so nothing is evicted.
+/// </summary>
 internal static class NodeLifecycle
 {
     private const string Silent = "NodeStatusUnknown";
@@ -17,10 +19,12 @@ internal static class NodeLifecycle
     private static readonly ImmutableArray<string> ToldByAgents =
         ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure"];
 
-    /// <summary>One look at the nodes that may need a change.</summary>
-    /// <param name="doubtful">Their names, in order. All others are untroubled and were heard lately.</param>
-    /// <param name="nodeCount">Of the whole cluster.</param>
-    /// <param name="lastHeard">When a node was last heard of; null: never.</param>
+    /// <summary>Plans updates for the nodes that may need one.</summary>
+    /// <param name="doubtful">
+    /// The names of those nodes, sorted. All other nodes are healthy and sent a recent heartbeat.
+    /// </param>
+    /// <param name="nodeCount">The number of nodes in the cluster.</param>
+    /// <param name="lastHeard">Returns the time of a node's last heartbeat, or null if there was none.</param>
     public static Plan Sweep(World world, IEnumerable<string> doubtful, int nodeCount, NodeOptions options,
         Func<string, DateTimeOffset?> lastHeard)
     {
@@ -68,7 +72,7 @@ internal static class NodeLifecycle
         }
         catch (JsonException)
         {
-            // The informer's handler has reported the node.
+            // The informer's handler has already reported the malformed node.
             return null;
         }
     }
@@ -115,7 +119,7 @@ internal static class NodeLifecycle
         }
     }
 
-    // Services must stop sending to a pod whose node is silent.
+    // Services must stop routing to pods on an unreachable node.
     private static void MarkNotReady(Plan plan, Pod pod, DateTimeOffset now)
     {
         var ready = pod.Status.Conditions.Find("Ready")! with { Status = "False", LastTransitionTime = now };

@@ -3,11 +3,13 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Controllers.Nodes;
 
-/// <summary>When a node counts as lost, and what happens to its pods.</summary>
+/// <summary>Options for node failure detection and pod eviction.</summary>
 public sealed record NodeOptions
 {
-    /// <summary>For a cluster with these times. Nodes are looked at eight times within the grace, but not more than
-    /// once a second.</summary>
+    /// <summary>
+    /// Creates options from the given timeouts. Nodes are checked eight times per grace period, but at most once a
+    /// second.
+    /// </summary>
     public static NodeOptions Of(NodeLossTimes times) => new()
     {
         SweepPeriod = TimeSpan.FromTicks(
@@ -16,37 +18,46 @@ public sealed record NodeOptions
         DefaultToleration = Saturating.Seconds(times.UnreachableTolerationSeconds),
     };
 
-    /// <summary>Null: only leases and status are signs of life.</summary>
+    /// <summary>
+    /// The source of agent heartbeats. If null, only Lease renewals and status updates prove liveness.
+    /// </summary>
     public BeatListener? Beats { get; init; }
 
-    /// <summary>In a cluster whose nodes would renew more leases than this, beats take the place of the rest. Too
-    /// large: the store does little else. Too small: leases of small clusters look stale.</summary>
+    /// <summary>
+    /// The cluster-wide limit on Lease renewals per second. Heartbeats replace the rest. If it is too high, renewals
+    /// dominate the store's load. If it is too low, Leases in small clusters appear stale.
+    /// </summary>
     public double RenewalsPerSecondMax { get; init; } = 50;
 
-    /// <summary>Between two looks at all nodes.</summary>
+    /// <summary>The interval between node health checks.</summary>
     public TimeSpan SweepPeriod { get; init; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Silence after which a node's state is unknown.</summary>
+    /// <summary>The time without a heartbeat after which a node's status becomes Unknown.</summary>
     public TimeSpan GracePeriod { get; init; } = TimeSpan.FromSeconds(40);
 
-    /// <summary>The same for a node that never told its state.</summary>
+    /// <summary>The grace period of a node that has never reported its status.</summary>
     public TimeSpan StartupGracePeriod { get; init; } = TimeSpan.FromSeconds(60);
 
-    /// <summary>The time for which a pod that does not say it itself stays on a node that is lost or not
-    /// ready.</summary>
+    /// <summary>
+    /// The time for which a pod without its own toleration stays on an unreachable or not-ready node.
+    /// </summary>
     public TimeSpan DefaultToleration { get; init; } = TimeSpan.FromSeconds(300);
 
-    /// <summary>Nodes a second whose pods are given up. It bounds the damage of a mistake.</summary>
+    /// <summary>
+    /// The number of nodes per second on which eviction starts. Limits the damage of a false positive.
+    /// </summary>
     public double EvictionsPerSecond { get; init; } = 0.1;
 
-    /// <summary>The share of silent nodes from which on the network counts as the cause, and no pod is taken from
-    /// them.</summary>
+    /// <summary>
+    /// The fraction of unreachable nodes at which a network partition is assumed and eviction from them stops.
+    /// </summary>
     public double CutOffShare { get; init; } = 0.55;
 
-    /// <summary>The time for which a node must be gone from the API before its pods are deleted: it may register
-    /// again.</summary>
+    /// <summary>
+    /// The time for which a Node must be absent before its pods are deleted, in case it registers again.
+    /// </summary>
     public TimeSpan GoneQuarantine { get; init; } = TimeSpan.FromSeconds(40);
 
-    /// <summary>The time for which a lease without a node is kept.</summary>
+    /// <summary>The retention of a Lease that has no Node.</summary>
     public TimeSpan OrphanLeaseLifetime { get; init; } = TimeSpan.FromMinutes(5);
 }

@@ -5,7 +5,7 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Nodes;
 
-/// <summary>The taints that follow from a node's state. Other taints are their owners' business and stay.</summary>
+/// <summary>Computes the taints that are derived from a node's state. All other taints are left unchanged.</summary>
 internal static class NodeTaints
 {
     public const string NotReady = "node.kubernetes.io/not-ready";
@@ -25,11 +25,13 @@ internal static class NodeTaints
     private static readonly ImmutableHashSet<string> Ours =
         [NotReady, Unreachable, Unschedulable, .. Pressures.Select(pressure => pressure.Key)];
 
-    /// <summary>The taints a node should have.</summary>
-    /// <param name="mayGiveUp">Whether pods may be driven off it now. What is already given up stays so until the node
-    /// is back.</param>
-    /// <param name="isCutOff">Most nodes are silent. A silent node that was given up before that was known is taken
-    /// back.</param>
+    /// <summary>Returns the taints that a node should have.</summary>
+    /// <param name="mayGiveUp">
+    /// Whether a NoExecute taint may be added now. An existing one stays until the node recovers.
+    /// </param>
+    /// <param name="isCutOff">
+    /// Whether a network partition is assumed. If so, the NoExecute taint is removed from an unreachable node.
+    /// </param>
     public static ImmutableArray<Taint> For(
         Node node, ImmutableArray<Condition> conditions, bool mayGiveUp, bool isCutOff, DateTimeOffset now)
     {
@@ -57,8 +59,9 @@ internal static class NodeTaints
         return [.. kept, .. added.Select(pair => new Taint(pair.Key, null, pair.Effect, now))];
     }
 
-    /// <summary>The key of the taint a node that is not ready gets; null: it is ready, or so new that it has not told
-    /// yet.</summary>
+    /// <summary>
+    /// Returns the taint key for a node that is not ready, or null if it is ready or has not reported yet.
+    /// </summary>
     public static string? Trouble(ImmutableArray<Condition> conditions) => conditions.Find("Ready")?.Status switch
     {
         "True" or null => null,
@@ -66,15 +69,18 @@ internal static class NodeTaints
         _ => NotReady,
     };
 
-    /// <summary>Whether a node needs none of our taints, has none, and drives no pod off: nearly every node.</summary>
+    /// <summary>
+    /// Returns whether the node has no NoExecute taint and neither has nor needs a derived taint. True for almost all
+    /// nodes.
+    /// </summary>
     public static bool IsUntroubled(Node node) => !node.Spec.Unschedulable
         && node.Status.Conditions.All(condition => condition.IsTrue == (condition.Type == "Ready"))
         && !node.Spec.Taints.Any(taint => taint.Effect == NoExecute || Ours.Contains(taint.Key));
 
-    /// <summary>Whether pods are being driven off.</summary>
+    /// <summary>Returns whether the node has a not-ready or unreachable NoExecute taint.</summary>
     public static bool IsGivenUp(Node node) => GivenUpAt(node) is not null;
 
-    /// <summary>Since when pods are being driven off, or null.</summary>
+    /// <summary>Returns the time at which that NoExecute taint was added, or null.</summary>
     public static DateTimeOffset? GivenUpAt(Node node)
     {
         foreach (var taint in node.Spec.Taints)

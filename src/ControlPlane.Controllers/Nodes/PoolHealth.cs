@@ -3,16 +3,18 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Controllers.Nodes;
 
-/// <summary>The health of the pool as a whole, and the number of nodes that may still be given up now.</summary>
-/// <param name="IsCutOff">Most nodes are silent: the network between them and the servers is the cause, not they. No
-/// pod is taken from a silent node.</param>
-/// <param name="Allowance">Nodes that may be given up in this look.</param>
+/// <summary>The overall health of the cluster's nodes, and the current eviction allowance.</summary>
+/// <param name="IsCutOff">
+/// Whether so many nodes are unreachable that a network partition is assumed. If so, no pods are evicted from
+/// unreachable nodes.
+/// </param>
+/// <param name="Allowance">The number of nodes on which eviction may start in this sweep.</param>
 internal readonly record struct PoolHealth(bool IsCutOff, int Allowance)
 {
-    // One or two lost nodes of three are lost nodes, not a partition.
+    // Assume a network partition only if at least this many nodes are unreachable.
     private const int SilentNodesMin = 3;
 
-    /// <param name="troubled">At least the nodes that were given up.</param>
+    /// <param name="troubled">Must include every node on which eviction has started.</param>
     public static PoolHealth Of(
         int nodeCount, int silentCount, IEnumerable<Node> troubled, NodeOptions options, DateTimeOffset now)
     {
@@ -21,8 +23,7 @@ internal readonly record struct PoolHealth(bool IsCutOff, int Allowance)
         return new(false, AllowanceAt(options.EvictionsPerSecond, troubled, now));
     }
 
-    // The nodes themselves remember when they were given up: the rate holds across a change of leader, and there is no
-    // state to lose.
+    // The rate is derived from the taints' timestamps, so the limit holds across leader changes without extra state.
     private static int AllowanceAt(double perSecond, IEnumerable<Node> nodes, DateTimeOffset now)
     {
         if (perSecond <= 0) return 0;

@@ -6,16 +6,19 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Ownership;
 
-/// <summary>Ownership by label: an object whose labels match and that has no controller is taken over, one whose labels
-/// match no longer is let go.</summary>
+/// <summary>
+/// Label-based adoption and release: adopts matching objects that have no controller, and releases owned objects that
+/// no longer match.
+/// </summary>
 internal static class Claims
 {
-    /// <summary>Sorts out what belongs to an owner and plans the takings and lettings go; what was taken counts as
-    /// owned at once.</summary>
-    /// <param name="selector">Null matches nothing.</param>
-    /// <param name="mayAdopt">False for an owner that is leaving.</param>
-    /// <param name="onAdopt">May add to the <c>metadata</c> of the patch that adopts an object.</param>
-    /// <returns>In name order.</returns>
+    /// <summary>
+    /// Returns the owner's objects and plans adoptions and releases. Adopted objects count as owned immediately.
+    /// </summary>
+    /// <param name="selector">The owner's selector. Null matches nothing.</param>
+    /// <param name="mayAdopt">False if the owner is terminating.</param>
+    /// <param name="onAdopt">A callback that can add to the <c>metadata</c> of the adoption patch.</param>
+    /// <returns>The owned objects, sorted by name.</returns>
     public static List<T> Settle<TOwner, T>(
         Plan plan, World world, TOwner owner, LabelSelectorSpec? selector, bool mayAdopt, Func<T, bool> isOfInterest,
         Action<T, JsonObject>? onAdopt = null)

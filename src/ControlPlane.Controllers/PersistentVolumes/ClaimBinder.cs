@@ -9,8 +9,10 @@ using ControlPlane.Api.Kinds.StorageClasses;
 
 namespace ControlPlane.Controllers.PersistentVolumes;
 
-/// <summary>Binds each claim to a volume: one that is free and fits, or a new folder on the node of its first pod. Lets
-/// go of a deleted claim when no pod uses it.</summary>
+/// <summary>
+/// Binds each PersistentVolumeClaim to a matching available volume, or provisions a directory on the node of its first
+/// pod. Removes the protection finalizer from a deleted claim once no pod uses it.
+/// </summary>
 public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
 {
     private static readonly TimeSpan NodeLookInterval = TimeSpan.FromSeconds(5);
@@ -36,7 +38,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         .Select(volume => volume.ClaimNameIn(pod.Metadata.Name)).OfType<string>()
         .Select(claim => new ObjectName(pod.Metadata.Namespace, claim));
 
-    // A free volume concerns every claim that waits for one of its class.
+    // An available volume is relevant to every pending claim that it matches.
     private static IEnumerable<ObjectName> Claimants(PersistentVolume volume, World world)
     {
         if (volume.Spec.ClaimRef is { Name: { } name } claim) return [new(claim.Namespace, name)];
@@ -54,8 +56,8 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
 
     private static ObjectName NameOf(PersistentVolumeClaim claim) => new(claim.Metadata.Namespace, claim.Metadata.Name);
 
-    // The data goes because the claim was seen to be deleted, never because a claim was not found: a cache may lag. The pods
-    // are known up to the deletion, and no pod is bound after it.
+    // Delete data only after observing the claim's deletion, never because a claim is missing from a possibly stale
+    // cache. The pod cache is current up to the deletion, and no pod is bound after it.
     private static void LetGo(Plan plan, PersistentVolumeClaim claim, World world)
     {
         var finalizers = claim.Metadata.Finalizers ?? [];
@@ -72,7 +74,9 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         plan.Patch(claim, Metadata("finalizers", Texts(finalizers.Remove(PersistentVolumeClaim.ProtectionFinalizer))));
     }
 
-    /// <summary>The claim names its volume: sees to it that the volume names the claim.</summary>
+    /// <summary>
+    /// Completes the binding of a claim that names its volume, by setting the volume's <c>claimRef</c>.
+    /// </summary>
     private static void Settle(Plan plan, PersistentVolumeClaim claim, World world)
     {
         var name = claim.Spec.VolumeName!;
@@ -106,7 +110,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
 
         if (volume.FolderNode is not null && VolumeFit.SizeOf(claim) > VolumeFit.SizeOf(volume))
         {
-            // A folder has no size of its own: it grows by being written down.
+            // A directory has no size limit, so expansion only updates the recorded capacity.
             plan.Patch(volume, VolumeDocument.Growing(claim));
             return;
         }
@@ -124,7 +128,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
 
     private static void Bind(Plan plan, PersistentVolumeClaim claim, World world)
     {
-        // Once a pod stands on a node, a volume elsewhere is of no use to it.
+        // Once a node has been selected for the pod, an existing volume elsewhere is of no use.
         var free = claim.SelectedNode is not null ? null : world.All<PersistentVolume>()
             .Where(volume => VolumeFit.Problem(volume, claim) is null)
             .OrderBy(volume => volume.Spec.ClaimRef is null)
@@ -164,11 +168,11 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
     {
         if (storageClass.Provisioner != StorageClass.Local)
         {
-            return $"this server makes no volumes for provisioner \"{storageClass.Provisioner}\": create a"
-                + $" PersistentVolume of class {storageClass.Metadata.Name}, or claim one of class local";
+            return $"provisioner \"{storageClass.Provisioner}\" is not supported: create a"
+                + $" PersistentVolume of class {storageClass.Metadata.Name}, or use storage class local";
         }
 
-        if (claim.Spec.VolumeMode == "Block") return "volumeMode Block: a folder is no device; use Filesystem";
+        if (claim.Spec.VolumeMode == "Block") return "local volumes do not support volumeMode Block; use Filesystem";
         if (claim.Spec.Selector is not null)
         {
             return "claim.spec.selector is not supported for dynamic provisioning; remove it, or create a"
@@ -176,12 +180,12 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         }
 
         return claim.Spec.AccessModes.Contains("ReadWriteOncePod")
-            ? "access mode ReadWriteOncePod is not kept by folders; use ReadWriteOnce" : null;
+            ? "local volumes do not support access mode ReadWriteOncePod; use ReadWriteOnce" : null;
     }
 
     private static void MakeFolder(Plan plan, PersistentVolumeClaim claim, StorageClass storageClass, World world)
     {
-        // A pod that was created with a nodeName has chosen without the scheduler.
+        // A pod created with a nodeName bypasses the scheduler, so use its node.
         var pods = PodsOf(claim, world).ToList();
         var node = claim.SelectedNode ?? pods.FirstOrDefault(pod => pod.IsBound)?.Spec.NodeName;
         if (node is null)
@@ -194,7 +198,8 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
 
         if (world.Get<Node>(null, node) is null)
         {
-            // Gone before there was any data, and its pods are going: the next pod may choose again.
+            // The node was deleted before any data was written. Clear the selection so that the next pod can choose
+            // again.
             plan.ReconcileAgain(NodeLookInterval);
             if (claim.SelectedNode is null || pods.Any(pod => pod.Spec.NodeName == node)) return;
             plan.Patch(claim, Metadata(
@@ -207,7 +212,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         var name = document.Text("metadata", "name");
         plan.Create(PersistentVolume.Resource, document, Plan.Announcement(
             claim, "Normal", "ProvisioningSucceeded", $"Successfully provisioned volume {name} on node {node}:"
-                + " a folder, whose size is not limited"));
+                + " a directory with no size limit"));
         plan.Patch(claim, Naming(name));
     }
 

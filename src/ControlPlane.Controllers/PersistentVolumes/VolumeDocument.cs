@@ -5,13 +5,13 @@ using ControlPlane.Api.Kinds.StorageClasses;
 
 namespace ControlPlane.Controllers.PersistentVolumes;
 
-/// <summary>Writes volumes for claims.</summary>
+/// <summary>Builds PersistentVolume documents and patches for claims.</summary>
 internal static class VolumeDocument
 {
-    /// <summary>A folder on a node, bound to the claim from the start.</summary>
+    /// <summary>Builds a volume backed by a directory on a node, pre-bound to the claim.</summary>
     public static JsonObject OfFolder(PersistentVolumeClaim claim, StorageClass storageClass, string node)
     {
-        // By the claim's uid: a second attempt finds what the first has made.
+        // Named after the claim's UID, so that provisioning is idempotent.
         var name = $"pvc-{claim.Metadata.Uid}";
         return new JsonObject
         {
@@ -45,11 +45,11 @@ internal static class VolumeDocument
         };
     }
 
-    /// <summary>A patch that gives a volume to a claim.</summary>
+    /// <summary>Returns a patch that binds a volume to a claim.</summary>
     public static JsonObject Claiming(PersistentVolumeClaim claim) =>
         new() { ["spec"] = new JsonObject { ["claimRef"] = Reference(claim) } };
 
-    /// <summary>A patch that gives a volume the size that its claim asks for.</summary>
+    /// <summary>Returns a patch that sets a volume's capacity to its claim's request.</summary>
     public static JsonObject Growing(PersistentVolumeClaim claim) =>
         new() { ["spec"] = new JsonObject { ["capacity"] = SizeOf(claim) } };
 

@@ -4,30 +4,32 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Controllers.PersistentVolumes;
 
-/// <summary>Whether a volume is what a claim asks for.</summary>
+/// <summary>Matches volumes against claims.</summary>
 internal static class VolumeFit
 {
-    /// <summary>What stands against it, after "volume X". Null: nothing.</summary>
+    /// <summary>
+    /// Returns the reason for a mismatch, worded to follow "volume X", or null if the volume matches.
+    /// </summary>
     public static string? Problem(PersistentVolume volume, PersistentVolumeClaim claim)
     {
         if (volume.Metadata.IsBeingDeleted) return "is being deleted";
         if (volume.Spec.ClaimRef is { } other)
         {
-            // Without a uid it is kept for a name, whatever claim has it.
+            // A claimRef without a UID reserves the volume for any claim with that name.
             var isSame = other.Name == claim.Metadata.Name && other.Namespace == claim.Metadata.Namespace;
             if (!isSame || other.Uid is { Length: > 0 } uid && uid != claim.Metadata.Uid)
             {
                 return "already bound to a different claim.";
             }
         }
-        else if (volume.Status.Phase == "Released") return "is released and not free yet";
+        else if (volume.Status.Phase == "Released") return "is released and not yet available";
 
         if ((volume.Spec.StorageClassName ?? "") != (claim.Spec.StorageClassName ?? ""))
         {
             return $"is of storage class \"{volume.Spec.StorageClassName}\"";
         }
 
-        if (SizeOf(volume) < SizeOf(claim)) return $"is too small: it has {SizeOf(volume)}, asked is {SizeOf(claim)}";
+        if (SizeOf(volume) < SizeOf(claim)) return $"is too small: {SizeOf(volume)}, requested {SizeOf(claim)}";
         if ((volume.Spec.VolumeMode ?? "Filesystem") != (claim.Spec.VolumeMode ?? "Filesystem"))
         {
             return $"has volumeMode {volume.Spec.VolumeMode}";
@@ -38,7 +40,7 @@ internal static class VolumeFit
             return $"offers only {string.Join(", ", volume.Spec.AccessModes)}";
         }
 
-        return claim.Spec.Selector?.Matches(volume.Metadata.Labels) == false ? "has other labels" : null;
+        return claim.Spec.Selector?.Matches(volume.Metadata.Labels) == false ? "does not match the selector" : null;
     }
 
     public static Quantity SizeOf(PersistentVolume volume) => Read(volume.Spec.Capacity);

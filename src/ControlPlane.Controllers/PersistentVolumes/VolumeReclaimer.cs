@@ -6,8 +6,10 @@ using ControlPlane.Api.Kinds.PersistentVolumes;
 
 namespace ControlPlane.Controllers.PersistentVolumes;
 
-/// <summary>Says of every volume whether a claim has it, and lets go of a deleted one when its folder is
-/// removed.</summary>
+/// <summary>
+/// Maintains the phase of each PersistentVolume, and removes the finalizers of a deleted one once its directory has
+/// been removed.
+/// </summary>
 public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
 {
     public static string Name => "persistentvolume-reclaimer";
@@ -41,7 +43,8 @@ public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
         var owner = volume.Spec.ClaimRef;
         if (owner?.Uid is not { Length: > 0 } uid) return "Available";
         if (volume.Status.Phase == "Released") return "Released";
-        // A claim that is not in the cache may only be late; one that was here and is gone was removed by force.
+        // A claim missing from the cache may just be late. If the volume was already Bound, the claim was
+        // force-deleted.
         return world.Get<PersistentVolumeClaim>(owner.Namespace, owner.Name!)?.Metadata.Uid == uid ? "Bound"
             : volume.Status.Phase == "Bound" ? "Released"
             : volume.Status.Phase ?? "Pending";
@@ -52,7 +55,7 @@ public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
         if (phase == "Bound") return;
         var before = volume.Metadata.Finalizers ?? [];
         var after = before.Remove(PersistentVolume.ProtectionFinalizer);
-        // The data of a volume with policy Retain stays where it is, and a node that is gone has taken its data along.
+        // No cleanup is needed if the policy is Retain or the node has been deleted along with its data.
         if (volume.Status.Reason == PersistentVolume.FolderRemoved
             || volume.Spec.PersistentVolumeReclaimPolicy != "Delete"
             || volume.FolderNode is not { } node || world.Get<Node>(null, node) is null)

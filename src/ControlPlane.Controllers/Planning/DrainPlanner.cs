@@ -8,15 +8,17 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.Planning;
 
-/// <summary>Says what a drain of a node would do, without doing it.</summary>
+/// <summary>Simulates the drain of a node.</summary>
 public static class DrainPlanner
 {
-    /// <summary>Whether a drain moves a pod: its controller makes it anew on another node. Pods of a DaemonSet belong
-    /// to their node, and a pod without a controller would be lost.</summary>
+    /// <summary>
+    /// Returns whether a drain moves the pod, that is, whether its controller recreates it on another node. DaemonSet
+    /// pods are tied to their node, and a pod without a controller would be lost.
+    /// </summary>
     public static bool IsMoved(Pod pod) => pod.IsAlive && pod.Metadata.ControllerRef is { } owner
         && owner.Kind != DaemonSet.Resource.Kind.Kind;
 
-    /// <summary>The places that the pods of a node would go to; one answer for each pod that a drain moves.</summary>
+    /// <summary>Returns the predicted placement of each pod that a drain of the node would move.</summary>
     public static async Task<IReadOnlyList<PlannedPod>> PlanAsync(
         IResourceClient client, string node, CancellationToken cancellationToken)
     {
@@ -40,7 +42,7 @@ public static class DrainPlanner
         return With(node, document.ToJsonString(), node.Uid);
     }
 
-    // The pod that its controller would make in its place.
+    // Returns the replacement that the pod's controller would create.
     private static ResourceObject Unplaced(ResourceObject pod)
     {
         var document = pod.ToDocument();

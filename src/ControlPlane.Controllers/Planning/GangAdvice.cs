@@ -5,14 +5,14 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Controllers.Planning;
 
-/// <summary>Explains in amounts why a gang does not fit, by placing its pods one by one.</summary>
+/// <summary>Explains quantitatively why a gang does not fit, by placing its pods individually.</summary>
 public static class GangAdvice
 {
-    /// <summary>Whether the scheduler's reason for a pending pod is that its gang does not fit.</summary>
+    /// <summary>Returns whether a pending pod's scheduling message says that its gang does not fit.</summary>
     public static bool AppliesTo(string reason) =>
-        reason.Contains("there is not enough room", StringComparison.Ordinal);
+        reason.Contains("there is not enough ", StringComparison.Ordinal);
 
-    /// <param name="cluster">From <see cref="PlacementPlanner.ReadAsync"/>.</param>
+    /// <param name="cluster">The result of <see cref="PlacementPlanner.ReadAsync"/>.</param>
     /// <param name="gang">The gang's pending pods.</param>
     public static string Of(IReadOnlyCollection<ResourceObject> cluster, IReadOnlyCollection<Pod> gang)
     {
@@ -22,11 +22,11 @@ public static class GangAdvice
         var total = gang.SelectMany(pod => PodTotals.Requests(pod.Spec))
             .GroupBy(request => request.Key, request => request.Value)
             .Select(amounts => $"{amounts.Key} {amounts.Aggregate((sum, amount) => sum + amount)}").ToList();
-        var asked = total.Count > 0 ? $"Together they ask for {string.Join(" and ", total)}. " : "";
+        var asked = total.Count > 0 ? $"Together they request {string.Join(" and ", total)}. " : "";
         return plan.FirstOrDefault(pod => pod.NodeName is null) is { } left
             ? $"{asked}{plan.Count(pod => pod.NodeName is not null)} of {plan.Count} would fit now. "
                 + $"For the next: {left.Reason}"
-            : $"{asked}They would fit without the group's constraints and without other waiting pods.";
+            : $"{asked}They would fit without the group's constraints and without other pending pods.";
     }
 
     private static ResourceObject Ungrouped(ResourceObject pod)

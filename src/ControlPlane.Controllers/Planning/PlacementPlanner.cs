@@ -12,20 +12,20 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Planning;
 
-/// <summary>The scheduler's answer for one pod that is not there yet.</summary>
-/// <param name="NodeName">Null: it would wait.</param>
-/// <param name="Victims">Pods that would be stopped for it.</param>
-/// <param name="Reason">Why it would wait. Empty: it would not.</param>
+/// <summary>The predicted placement of a pod that does not exist yet.</summary>
+/// <param name="NodeName">The chosen node, or null if the pod would be pending.</param>
+/// <param name="Victims">The pods that it would preempt.</param>
+/// <param name="Reason">The reason why it would be pending, or empty.</param>
 public sealed record PlannedPod(
     ResourceObject Pod, string? NodeName, ImmutableArray<ResourceKey> Victims, string Reason);
 
-/// <summary>Asks the scheduler where pods would go, without placing them.</summary>
+/// <summary>Runs the scheduler in dry-run mode.</summary>
 public static class PlacementPlanner
 {
-    // As many as the scheduler places in one round.
+    // The same limit as one scheduling round.
     private const int PlacementsMax = 1000;
 
-    /// <summary>The kinds that the scheduler looks at, in the order in which it must see them.</summary>
+    /// <summary>The kinds that the scheduler reads, in the order in which they must be applied.</summary>
     public static ImmutableArray<ResourceDescriptor> Kinds =>
     [
         Queue.Resource, Namespace.Resource, Node.Resource, .. ClaimPlaces.Kinds, PodDisruptionBudget.Resource,
@@ -46,8 +46,10 @@ public static class PlacementPlanner
     }
 
     /// <param name="cluster">All objects of <see cref="Kinds"/>, in that order.</param>
-    /// <param name="wanted">The pods to ask for; each with a uid of its own.</param>
-    /// <returns>One answer a pod, in order. Pods that wait already choose as well, in their turn.</returns>
+    /// <param name="wanted">The pods to place. Each must have a unique UID.</param>
+    /// <returns>
+    /// One result per pod, in order. Pods that are already pending compete in their normal queue order.
+    /// </returns>
     public static IReadOnlyList<PlannedPod> Plan(
         IReadOnlyCollection<ResourceObject> cluster, IReadOnlyList<ResourceObject> wanted)
     {
@@ -78,7 +80,7 @@ public static class PlacementPlanner
             places[pod.Pod.Uid] = new(pod.Pod, null, [], PendingReason.Of(state, pod, explanations).ToString());
         }
 
-        // The scheduler does not count pods with gates, with another scheduler, or with a node of their own.
+        // The scheduler ignores pods that are gated, use another scheduler or already have a node.
         return [.. wanted.Select(pod => places.GetValueOrDefault(pod.Uid) ?? NotOurs(pod))];
     }
 
@@ -87,11 +89,11 @@ public static class PlacementPlanner
         var pod = item.As<Pod>();
         return pod.IsBound ? new(item, pod.Spec.NodeName, [], "")
             : new(item, null, [], pod.Spec.SchedulingGates.IsEmpty
-                ? $"It waits for the scheduler \"{pod.Spec.SchedulerName}\", which is not part of this server."
-                : "It is held back until its scheduling gates are removed.");
+                ? $"It uses the scheduler \"{pod.Spec.SchedulerName}\", which is not part of this server."
+                : "It is blocked until its scheduling gates are removed.");
     }
 
-    // A plan is made at one moment: what failed once is not tried again.
+    // A plan covers a single instant, so failed searches are never retried.
     private sealed class StillTime : TimeProvider
     {
         public override long GetTimestamp() => 0;

@@ -7,16 +7,16 @@ using ControlPlane.Controllers.DaemonSets;
 
 namespace ControlPlane.Controllers.Planning;
 
-/// <summary>The pods that an object has already and keeps, and those that it lacks.</summary>
-/// <param name="PlacedCount">Pods that have a node.</param>
-/// <param name="Waiting">Pods that wait for a node.</param>
-/// <param name="Surplus">Pods that wait although the object wants fewer by now. They leave first.</param>
-/// <param name="Missing">Documents of the pods that are still to be made.</param>
+/// <summary>Compares a workload's existing pods with its desired pods.</summary>
+/// <param name="PlacedCount">The number of pods that are bound to a node.</param>
+/// <param name="Waiting">The pending pods.</param>
+/// <param name="Surplus">Pending pods beyond the desired count, which are deleted first.</param>
+/// <param name="Missing">The documents of the pods that remain to be created.</param>
 public sealed record PresentPods(int PlacedCount, ImmutableArray<ResourceObject> Waiting,
     ImmutableArray<ResourceObject> Surplus, ImmutableArray<JsonObject> Missing)
 {
-    /// <param name="present">The object's pods. Those that are being deleted do not count.</param>
-    /// <param name="complete">The documents of all pods that it is to have: <see cref="WorkloadPods.Of"/>.</param>
+    /// <param name="present">The workload's pods. Terminating pods are ignored.</param>
+    /// <param name="complete">The documents of all desired pods, from <see cref="WorkloadPods.Of"/>.</param>
     public static PresentPods Of(
         ResourceObject workload, IEnumerable<ResourceObject> present, IReadOnlyList<JsonObject> complete)
     {
@@ -24,7 +24,7 @@ public sealed record PresentPods(int PlacedCount, ImmutableArray<ResourceObject>
             .ToLookup(pod => pod.As<Pod>().IsBound);
         if (workload.Resource.Kind == DaemonSet.Resource.Kind)
         {
-            // Each is for one node, and none takes the place of another.
+            // Each DaemonSet pod targets one node, so they are not interchangeable.
             var names = staying.SelectMany(pods => pods)
                 .Select(pod => WorkloadPods.DaemonName(workload.Name, DaemonPods.NodeOf(pod.As<Pod>()) ?? ""))
                 .ToHashSet();

@@ -10,19 +10,19 @@ using ControlPlane.Controllers.Scheduling;
 
 namespace ControlPlane.Controllers.Planning;
 
-/// <summary>The pods that an object would have, before any controller has made them.</summary>
+/// <summary>Predicts the pods of a workload before any controller has created them.</summary>
 public static class WorkloadPods
 {
     private const int CountMax = 100_000;
 
-    /// <summary>The template of an object's pods. Null: it has no pods.</summary>
+    /// <summary>Returns the object's pod template, or null if it has none.</summary>
     public static JsonObject? TemplateOf(JsonObject document) =>
         document.Object("spec", "template") ?? document.Object("spec", "jobTemplate", "spec", "template");
 
-    /// <summary>The documents of all pods that an object has when it is complete, or of one run of a Job.</summary>
-    /// <param name="workload">With the defaults that a server fills in.</param>
-    /// <param name="nodes">Those of the cluster: some kinds have a pod on each.</param>
-    /// <exception cref="ArgumentException">They are too many to plan.</exception>
+    /// <summary>Returns the documents of all of a workload's pods at full scale, or of one run of a Job.</summary>
+    /// <param name="workload">The workload, with server-side defaults applied.</param>
+    /// <param name="nodes">The cluster's nodes, needed for DaemonSets.</param>
+    /// <exception cref="ArgumentException">There are too many pods to plan.</exception>
     public static IReadOnlyList<JsonObject> Of(ResourceObject workload, IEnumerable<ResourceObject> nodes)
     {
         var document = workload.ToDocument();
@@ -38,16 +38,16 @@ public static class WorkloadPods
         ];
     }
 
-    /// <summary>The name in <see cref="Of"/> of a DaemonSet's pod for a node.</summary>
+    /// <summary>Returns the name that <see cref="Of"/> gives to a DaemonSet's pod on a node.</summary>
     internal static string DaemonName(string set, string node) => $"{set}-{node}";
 
-    // A Job runs as many pods at once as it has work for.
+    // A Job never runs more pods at once than it has completions.
     private static int CountOf(JsonObject spec)
     {
         var count = spec.Number("replicas")
             ?? Math.Min(spec.Number("parallelism") ?? 1, spec.Number("completions") ?? long.MaxValue);
         return count <= CountMax ? (int)count
-            : throw new ArgumentException($"a plan is for at most {CountMax} pods of one object, not for {count}");
+            : throw new ArgumentException($"cannot plan {count} pods: the limit is {CountMax} per object");
     }
 
     private static List<JsonObject> OfDaemonSet(DaemonSet set, IEnumerable<ResourceObject> nodes)

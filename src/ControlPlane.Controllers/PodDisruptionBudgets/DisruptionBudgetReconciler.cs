@@ -11,11 +11,13 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.PodDisruptionBudgets;
 
-/// <summary>Counts the pods of each budget and says how many evictions it allows. The API server takes one off for each
-/// eviction that it carries out.</summary>
+/// <summary>
+/// Counts the pods of each PodDisruptionBudget and computes the allowed disruptions. The API server decrements that
+/// number for each eviction.
+/// </summary>
 public sealed class DisruptionBudgetReconciler : IReconciler<PodDisruptionBudget>
 {
-    // As in Kubernetes: a pod that is still there after this time was not evicted after all.
+    // As in Kubernetes, an eviction is considered to have failed if the pod still exists after this time.
     private static readonly TimeSpan EvictionPatience = TimeSpan.FromMinutes(2);
 
     public static string Name => "disruption-controller";
@@ -71,7 +73,7 @@ public sealed class DisruptionBudgetReconciler : IReconciler<PodDisruptionBudget
             .Where(budget => budget.Covers(labels))
             .Select(budget => new ObjectName(budget.Metadata.Namespace, budget.Metadata.Name));
 
-    // The pods there should be, and how many of them must be healthy.
+    // Returns the expected pod count and the number that must be healthy.
     private static (int Expected, int Desired) Wanted(
         Plan plan, PodDisruptionBudget budget, World world, List<Pod> pods)
     {
@@ -87,7 +89,7 @@ public sealed class DisruptionBudgetReconciler : IReconciler<PodDisruptionBudget
         return (wanted, least.CountOf(wanted, roundsUp: true));
     }
 
-    // The pods that exist do not tell how many there should be; the sets that own them do.
+    // The expected count comes from the owners' replica counts, not from the pods that exist.
     private static int WantedByOwners(Plan plan, PodDisruptionBudget budget, World world, List<Pod> pods)
     {
         var owners = new Dictionary<string, int>(StringComparer.Ordinal);
@@ -101,14 +103,14 @@ public sealed class DisruptionBudgetReconciler : IReconciler<PodDisruptionBudget
         if (hasOthers)
         {
             plan.Event(budget, "Warning", "UnmanagedPods",
-                "pods are not counted that belong to no Deployment, ReplicaSet, StatefulSet or ReplicationController;"
+                "pods not owned by a Deployment, ReplicaSet, StatefulSet or ReplicationController are not counted;"
                     + " to protect them, set minAvailable to a number");
         }
 
         return Saturating.Sum(owners.Values);
     }
 
-    // The object that says how many pods like this one there should be.
+    // Returns the controller that determines the replica count for this pod.
     private static (string Uid, int Replicas)? OwnerOf(World world, Pod pod)
     {
         if (Find<ReplicaSet>(world, pod) is { } set)
@@ -124,7 +126,7 @@ public sealed class DisruptionBudgetReconciler : IReconciler<PodDisruptionBudget
             : null;
     }
 
-    // Null: the owner is gone, is of another kind, or another object has its name.
+    // Returns null if the owner is of another kind, was deleted or was recreated under the same name.
     private static T? Find<T>(World world, IResource owned) where T : class, IResource<T>
     {
         if (owned.Metadata.ControllerRef is not { } reference || reference.Kind != T.Resource.Kind.Kind) return null;
@@ -132,8 +134,8 @@ public sealed class DisruptionBudgetReconciler : IReconciler<PodDisruptionBudget
         return found?.Metadata.Uid == reference.Uid ? found : null;
     }
 
-    // The pods of this world may be older than the evictions that the budget knows of: until their deletion is seen
-    // here, they count as gone. Without this, a late look would allow the same eviction twice.
+    // The pod cache may lag behind the evictions recorded in the budget. Treat those pods as disrupted until their
+    // deletion is observed. Otherwise a stale sync would allow the same disruption twice.
     private static Dictionary<string, DateTimeOffset> Unconfirmed(
         Plan plan, PodDisruptionBudget budget, DateTimeOffset now, List<Pod> pods)
     {
@@ -148,7 +150,7 @@ public sealed class DisruptionBudgetReconciler : IReconciler<PodDisruptionBudget
             {
                 plan.Event(
                     budget, "Warning", "NotDeleted",
-                    $"pod {name} was evicted {EvictionPatience.TotalMinutes} minutes ago and is still there");
+                    $"pod {name} was evicted {EvictionPatience.TotalMinutes} minutes ago but has not been deleted");
                 continue;
             }
 

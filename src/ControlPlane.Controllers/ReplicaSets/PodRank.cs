@@ -4,9 +4,10 @@ using ControlPlane.Controllers.Pods;
 
 namespace ControlPlane.Controllers.ReplicaSets;
 
-/// <summary>Orders a ReplicaSet's pods by how little is lost when they go, first what goes first: unbound, pending, not
-/// ready, to be evicted, cheap to delete, crowded on its node, ready for a short time, often restarted,
-/// young.</summary>
+/// <summary>
+/// Orders a ReplicaSet's pods for scale-down. Deleted first, in order of precedence: unbound, pending, not ready,
+/// awaiting eviction, low deletion cost, on a node with many replicas, recently ready, often restarted, newest.
+/// </summary>
 internal sealed class PodRank : IComparer<Pod>
 {
     private const string DeletionCostAnnotation = "controller.kubernetes.io/pod-deletion-cost";
@@ -46,7 +47,7 @@ internal sealed class PodRank : IComparer<Pod>
 
     private int CrowdAt(Pod pod) => pod.IsBound ? _podsOfNode.GetValueOrDefault(pod.Spec.NodeName!) : 0;
 
-    // By orders of magnitude: seconds of difference between pods that have been ready for weeks say nothing.
+    // Compare on a log scale: a few seconds are irrelevant between pods that have been ready for weeks.
     private int ReadyMagnitude(Pod pod) => Readiness.Since(pod) is { } since && _now > since
         ? (int)Math.Log2((_now - since).TotalSeconds + 1) : 0;
 

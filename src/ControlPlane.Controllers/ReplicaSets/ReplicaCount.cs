@@ -8,8 +8,7 @@ using ControlPlane.Controllers.Pods;
 
 namespace ControlPlane.Controllers.ReplicaSets;
 
-/// <summary>Keeps the number of an owner's pods: for ReplicaSets, and for ReplicationControllers, their
-/// predecessor.</summary>
+/// <summary>Maintains the replica count of a ReplicaSet or ReplicationController.</summary>
 internal sealed class ReplicaCount(Plan plan, World world)
 {
     /// <summary>Plans the pods to create and to delete.</summary>
@@ -41,7 +40,7 @@ internal sealed class ReplicaCount(Plan plan, World world)
         };
     }
 
-    // Returns why pods are missing that may not be made. Null: none are.
+    // Returns the error that prevents missing pods from being created, or null.
     private string? Staff<TOwner>(TOwner owner, ReplicaSetSpec spec, List<Pod> active)
         where TOwner : class, IResource<TOwner>
     {
@@ -67,7 +66,7 @@ internal sealed class ReplicaCount(Plan plan, World world)
         }
 
         missing = CreationLimits.Allow(missing, active.Count(pod => !pod.IsBound));
-        // Names of pods that are on their way out are taken as well.
+        // The names of terminating pods are still in use.
         var names = PodNames.For(owner.Metadata.Name, owner.Metadata.Uid, null);
         foreach (var name in names.FreeIn(world, owner, world.OwnedBy<Pod>(owner)).Take(missing))
         {
@@ -79,7 +78,7 @@ internal sealed class ReplicaCount(Plan plan, World world)
         return null;
     }
 
-    // Pods to keep beside their replacements until these are available.
+    // Returns the number of pods awaiting eviction that must be kept until their replacements are available.
     private int CountToReplace(ReplicaSetSpec spec, List<Pod> active, int wanted)
     {
         var waiting = new List<Pod>();

@@ -4,7 +4,7 @@ using ControlPlane.Api.Kinds.ReplicaSets;
 
 namespace ControlPlane.Controllers.ReplicaSets;
 
-/// <summary>Keeps <c>spec.replicas</c> pods alive for each ReplicaSet.</summary>
+/// <summary>Maintains <c>spec.replicas</c> pods for each ReplicaSet.</summary>
 public sealed class ReplicaSetReconciler : IReconciler<ReplicaSet>
 {
     public static Interest Interest => Interest.In<ReplicaSet>().AndOwned<Pod>().AndReads<Pod>(Adopters);
@@ -16,7 +16,7 @@ public sealed class ReplicaSetReconciler : IReconciler<ReplicaSet>
         return plan.SetStatus(resource, resource with { Status = status });
     }
 
-    // An orphan may be what some set misses.
+    // Returns the ReplicaSets that could adopt an orphaned pod.
     private static IEnumerable<ObjectName> Adopters(Pod pod, World world)
     {
         if (pod.Metadata.ControllerRef is not null || pod.Metadata.Labels is null) return [];

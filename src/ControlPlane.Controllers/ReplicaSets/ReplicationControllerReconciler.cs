@@ -4,7 +4,9 @@ using ControlPlane.Api.Kinds.ReplicationControllers;
 
 namespace ControlPlane.Controllers.ReplicaSets;
 
-/// <summary>Keeps <c>spec.replicas</c> pods alive for each ReplicationController, as for a ReplicaSet.</summary>
+/// <summary>
+/// Maintains <c>spec.replicas</c> pods for each ReplicationController, in the same way as for a ReplicaSet.
+/// </summary>
 public sealed class ReplicationControllerReconciler : IReconciler<ReplicationController>
 {
     public static string Name => "replication-controller";
@@ -18,7 +20,7 @@ public sealed class ReplicationControllerReconciler : IReconciler<ReplicationCon
         return plan.SetStatus(resource, resource with { Status = status });
     }
 
-    // A pod without an owner may be one that a controller misses.
+    // Returns the ReplicationControllers that could adopt an orphaned pod.
     private static IEnumerable<ObjectName> Adopters(Pod pod, World world)
     {
         if (pod.Metadata.ControllerRef is not null || pod.Metadata.Labels is null) return [];

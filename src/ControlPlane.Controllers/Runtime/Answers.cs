@@ -4,22 +4,22 @@ using ControlPlane.Api.Control;
 
 namespace ControlPlane.Controllers.Runtime;
 
-/// <summary>Asks the questions of plans, and keeps the last answer to each.</summary>
+/// <summary>Executes the external calls in plans and caches the latest result of each.</summary>
 internal sealed class Answers(TimeProvider time)
 {
-    // A question holds one worker of its controller, not the others.
+    // A call blocks only one of its controller's workers.
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
 
     private readonly ConcurrentDictionary<ObjectName, ImmutableDictionary<string, (string Input, string Text)>>
         _known = [];
 
-    /// <summary>The answers for an object, by question.</summary>
+    /// <summary>Returns an object's cached results by call key.</summary>
     public ImmutableDictionary<string, (string Input, string Text)> Of(ObjectName name) =>
         _known.GetValueOrDefault(name, ImmutableDictionary<string, (string, string)>.Empty);
 
-    /// <summary>Asks what is not answered yet.</summary>
-    /// <returns>Whether there is a new answer, so that the object must be looked at again.</returns>
-    /// <exception cref="TimeoutException">No answer in time.</exception>
+    /// <summary>Executes the calls that have no cached result for their input.</summary>
+    /// <returns>Whether there is a new result, in which case the object must be reconciled again.</returns>
+    /// <exception cref="TimeoutException">A call timed out.</exception>
     public async Task<bool> AskAsync(
         ObjectName name, IEnumerable<PlanStep.Call> questions, CancellationToken cancellationToken)
     {
@@ -33,12 +33,12 @@ internal sealed class Answers(TimeProvider time)
             string text;
             try
             {
-                // A question that does not hear its cancellation is left alone after the same time.
+                // Abandon a call that ignores its cancellation token after the same timeout.
                 text = await question.Ask(either.Token).WaitAsync(either.Token);
             }
             catch (OperationCanceledException) when (limit.IsCancellationRequested)
             {
-                throw new TimeoutException($"no answer to \"{question.Key}\" in {Patience.TotalSeconds} s");
+                throw new TimeoutException($"call \"{question.Key}\" timed out after {Patience.TotalSeconds} s");
             }
 
             _known[name] = known.SetItem(question.Key, (question.Input, text));

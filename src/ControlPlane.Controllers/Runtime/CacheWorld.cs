@@ -7,8 +7,9 @@ using ControlPlane.Client.Informers;
 
 namespace ControlPlane.Controllers.Runtime;
 
-/// <summary>The world of one reconcile: the caches as they stood when it was made. Making one copies a few
-/// references.</summary>
+/// <summary>
+/// The world for one reconcile: a snapshot of the informer caches. Creating one copies only a few references.
+/// </summary>
 internal sealed class CacheWorld : World, IKnownObjects
 {
     private readonly (GroupVersionKind Kind, ObjectCache Cache)[] _caches;
@@ -23,17 +24,17 @@ internal sealed class CacheWorld : World, IKnownObjects
 
     public override DateTimeOffset Now { get; }
 
-    /// <summary>The answers from outside for the reconciled object, by question.</summary>
+    /// <summary>The results of the reconciled object's external calls, by call key.</summary>
     public ImmutableDictionary<string, (string Input, string Text)> Answers { get; init; } =
         ImmutableDictionary<string, (string, string)>.Empty;
 
-    /// <summary>The kinds that the reconciler owns objects of.</summary>
+    /// <summary>The kinds of the objects that the reconciler owns.</summary>
     public ImmutableArray<ResourceDescriptor> OwnedKinds { get; init; } = [];
 
-    /// <summary>How far the objects of a kind are known.</summary>
+    /// <summary>Returns the revision that the cache of a kind has reached.</summary>
     public long RevisionOf(ResourceDescriptor resource) => CacheOf(resource).Revision;
 
-    /// <summary>The resourceVersion of an object; 0 when there is none.</summary>
+    /// <summary>Returns an object's resourceVersion, or 0 if it does not exist.</summary>
     public long VersionOf(ResourceDescriptor resource, ObjectName name) =>
         CacheOf(resource).Get(name.Namespace, name.Name)?.ResourceVersion ?? 0;
 
@@ -67,8 +68,8 @@ internal sealed class CacheWorld : World, IKnownObjects
     public override string? Answer(string key, string input) =>
         Answers.TryGetValue(key, out var answer) && answer.Input == input ? answer.Text : null;
 
-    // An object that does not fit its view must not fail every reconciler that lists its kind. Get and OwnedBy still
-    // throw: they are how a reconciler concludes that an object is absent.
+    // An object that cannot be deserialized must not fail every reconciler that lists its kind. Get and OwnedBy still
+    // throw, because reconcilers use them to conclude that an object is absent.
     private static IEnumerable<T> Readable<T>(IEnumerable<ResourceObject> items) where T : class, IResource<T>
     {
         foreach (var item in items)
@@ -95,6 +96,6 @@ internal sealed class CacheWorld : World, IKnownObjects
         }
 
         throw new InvalidOperationException(
-            $"the reconciler reads {resource.QualifiedName} but its Interest does not name them");
+            $"the reconciler reads {resource.QualifiedName} but its Interest does not declare them");
     }
 }

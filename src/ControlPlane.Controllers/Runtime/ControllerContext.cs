@@ -4,12 +4,12 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Controllers.Runtime;
 
-/// <summary>The parts that the controllers of one leadership term share.</summary>
-/// <param name="Client">Where they write.</param>
-/// <param name="Informers">What they read.</param>
-/// <param name="Events">Where they tell what they did.</param>
-/// <param name="Time">Their clock.</param>
-/// <param name="Logger">Their log.</param>
+/// <summary>The dependencies shared by the controllers of one leadership term.</summary>
+/// <param name="Client">The API client for writes.</param>
+/// <param name="Informers">The shared informers for reads.</param>
+/// <param name="Events">The event recorder.</param>
+/// <param name="Time">The clock.</param>
+/// <param name="Logger">The logger.</param>
 public sealed record ControllerContext(
     IResourceClient Client,
     InformerSet Informers,
@@ -17,6 +17,6 @@ public sealed record ControllerContext(
     TimeProvider Time,
     ILogger Logger)
 {
-    /// <summary>Spreads their retries.</summary>
+    /// <summary>The source of retry jitter.</summary>
     public Random Chance { get; init; } = Random.Shared;
 }

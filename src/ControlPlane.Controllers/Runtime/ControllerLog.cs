@@ -2,25 +2,25 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Controllers.Runtime;
 
-/// <summary>The messages of controllers for the server's operator. Each names the controller and the object, and says
-/// what happens next.</summary>
+/// <summary>Controller log messages. Each names the controller and the object, and states what happens next.</summary>
 internal static partial class ControllerLog
 {
-    [LoggerMessage(LogLevel.Information, "{Controller}: {Subject} was refused, tried again in {Seconds:0.###} s: {Reason}")]
+    [LoggerMessage(
+        LogLevel.Information, "{Controller}: {Subject} was rejected, retrying in {Seconds:0.###} s: {Reason}")]
     public static partial void RefusedUntil(
         this ILogger logger, string controller, object subject, double seconds, string? reason);
 
-    [LoggerMessage(LogLevel.Information, "{Controller}: {Subject} was refused, tried again later: {Reason}")]
+    [LoggerMessage(LogLevel.Information, "{Controller}: {Subject} was rejected, will retry: {Reason}")]
     public static partial void Refused(this ILogger logger, string controller, object subject, string? reason);
 
-    [LoggerMessage(LogLevel.Warning, "{Controller}: {Subject}: failed, tried again in {Seconds:0.###} s")]
+    [LoggerMessage(LogLevel.Warning, "{Controller}: {Subject}: failed, retrying in {Seconds:0.###} s")]
     public static partial void Failed(
         this ILogger logger, Exception error, string controller, object subject, double seconds);
 
-    [LoggerMessage(LogLevel.Warning, "{Controller}: failed, tried again with the next look")]
+    [LoggerMessage(LogLevel.Warning, "{Controller}: failed, retrying in the next sweep")]
     public static partial void SweepFailed(this ILogger logger, Exception error, string controller);
 
-    [LoggerMessage(LogLevel.Error, "{Controller}: {Subject}: could not decide about {Part}, tried again later")]
+    [LoggerMessage(LogLevel.Error, "{Controller}: {Subject}: failed to process {Part}, will retry")]
     public static partial void Undecided(
         this ILogger logger, Exception error, string controller, object subject, object part);
 
@@ -33,9 +33,9 @@ internal static partial class ControllerLog
     [LoggerMessage(LogLevel.Information, "{Controller}: {Namespace} was finalized by another client")]
     public static partial void FinalizedElsewhere(this ILogger logger, string controller, string @namespace);
 
-    [LoggerMessage(LogLevel.Information, "the watch of {Resource} was interrupted and goes on")]
+    [LoggerMessage(LogLevel.Information, "the watch of {Resource} was interrupted, resuming")]
     public static partial void WatchInterrupted(this ILogger logger, Exception error, string resource);
 
-    [LoggerMessage(LogLevel.Error, "a controller fell; all start anew in {Seconds:0} s")]
+    [LoggerMessage(LogLevel.Error, "a controller crashed; restarting all controllers in {Seconds:0} s")]
     public static partial void ControllerFell(this ILogger logger, Exception fault, double seconds);
 }

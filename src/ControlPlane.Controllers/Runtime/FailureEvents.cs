@@ -4,20 +4,23 @@ using ControlPlane.Client.Events;
 
 namespace ControlPlane.Controllers.Runtime;
 
-/// <summary>Reports an exception on the object that caused it, for users who cannot read the server's log.</summary>
+/// <summary>
+/// Records an exception as an event on the object that caused it, for users who cannot read the server's log.
+/// </summary>
 internal static class FailureEvents
 {
     public static void RecordFailure(
         this EventRecorder events, string controller, ResourceKey key, string uid, Exception error)
     {
-        // An event about an event would fail in the same way, without end.
+        // An event about an Event would fail in the same way, in an infinite loop.
         if (key.Resource.Kind.Kind == "Event") return;
         events.Record(controller, new(
-            key, uid, null, "Warning", "ReconcileFailed", $"{controller} cannot work on this object: {error.Message}"));
+            key, uid, null, "Warning", "ReconcileFailed",
+            $"{controller} failed to reconcile this object: {error.Message}"));
     }
 
-    /// <summary>Logs each object that a plan could not decide about, and records an event on it.</summary>
-    /// <param name="subject">What the plan was made for.</param>
+    /// <summary>Logs each object that failed during planning and records an event on it.</summary>
+    /// <param name="subject">The subject of the plan.</param>
     public static void ReportFailures(this ControllerContext context, string controller, object subject, Plan plan)
     {
         foreach (var failure in plan.Failures)

@@ -1,12 +1,14 @@
 namespace ControlPlane.Controllers.Runtime;
 
-/// <summary>Something that works while this server leads. Made anew for every term of leadership: it asks for its
-/// informers when it is made.</summary>
+/// <summary>
+/// A controller that runs while this server is the leader. Created once per leadership term, and must request its
+/// informers in its constructor.
+/// </summary>
 public interface IController
 {
-    /// <summary>Names it in logs and as the source of its events.</summary>
+    /// <summary>The name used in logs and as the event source.</summary>
     string Name { get; }
 
-    /// <summary>Works until cancelled; then completes, with every task of its own awaited.</summary>
+    /// <summary>Runs until canceled. Completes only after all of its own tasks have finished.</summary>
     Task RunAsync(CancellationToken cancellationToken);
 }

@@ -1,8 +1,8 @@
 namespace ControlPlane.Controllers.Runtime;
 
-/// <summary>A controller that takes its work from a queue.</summary>
+/// <summary>A controller that is driven by a work queue.</summary>
 internal interface IQueueWorker
 {
-    /// <summary>No key is ready or being processed. Delayed keys do not count.</summary>
+    /// <summary>Whether no key is ready or being processed. Delayed keys do not count.</summary>
     bool IsIdle { get; }
 }

@@ -6,12 +6,14 @@ using ControlPlane.Client.WorkQueues;
 
 namespace ControlPlane.Controllers.Runtime;
 
-/// <summary>Works on keys: each by one worker at a time, failures with a back-off of the key's own. What a key's work
-/// throws stays with the key.</summary>
+/// <summary>
+/// Processes keys from a work queue: one worker per key at a time, with per-key backoff on failure. An exception
+/// affects only its key.
+/// </summary>
 internal abstract class KeyedController<TKey>(ControllerContext context, string name, int workers)
     : IController, IQueueWorker where TKey : notnull
 {
-    // Ten minutes would hide a fixed quota for too long; a conflict is retried after 5 ms.
+    // Conflicts are retried after 5 ms. A cap of ten minutes would take too long to notice a raised quota.
     private static readonly Backoff FailureBackoff = new(TimeSpan.FromMilliseconds(5), TimeSpan.FromMinutes(1), 0.1);
 
     public string Name => name;
@@ -31,7 +33,7 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            // The term of leadership is over: nothing to tell.
+            // The leadership term has ended.
         }
         finally
         {
@@ -39,13 +41,13 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
         }
     }
 
-    /// <summary>Completes when the caches hold their first list: before that everything would look absent.</summary>
+    /// <summary>Completes when the caches have synced. Until then, every object would appear to be absent.</summary>
     protected abstract Task WhenReadyAsync(CancellationToken cancellationToken);
 
-    /// <summary>Does a key's work.</summary>
+    /// <summary>Processes one key.</summary>
     protected abstract Task<Verdict> WorkOnAsync(TKey key, CancellationToken cancellationToken);
 
-    /// <summary>The object on which a key's failure is recorded. Null: it is gone.</summary>
+    /// <summary>Returns the object on which to record a key's failure, or null if it no longer exists.</summary>
     protected virtual ResourceObject? ObjectOf(TKey key) => null;
 
     private async Task WorkAsync(CancellationToken cancellationToken)
@@ -72,10 +74,10 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
             }
             catch (Exception error)
             {
-                // A bug in one reconciler, or in its reading of one object, must not stop the others, nor the server.
+                // A bug in one reconciler, or one malformed object, must not stop other work or the server.
                 var delay = Queue.AddAfterFailure(key);
                 context.Logger.Failed(error, name, key, delay.TotalSeconds);
-                // An API error is no fault of the object.
+                // An API error is not caused by the object.
                 if (error is not ApiException && ObjectOf(key) is { } item)
                 {
                     context.Events.RecordFailure(name, item.Key, item.Uid, error);
@@ -92,8 +94,7 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
     {
         if (verdict.HasFailed)
         {
-            // Not inside `?.Invoke(…)`: an argument of a call that is not made is not evaluated, and the key would
-            // never come back.
+            // Keep this outside `?.Invoke(…)`, which would skip evaluating its argument and never requeue the key.
             var delay = Queue.AddAfterFailure(key);
             verdict.OnDelay?.Invoke(delay);
             return;
@@ -103,12 +104,13 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
         if (verdict.After is { } after) Queue.AddAfter(key, after);
     }
 
-    /// <summary>The result of the work on a key.</summary>
-    /// <param name="HasFailed">Whether it is tried again with back-off.</param>
-    /// <param name="After">When to look again although all is well; null: only on change.</param>
-    /// <param name="OnDelay">Called with the back-off chosen.</param>
-    /// <param name="KeepsFailures">All is well, but an earlier failure is not over: its back-off goes on
-    /// growing.</param>
+    /// <summary>The result of processing a key.</summary>
+    /// <param name="HasFailed">Whether to retry with backoff.</param>
+    /// <param name="After">The requeue delay after a success, or null to wait for a change.</param>
+    /// <param name="OnDelay">Called with the chosen backoff.</param>
+    /// <param name="KeepsFailures">
+    /// Whether to keep the key's backoff despite success, because an earlier failure is unresolved.
+    /// </param>
     protected readonly record struct Verdict(bool HasFailed, TimeSpan? After = null, Action<TimeSpan>? OnDelay = null,
         bool KeepsFailures = false)
     {

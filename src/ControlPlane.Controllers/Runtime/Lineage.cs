@@ -4,9 +4,10 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Controllers.Runtime;
 
-/// <summary>The owners of an object and whether it is being deleted, from its metadata: all that the caches' owner
-/// index and garbage collection need of any kind, read straight from the JSON so that kinds without a typed view are
-/// served too.</summary>
+/// <summary>
+/// An object's owner references, finalizers and deletion state: all that the owner index and the garbage collector
+/// need. Parsed directly from JSON, so that it also works for kinds without a typed view.
+/// </summary>
 internal sealed record Lineage(ImmutableArray<Lineage.Owner> Owners, ImmutableArray<string> Finalizers,
     bool IsBeingDeleted)
 {
@@ -15,7 +16,7 @@ internal sealed record Lineage(ImmutableArray<Lineage.Owner> Owners, ImmutableAr
     public const string ForegroundFinalizer = "foregroundDeletion";
     public const string OrphanFinalizer = "orphan";
 
-    /// <summary>The uid of the owner with <c>controller: true</c>, or null.</summary>
+    /// <summary>The UID of the owner with <c>controller: true</c>, or null.</summary>
     public string? ControllerUid
     {
         get
@@ -29,23 +30,23 @@ internal sealed record Lineage(ImmutableArray<Lineage.Owner> Owners, ImmutableAr
         }
     }
 
-    /// <summary>Deleted, and waiting until its dependents are gone.</summary>
+    /// <summary>Whether the object is in foreground deletion, waiting for its dependents to be deleted.</summary>
     public bool WaitsForDependents => IsBeingDeleted && Finalizers.Contains(ForegroundFinalizer);
 
-    /// <summary>Deleted, and waiting until its dependents have forgotten it.</summary>
+    /// <summary>Whether the object is being deleted and is waiting for its dependents to be orphaned.</summary>
     public bool WaitsForOrphaning => IsBeingDeleted && Finalizers.Contains(OrphanFinalizer);
 
-    /// <summary>Whether both say the same; the record's own equality compares the lists by identity.</summary>
+    /// <summary>Compares by value. The record's own equality compares the arrays by reference.</summary>
     public bool Says(Lineage other) =>
         IsBeingDeleted == other.IsBeingDeleted && Owners.AsSpan().SequenceEqual(other.Owners.AsSpan())
             && Finalizers.AsSpan().SequenceEqual(other.Finalizers.AsSpan());
 
-    /// <summary>Reads the metadata of an object; the rest of the document is skipped.</summary>
+    /// <summary>Parses an object's metadata and skips the rest of the document.</summary>
     public static Lineage Read(ReadOnlySpan<byte> json)
     {
         var metadata = JsonSearch.Find(json, "metadata"u8);
 
-        // Three vectorised searches cost less than the first tokens of a parse.
+        // Three vectorized searches are cheaper than parsing even a few tokens.
         if (metadata.IndexOf("ownerReferences"u8) < 0 && metadata.IndexOf("finalizers"u8) < 0
             && metadata.IndexOf("deletionTimestamp"u8) < 0) return None;
         var reader = new Utf8JsonReader(metadata);

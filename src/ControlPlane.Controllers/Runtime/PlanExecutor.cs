@@ -11,21 +11,23 @@ using ControlPlane.Client.Events;
 
 namespace ControlPlane.Controllers.Runtime;
 
-/// <summary>Carries plans out: step kinds in order, neighbours of one kind side by side. Events go to the recorder and
-/// are not waited for.</summary>
-/// <param name="component">Who writes: the field manager and the source of events.</param>
+/// <summary>
+/// Executes plans in order, running adjacent steps of the same type concurrently. Events are passed to the recorder and
+/// not awaited.
+/// </summary>
+/// <param name="component">The field manager and event source.</param>
 internal sealed class PlanExecutor(IResourceClient client, EventRecorder events, string component)
 {
-    // A batch that meets a full quota is refused 1, 2, 4 … times instead of 500 times; a healthy one soon runs at full
-    // width.
+    // Slow start: batches grow 1, 2, 4 …, so an exhausted quota rejects a few creates instead of 500.
     private const int FirstBatchSize = 1;
 
-    // In process a write costs the log one entry, and the log batches: 64 fill a batch without starving other objects.
+    // An in-process write costs one Raft entry, and entries are batched. 64 fill a batch without starving other
+    // objects.
     private const int BatchSizeMax = 64;
 
     private readonly WriteQuery _query = new(FieldManager: component);
 
-    /// <summary>For plans of one object's reconciler: the first step that fails ends the plan.</summary>
+    /// <summary>Executes a plan for a single object. Stops at the first step that fails.</summary>
     public async Task<PlanOutcome> CarryOutAsync(Plan plan, CancellationToken cancellationToken)
     {
         var attempt = new Attempt();
@@ -41,13 +43,20 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
         return attempt.Outcome;
     }
 
-    /// <summary>For plans about many unrelated objects: each object's steps in order until one fails, the objects side
-    /// by side.</summary>
-    /// <returns>One outcome an object.</returns>
-    public async Task<IReadOnlyCollection<PlanOutcome>> CarryOutByObjectAsync(Plan plan, CancellationToken cancellationToken)
+    /// <summary>
+    /// Executes a plan that covers many unrelated objects. Objects run concurrently, and each object's steps run in
+    /// order until one fails.
+    /// </summary>
+    /// <returns>One outcome per object.</returns>
+    public async Task<IReadOnlyCollection<PlanOutcome>> CarryOutByObjectAsync(
+        Plan plan, CancellationToken cancellationToken)
     {
         var outcomes = new ConcurrentBag<PlanOutcome>();
-        var bound = new ParallelOptions { MaxDegreeOfParallelism = BatchSizeMax, CancellationToken = cancellationToken };
+        var bound = new ParallelOptions
+        {
+            MaxDegreeOfParallelism = BatchSizeMax,
+            CancellationToken = cancellationToken,
+        };
         await Parallel.ForEachAsync(plan.Steps.GroupBy(SubjectOf), bound, async (steps, cancelled) =>
         {
             var attempt = new Attempt();
@@ -72,7 +81,8 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
 
     private static ResourceKey SubjectOf(PlanStep step) => step switch
     {
-        PlanStep.Create create => NameOf(create) is var (@namespace, name) ? new(create.Resource, @namespace, name) : default,
+        PlanStep.Create create =>
+            NameOf(create) is var (@namespace, name) ? new(create.Resource, @namespace, name) : default,
         PlanStep.Delete delete => delete.Key,
         PlanStep.Patch patch => patch.Key,
         PlanStep.Event happened => happened.About,
@@ -83,19 +93,26 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
     {
         (PlanStep.Create a, PlanStep.Create b) => a.Resource.Kind == b.Resource.Kind,
         (PlanStep.Delete a, PlanStep.Delete b) => a.Key.Resource.Kind == b.Key.Resource.Kind,
-        // Two patches of one object, such as spec and status, keep their order: they differ in subresource.
-        (PlanStep.Patch a, PlanStep.Patch b) => a.Key.Resource.Kind == b.Key.Resource.Kind && a.Subresource == b.Subresource && a.Key != b.Key,
+        // Two patches of one object, such as spec and status, must stay in order.
+        (PlanStep.Patch a, PlanStep.Patch b) => a.Key.Resource.Kind == b.Key.Resource.Kind
+            && a.Subresource == b.Subresource && a.Key != b.Key,
         _ => false,
     };
 
-    private async Task CarryOutAlikeAsync(IReadOnlyList<PlanStep> steps, int start, int end, Attempt attempt, CancellationToken cancellationToken)
+    private async Task CarryOutAlikeAsync(
+        IReadOnlyList<PlanStep> steps, int start, int end, Attempt attempt, CancellationToken cancellationToken)
     {
         var size = steps[start] is PlanStep.Create ? FirstBatchSize : BatchSizeMax;
         while (start < end && !attempt.HasFailed)
         {
             var count = Math.Min(size, end - start);
             if (count == 1) await CarryOutAsync(steps[start], attempt, cancellationToken);
-            else await Task.WhenAll(Enumerable.Range(start, count).Select(i => CarryOutAsync(steps[i], attempt, cancellationToken)));
+            else
+            {
+                await Task.WhenAll(
+                    Enumerable.Range(start, count).Select(i => CarryOutAsync(steps[i], attempt, cancellationToken)));
+            }
+
             start += count;
             size = Math.Min(size * 2, BatchSizeMax);
         }
@@ -111,19 +128,22 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
                     await CreateAsync(create, attempt, cancellationToken);
                     break;
                 case PlanStep.Patch patch:
-                    attempt.Wrote(await client.PatchAsync(patch.Key, patch.Subresource, patch.Kind, Encode(WithPrecondition(patch, attempt)), _query, cancellationToken), patch.ResourceVersion);
+                    attempt.Wrote(await client.PatchAsync(patch.Key, patch.Subresource, patch.Kind,
+                        Encode(WithPrecondition(patch, attempt)), _query, cancellationToken), patch.ResourceVersion);
                     break;
                 case PlanStep.Delete delete:
-                    attempt.Wrote(await client.DeleteAsync(delete.Key, new(delete.Propagation, delete.GracePeriodSeconds, delete.Uid, delete.ResourceVersion), cancellationToken));
+                    attempt.Wrote(await client.DeleteAsync(delete.Key,
+                        new(delete.Propagation, delete.GracePeriodSeconds, delete.Uid, delete.ResourceVersion),
+                        cancellationToken));
                     break;
                 case PlanStep.Event happened:
                     events.Record(component, happened);
                     break;
                 case PlanStep.Call:
-                    // The controller asks it when all else is done.
+                    // The controller executes calls after all other steps.
                     break;
                 default:
-                    throw new InvalidOperationException($"{step} cannot be carried out as it is");
+                    throw new InvalidOperationException($"{step} must be resolved before it can be executed");
             }
         }
         catch (ApiException refusal) when (
@@ -151,8 +171,8 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
         }
         catch (ApiException refusal) when (refusal.IsAlreadyExists)
         {
-            // Deterministic names: ours is there already, from a moment our cache has not seen. A stranger's under our
-            // name is a refusal.
+            // Names are deterministic, so the object may be ours and not yet in the cache. If it has another
+            // controller, fail.
             var found = await client.GetAsync(new(create.Resource, @namespace, name), cancellationToken);
             if (Lineage.Read(found.Content.Span).ControllerUid != ControllerUidOf(create.Document)) throw;
             attempt.Wrote(found);
@@ -172,7 +192,7 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
                 attempt.FoundOutdated();
                 break;
             case PlanStep.Delete when refusal.IsNotFound || refusal.IsConflict:
-                // Gone, or replaced by a namesake with another uid: either way what was to be deleted is not there.
+                // Already deleted, or recreated with another UID. Either way the target no longer exists.
                 break;
             case PlanStep.Create { OwnerVersion: not null } when refusal.IsConflict:
             case PlanStep.Patch when refusal.IsNotFound || refusal.IsConflict:
@@ -189,7 +209,12 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
                 attempt.WasRefused(new(create.Resource, @namespace, name), refusal.Status, isCreate: true);
                 if (create.Announcement is { } announcement)
                 {
-                    events.Record(component, announcement with { Type = "Warning", Reason = "FailedCreate", Message = $"Error creating: {refusal.Status.Message}" });
+                    events.Record(component, announcement with
+                    {
+                        Type = "Warning",
+                        Reason = "FailedCreate",
+                        Message = $"Error creating: {refusal.Status.Message}",
+                    });
                 }
 
                 break;
@@ -208,11 +233,13 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
     private static (string? Namespace, string Name) NameOf(PlanStep.Create create)
     {
         var metadata = create.Document["metadata"];
-        return (create.Resource.IsNamespaced ? (string?)metadata?["namespace"] : null, (string?)metadata?["name"] ?? "");
+        return (create.Resource.IsNamespaced ? (string?)metadata?["namespace"] : null,
+            (string?)metadata?["name"] ?? "");
     }
 
     private static string? ControllerUidOf(JsonObject document) =>
-        (string?)(document["metadata"]?["ownerReferences"] as JsonArray)?.FirstOrDefault(owner => (bool?)owner?["controller"] == true)?["uid"];
+        (string?)(document["metadata"]?["ownerReferences"] as JsonArray)
+            ?.FirstOrDefault(owner => (bool?)owner?["controller"] == true)?["uid"];
 
     internal static ReadOnlyMemory<byte> Encode(JsonObject document)
     {
@@ -221,7 +248,7 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
         return buffer.WrittenMemory;
     }
 
-    /// <summary>What came of the steps so far; written to by steps that run side by side.</summary>
+    /// <summary>The accumulated result of the steps so far. Updated concurrently.</summary>
     private sealed class Attempt
     {
         private readonly ConcurrentDictionary<GroupVersionKind, long> _writes = [];
@@ -238,17 +265,22 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
 
         public void Wrote(ResourceObject written, string? before = null)
         {
-            _writes.AddOrUpdate(written.Resource.Kind, written.ResourceVersion, (_, highest) => Math.Max(highest, written.ResourceVersion));
-            if (before is not null) _versions[(written.Key, before)] = written.ResourceVersion.ToString(CultureInfo.InvariantCulture);
+            _writes.AddOrUpdate(written.Resource.Kind, written.ResourceVersion,
+                (_, highest) => Math.Max(highest, written.ResourceVersion));
+            if (before is not null)
+            {
+                _versions[(written.Key, before)] = written.ResourceVersion.ToString(CultureInfo.InvariantCulture);
+            }
         }
 
-        // A plan's second step on one object rests on the first, which already proved that nobody else wrote in
-        // between.
-        public string VersionAfter(ResourceKey key, string before) => _versions.GetValueOrDefault((key, before), before);
+        // A second step on the same object uses the version written by the first, which already passed the
+        // precondition.
+        public string VersionAfter(ResourceKey key, string before) =>
+            _versions.GetValueOrDefault((key, before), before);
 
         public void FoundOutdated() => _isOutdated = true;
 
-        // The first refusal is the one told: the others of its batch say the same.
+        // Report only the first rejection. The others in its batch have the same cause.
         public void WasRefused(ResourceKey subject, ApiStatus status, bool isCreate) =>
             Interlocked.CompareExchange(ref _refusal, new(_writes, subject, status, isCreate), null);
     }

@@ -7,14 +7,17 @@ using ControlPlane.Client.Informers;
 
 namespace ControlPlane.Controllers.Runtime;
 
-/// <summary>Runs one reconciler: wakes it for the objects that changed, hands it the world, carries its plan out, and
-/// calls again.</summary>
+/// <summary>
+/// Runs one reconciler: enqueues objects when they change, calls it with a snapshot of the caches, executes its plan
+/// and requeues.
+/// </summary>
 internal sealed class ReconcilerController<T, TReconciler> : KeyedController<ObjectName>
     where T : class, IResource<T>
     where TReconciler : IReconciler<T>
 {
-    // Own writes come back within milliseconds, or within 15 s when a watch is made again. A decision made before that
-    // would be made again, and refused by the store. Should one never come back, work goes on.
+    // The controller's own writes reach the cache within milliseconds, or within 15 s if a watch restarts. Reconciling
+    // earlier would repeat writes that the store then rejects. If a write is never observed, continue after this
+    // timeout.
     private static readonly TimeSpan OwnWritesPatience = TimeSpan.FromMinutes(1);
 
     private static readonly byte[] KindName = Encoding.UTF8.GetBytes(T.Resource.Kind.Kind);
@@ -38,9 +41,12 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         _answers = new(context.Time);
         var interest = TReconciler.Interest;
         _primary = context.Informers.For(interest.Primary);
-        _informers = [_primary, .. interest.Sources.Select(source => context.Informers.For(source.Resource)).Where(informer => informer != _primary).Distinct()];
-        _waking = [_primary, .. interest.Sources.Where(source => source.IsOwned).Select(source => context.Informers.For(source.Resource))];
-        _current = [.. interest.Sources.Where(source => source.IsCurrent).Select(source => context.Informers.For(source.Resource))];
+        _informers = [_primary, .. interest.Sources.Select(source => context.Informers.For(source.Resource))
+            .Where(informer => informer != _primary).Distinct()];
+        _waking = [_primary, .. interest.Sources.Where(source => source.IsOwned)
+            .Select(source => context.Informers.For(source.Resource))];
+        _current = [.. interest.Sources.Where(source => source.IsCurrent)
+            .Select(source => context.Informers.For(source.Resource))];
         _owned = [.. interest.Sources.Where(source => source.IsOwned).Select(source => source.Resource).Distinct()];
         _primary.OnChange(interest.Concerns is { } concerns
             ? change => Wake(change.Latest, (change, concerns), static state => Concerned(state.change, state.concerns))
@@ -68,7 +74,7 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         Remember(key, outcome.Writes, now);
         Context.ReportFailures(Name, key, plan);
 
-        // Last, so that the rest of the plan is true while the world outside takes its time.
+        // Run external calls last, so that a slow one does not delay the rest of the plan.
         var questions = plan.Steps.OfType<PlanStep.Call>();
         if (outcome is PlanOutcome.Carried && await _answers.AskAsync(key, questions, cancellationToken))
         {
@@ -78,7 +84,8 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         return outcome switch
         {
             PlanOutcome.Carried when plan.Failures.Count > 0 => Verdict.Failed(),
-            PlanOutcome.Carried => Verdict.Done(Soonest(plan.ReconcileAfter, HeldFor(key, now)), keepsFailures: !world.MayCreate),
+            PlanOutcome.Carried =>
+                Verdict.Done(Soonest(plan.ReconcileAfter, HeldFor(key, now)), keepsFailures: !world.MayCreate),
             PlanOutcome.Outdated => Verdict.Failed(),
             PlanOutcome.Refused refused => Verdict.Failed(delay => OnRefused(key, refused, delay, world.MayCreate)),
             _ => throw new InvalidOperationException($"unknown outcome {outcome}"),
@@ -99,8 +106,8 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
             });
         }
 
-        // While there are no objects to wake, changes are not looked at. An object that comes later is woken by its own
-        // arrival, and sees them then.
+        // Skip changes while there are no primary objects. One that is created later is reconciled on arrival and sees
+        // them then.
         if (source.Wakes is { } wakes)
         {
             informer.OnChange(change =>
@@ -116,7 +123,7 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
                 if (_primary.Cache.Count == 0) return;
                 var world = new CacheWorld(_informers, Context.Time.GetUtcNow());
                 Wake(change.Latest, world, wakesInWorld, source.GatherTime);
-                // A pod whose labels change also concerns the service that it leaves.
+                // Check the old state too: a pod whose labels change also affects the Service that it leaves.
                 if (change is { Old: { } old, New: not null }) Wake(old, world, wakesInWorld, source.GatherTime);
             });
         }
@@ -135,11 +142,16 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
 
     private void WakeOwner(ResourceObject? owned, TimeSpan delay)
     {
-        // Five controllers own pods, and a pod concerns one of them at most.
+        // Five controllers own pods, and at most one of them owns this pod. Filter before parsing.
         if (owned is not { MayHaveOwners: true } || owned.Content.Span.IndexOf(KindName) < 0) return;
         foreach (var owner in Lineage.Read(owned.Content.Span).Owners)
         {
-            if (!owner.IsController || owner.Kind != T.Resource.Kind.Kind || owner.ApiVersion != T.Resource.Kind.ApiVersion) continue;
+            if (!owner.IsController || owner.Kind != T.Resource.Kind.Kind
+                || owner.ApiVersion != T.Resource.Kind.ApiVersion)
+            {
+                continue;
+            }
+
             Queue.AddAfter(new(T.Resource.IsNamespaced ? owned.Namespace : null, owner.Name), delay);
         }
     }
@@ -148,7 +160,7 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         Func<ResourceObject, World, IEnumerable<ObjectName>> names, TimeSpan delay = default) =>
         Wake(changed, (changed, world, names), static state => state.names(state.changed, state.world), delay);
 
-    // Runs on the informer's task, which must not fall to a plug-in's mistake.
+    // Runs on the informer's task, which must survive a bug in a plug-in.
     private void Wake<TState>(
         ResourceObject changed, TState state, Func<TState, IEnumerable<ObjectName>> names, TimeSpan delay = default)
     {
@@ -163,8 +175,8 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         }
     }
 
-    // The status of an object tells what became of its children. A server that began to lead a moment ago may know that
-    // status and not yet the children it speaks of: it would count the same success once more.
+    // An object's status summarizes its children. A new leader's cache may have the status but not yet those children,
+    // and would count the same success twice. So wait for the child caches to catch up.
     private async Task<CacheWorld> SeeAsync(ObjectName key, CancellationToken cancellationToken)
     {
         while (true)
@@ -186,9 +198,13 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         if (!_ownWrites.TryGetValue(key, out var writes)) return null;
         foreach (var informer in _waking)
         {
-            // The event that brings the write also wakes the key; the delay is only for the case that it never comes.
+            // The watch event for the write requeues the key. The delay is only a fallback.
             var patience = writes.Until - Context.Time.GetUtcNow();
-            if (writes.Revisions.TryGetValue(informer.Resource.Kind, out var revision) && informer.Revision < revision && patience > TimeSpan.Zero) return patience;
+            if (writes.Revisions.TryGetValue(informer.Resource.Kind, out var revision)
+                && informer.Revision < revision && patience > TimeSpan.Zero)
+            {
+                return patience;
+            }
         }
 
         _ownWrites.TryRemove(key, out _);
@@ -208,7 +224,8 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         return null;
     }
 
-    private TimeSpan? HeldFor(ObjectName key, DateTimeOffset now) => _heldCreates.TryGetValue(key, out var held) ? held.Until - now : null;
+    private TimeSpan? HeldFor(ObjectName key, DateTimeOffset now) =>
+        _heldCreates.TryGetValue(key, out var held) ? held.Until - now : null;
 
     private static TimeSpan? Soonest(TimeSpan? one, TimeSpan? other) => one is null || other < one ? other ?? one : one;
 
@@ -217,8 +234,8 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         Context.Logger.RefusedUntil(Name, refused.Subject, delay.TotalSeconds, refused.Status.Message);
         if (!refused.IsCreate) return;
         _heldCreates[key] = new(Context.Time.GetUtcNow() + delay, refused.Status.Message);
-        // The rest of the plan must come true meanwhile: one look at once, without creates. A reconciler that creates
-        // all the same would be refused as fast as the server answers.
+        // Requeue immediately so that the rest of the plan runs without creates. Do so only once: a reconciler that
+        // ignores MayCreate would otherwise spin.
         if (couldCreate) Queue.Add(key);
     }
 

@@ -5,14 +5,16 @@ using ControlPlane.Client.Informers;
 
 namespace ControlPlane.Controllers.Runtime;
 
-/// <summary>Looks at everything at once, at a steady pace: for decisions that need the whole (how many nodes are lost?)
-/// and for clearing up what grew old.</summary>
+/// <summary>
+/// Periodically reconciles all objects at once. Used for decisions that need a global view, such as the number of
+/// unreachable nodes, and for expiring old objects.
+/// </summary>
 internal sealed class SweepController : IController
 {
-    // A wave of changes, such as a thousand nodes that register, is a few sweeps and not a thousand.
+    // Coalesces a burst of changes, such as a thousand nodes registering, into a few sweeps.
     private static readonly TimeSpan PauseMin = TimeSpan.FromMilliseconds(100);
 
-    // Some ten times what a look at one object takes, so that sweeps of a large cluster leave the processor to others.
+    // About ten times the cost of checking one object, which bounds the CPU share of sweeps in a large cluster.
     private static readonly TimeSpan PausePerObject = TimeSpan.FromMicroseconds(50);
 
     private readonly ControllerContext _context;
@@ -23,11 +25,12 @@ internal sealed class SweepController : IController
     private readonly Lock _lock = new();
     private TaskCompletionSource _woken = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <param name="period">Between two looks when nothing wakes it.</param>
-    /// <param name="reads">The kinds the world holds; first the one of which it looks at every object.</param>
-    /// <param name="sweep">Pure; its plan's steps concern unrelated objects, so a refused one does not hold back the
-    /// others.</param>
-    /// <param name="wakes">A kind whose changes ask for a look at once, or null.</param>
+    /// <param name="period">The interval between sweeps when nothing triggers one.</param>
+    /// <param name="reads">The kinds in the world. The first is the kind whose objects are all scanned.</param>
+    /// <param name="sweep">
+    /// A pure function. Its plan's steps cover unrelated objects, so a rejected step does not block the others.
+    /// </param>
+    /// <param name="wakes">A kind whose changes trigger an immediate sweep, or null.</param>
     public SweepController(ControllerContext context, string name, TimeSpan period,
         ImmutableArray<ResourceDescriptor> reads, Func<World, Plan> sweep, ResourceDescriptor? wakes = null)
     {
@@ -58,12 +61,12 @@ internal sealed class SweepController : IController
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            // The term of leadership is over: nothing to tell.
+            // The leadership term has ended.
         }
     }
 
-    /// <summary>One look and what follows from it.</summary>
-    /// <returns>When the next is wanted; null: after the period.</returns>
+    /// <summary>Runs one sweep and executes its plan.</summary>
+    /// <returns>The delay until the next sweep, or null for the normal period.</returns>
     internal async Task<TimeSpan?> SweepAsync(CancellationToken cancellationToken)
     {
         try
@@ -94,7 +97,7 @@ internal sealed class SweepController : IController
         cancellationToken.ThrowIfCancellationRequested();
     }
 
-    // Taken before a look: what changes during it wakes the next one.
+    // Call before a sweep, so that changes during the sweep trigger the next one.
     private Task Woken()
     {
         lock (_lock)

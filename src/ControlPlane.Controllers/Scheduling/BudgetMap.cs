@@ -5,16 +5,16 @@ using ControlPlane.Client.Informers;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>Finds the disruption budgets of a pod without looking at all of them. One caller.</summary>
+/// <summary>An index for finding the disruption budgets of a pod. Not thread-safe.</summary>
 internal sealed class BudgetMap
 {
-    // By namespace and one label that all pods of the budget have; the label is empty when there is none.
+    // Keyed by namespace and one label that the budget's selector requires. The label is empty if there is none.
     private readonly Dictionary<(string Namespace, string Key, string Value), List<PodDisruptionBudget>> _budgets = [];
 
-    /// <summary>Raised with every change.</summary>
+    /// <summary>Incremented on every change.</summary>
     public long Version { get; private set; }
 
-    /// <summary>Takes over a change of a PodDisruptionBudget.</summary>
+    /// <summary>Applies a PodDisruptionBudget change.</summary>
     public void Apply(CacheChange change)
     {
         Version++;
@@ -29,7 +29,7 @@ internal sealed class BudgetMap
         alike.Add(current);
     }
 
-    /// <summary>The budgets that protect a pod.</summary>
+    /// <summary>Returns the budgets that cover a pod.</summary>
     public IEnumerable<PodDisruptionBudget> Of(Pod pod)
     {
         if (_budgets.Count == 0) return [];

@@ -8,18 +8,21 @@ using ControlPlane.Scheduler.Constraints;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>What the claims of a pod ask of its node: that of the data, once there is data.</summary>
-/// <param name="find">The cached object of a kind, a namespace and a name. Null: there is none.</param>
+/// <summary>
+/// Derives node constraints from a pod's PersistentVolumeClaims: once a claim has data, the pod must run where the data
+/// is.
+/// </summary>
+/// <param name="find">Returns a cached object by kind, namespace and name, or null.</param>
 internal sealed class ClaimPlaces(Func<ResourceDescriptor, string?, string, ResourceObject?> find)
 {
-    /// <summary>The kinds that are looked at.</summary>
+    /// <summary>The kinds that this class reads.</summary>
     public static ImmutableArray<ResourceDescriptor> Kinds =>
         [PersistentVolumeClaim.Resource, PersistentVolume.Resource, StorageClass.Resource];
 
     public static bool HasClaims(Pod pod) =>
         pod.Spec.Volumes.Any(volume => volume is not { PersistentVolumeClaim: null, Ephemeral: null });
 
-    /// <summary>Adds to the constraints of a pod what its claims ask.</summary>
+    /// <summary>Adds the constraints of the pod's claims.</summary>
     public PlacementConstraints AddTo(PlacementConstraints constraints, Pod pod)
     {
         foreach (var volume in pod.Spec.Volumes)
@@ -49,14 +52,14 @@ internal sealed class ClaimPlaces(Func<ResourceDescriptor, string?, string, Reso
             : null;
     }
 
-    // Null: the pod chooses the node, and a folder is made there.
+    // Returns null if the claim can be provisioned on whichever node the pod is assigned to.
     private string? WhyUnbound(PersistentVolumeClaim claim)
     {
         if (claim.Spec.VolumeName is { Length: > 0 } volume) return $"persistentvolume \"{volume}\" not found";
-        if (claim.Spec.StorageClassName is not { Length: > 0 } name) return "no storage class and no volume that fits";
+        if (claim.Spec.StorageClassName is not { Length: > 0 } name) return "no storage class and no matching volume";
         var found = find(StorageClass.Resource, null, name)?.As<StorageClass>();
         if (found is null) return $"storage class \"{name}\" not found";
-        return found.Provisioner == StorageClass.Local ? null : $"no volume of storage class \"{name}\" fits";
+        return found.Provisioner == StorageClass.Local ? null : $"no matching volume of storage class \"{name}\"";
     }
 
     private DataPlace? PlaceOf(PersistentVolumeClaim claim)
@@ -77,7 +80,7 @@ internal sealed class ClaimPlaces(Func<ResourceDescriptor, string?, string, Reso
 
     private static DataPlace On(string node, string claim) => new(
         [new NodeTerm([], [new NodeRequirement("metadata.name", NodeOperator.In, [node])])],
-        $"persistentvolumeclaim \"{claim}\" lies on node {node}");
+        $"persistentvolumeclaim \"{claim}\" is stored on node {node}");
 
     private PersistentVolume? VolumeOf(PersistentVolumeClaim claim) => claim.Spec.VolumeName is { Length: > 0 } name
         ? find(PersistentVolume.Resource, null, name)?.As<PersistentVolume>()

@@ -13,32 +13,34 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>The cluster as the scheduling loop sees it: nodes as columns, and one record for each pod that waits or
-/// holds room. One caller.</summary>
+/// <summary>
+/// The scheduler's cache: nodes in columnar form, and one record for each pod that is pending or holds resources. Not
+/// thread-safe.
+/// </summary>
 internal sealed class ClusterState
 {
     public const string SchedulerName = "default-scheduler";
 
-    // Selections of pods that are kept although no pod may use them any more: each roll-out of a Deployment can bring
-    // one. To find those still in use, every pod is looked at.
+    // The number of unused pod selections to tolerate. Each Deployment rollout can leave one behind, and pruning them
+    // requires a scan of all pods.
     private const int SpareSelectionsMax = 1_000;
 
     private readonly PodClasses _classes;
     private readonly NodePacking _packing;
     private int _selectionsMax = SpareSelectionsMax;
 
-    // Every pod that is counted, by uid. The others find some of them: those on a node (which may be unknown yet), and
-    // those whose binding is not settled. Those that wait stand in their queues.
+    // All tracked pods by UID. The other collections index the pods on a node (which may not be known yet) and those
+    // whose binding is in flight. Pending pods are held by their queues.
     private readonly Dictionary<string, ScheduledPod> _pods = [];
     private readonly Dictionary<string, HashSet<ScheduledPod>> _podsOn = [];
     private readonly HashSet<ScheduledPod> _unsettled = [];
     private readonly HashSet<ScheduledPod> _leaving = [];
     private long _lastArrival;
 
-    // Whether a claim, a volume or a class of storage has changed since FollowClaims.
+    // Whether a claim, volume or storage class has changed since the pods' volume constraints were last updated.
     private bool _haveClaimsChanged;
 
-    /// <param name="claims">Null: no pod has claims.</param>
+    /// <param name="claims">The source of volume constraints, or null if no pod has claims.</param>
     public ClusterState(ClaimPlaces? claims = null)
     {
         _classes = new(Nodes, claims);
@@ -49,28 +51,29 @@ internal sealed class ClusterState
 
     public NodeTable Nodes { get; } = new();
 
-    /// <summary>For tests: called with each pod that enters a round, to plant a failure.</summary>
+    /// <summary>A test hook, called with each pod that enters a round, for fault injection.</summary>
     public Action<ScheduledPod>? OnCandidate { get; init; }
 
     public QueueMap Queues { get; }
 
-    /// <summary>Raised with every change that a queue's status may show.</summary>
+    /// <summary>Incremented on every change that can affect a queue's status.</summary>
     public long Version { get; private set; }
 
     public BudgetMap Budgets { get; } = new();
 
     public GangMap Gangs { get; }
 
-    /// <summary>Pods that hold room on a node and are being stopped.</summary>
+    /// <summary>The terminating pods that still hold resources on a node.</summary>
     public IReadOnlyCollection<ScheduledPod> Leaving => _leaving;
 
-    /// <summary>The pods without a node, queue by queue, in the order of choosing.</summary>
+    /// <summary>The pending pods, queue by queue, in scheduling order.</summary>
     public IEnumerable<ScheduledPod> Waiting => Queues.All.SelectMany(queue => queue.Waiting);
 
-    /// <summary>Pods whose binding is on its way, by phase.</summary>
+    /// <summary>Returns the pods in the given phase whose binding is in flight.</summary>
     public List<ScheduledPod> Unsettled(SchedulingPhase phase) => [.. _unsettled.Where(pod => pod.Phase == phase)];
 
-    /// <summary>Takes over one change of a Pod, a Node, a Queue, a Namespace, or a kind of <see cref="ClaimPlaces"/>.
+    /// <summary>
+    /// Applies a change to a Pod, Node, Queue, Namespace or one of the kinds of <see cref="ClaimPlaces"/>.
     /// </summary>
     public void Apply(CacheChange change)
     {
@@ -92,8 +95,10 @@ internal sealed class ClusterState
         }
     }
 
-    /// <summary>Follows changed queues, namespaces, claims, and relations between pods: once for many changes. Call it
-    /// after them.</summary>
+    /// <summary>
+    /// Recomputes the state that depends on queues, namespaces, claims and inter-pod affinity. Call once after a batch
+    /// of changes.
+    /// </summary>
     public void Refresh()
     {
         Queues.Refresh(_pods.Values);
@@ -103,9 +108,11 @@ internal sealed class ClusterState
         foreach (var waiting in Waiting) FollowClaims(waiting);
     }
 
-    /// <summary>Chooses nodes for waiting pods, and counts the choices as taken until <see cref="Settle"/> or the watch
-    /// says more.</summary>
-    /// <returns>The pods that got a node. Null: no waiting pod could be tried.</returns>
+    /// <summary>
+    /// Chooses nodes for pending pods and assumes the placements until <see cref="Settle"/> or the watch reports the
+    /// result.
+    /// </summary>
+    /// <returns>The pods that were placed, or null if no pending pod could be tried.</returns>
     public List<ScheduledPod>? Place(int placementsMax)
     {
         var candidates = new List<List<ScheduledPod>>();
@@ -160,8 +167,10 @@ internal sealed class ClusterState
         return placed;
     }
 
-    /// <summary>The first pods of a queue that choose in a round. A gang stands where its first pod does.</summary>
-    /// <param name="gangs">Out: see <see cref="QueueLine.Gangs"/>.</param>
+    /// <summary>
+    /// Returns the first pods of a queue to try in a round. A gang takes the position of its first pod.
+    /// </summary>
+    /// <param name="gangs">Receives the gangs. See <see cref="QueueLine.Gangs"/>.</param>
     private List<ScheduledPod> CandidatesOf(
         IEnumerable<ScheduledPod> waiting, int countMax, Dictionary<int, GangShape> gangs)
     {
@@ -187,44 +196,44 @@ internal sealed class ClusterState
     private bool CanTry(ScheduledPod pod) =>
         !pod.Class.IsHopeless(Nodes) && Queues.Tree.LimitAgainst(pod.Queue.Node!, pod.Class.Requests) is null;
 
-    /// <summary>The pods that hold room on a node.</summary>
+    /// <summary>Returns the pods that hold resources on a node.</summary>
     public IReadOnlyCollection<ScheduledPod> PodsOn(string nodeName) => _podsOn.GetValueOrDefault(nodeName) ?? [];
 
-    /// <summary>Says whether the scheduler is stopping a pod for another one.</summary>
+    /// <summary>Marks or unmarks a pod as a preemption victim.</summary>
     public void SetVictim(ScheduledPod pod, bool isVictim)
     {
         pod.IsVictim = isVictim;
         FollowLeaving(pod);
     }
 
-    /// <summary>Keeps the room for a waiting pod that others on the node must leave first.</summary>
+    /// <summary>Reserves resources for a pending pod on a node that other pods must leave first.</summary>
     public void Nominate(ScheduledPod pod, int row) =>
         Move(pod, SchedulingPhase.Nominated, Nodes.FactsOf(row)!.Name);
 
-    /// <summary>Keeps room for a pod until there is enough for its whole gang.</summary>
+    /// <summary>Reserves resources for a pod until its whole gang fits.</summary>
     public void Keep(ScheduledPod pod, int row)
     {
         Nominate(pod, row);
         pod.Gang!.StartsWith!.Kept.Add(pod);
     }
 
-    /// <summary>Keeps no more room for a gang. Its pods wait again.</summary>
+    /// <summary>Releases a gang's reservation and returns its pods to pending.</summary>
     public void Release(Gang gang)
     {
         foreach (var pod in gang.Kept.ToList()) Release(pod);
     }
 
-    /// <summary>Keeps no more room for a pod. It waits again.</summary>
+    /// <summary>Releases a pod's reservation and returns it to pending.</summary>
     public void Release(ScheduledPod pod) => Move(pod, SchedulingPhase.Waiting, null);
 
-    /// <summary>Lets gangs go on for which enough room has come free; their pods are to be bound.</summary>
+    /// <summary>Places the gangs with a reservation that now fit, and returns their pods for binding.</summary>
     public List<ScheduledPod> TakeKept()
     {
         var ready = new List<ScheduledPod>();
         foreach (var gang in Gangs.All)
         {
             if (gang.Kept.Count == 0 || gang.IsRefused(this)) continue;
-            // All of it is tried anew: room may have come free elsewhere.
+            // Retry the whole gang, because capacity may have been freed elsewhere.
             var before = Nodes.RoomVersion;
             var places = gang.Kept.ConvertAll(pod => (Pod: pod, Row: Nodes.RowOf(pod.NodeName!)));
             Release(gang);
@@ -244,8 +253,10 @@ internal sealed class ClusterState
         return ready;
     }
 
-    /// <summary>Lets go on those nominated pods for which the others have left; they are to be bound. Those that would
-    /// wait in vain wait for any node again.</summary>
+    /// <summary>
+    /// Returns the nominated pods whose victims have terminated, for binding. Pods whose nomination can no longer
+    /// succeed return to pending.
+    /// </summary>
     public List<ScheduledPod> TakeNominated()
     {
         var ready = new List<ScheduledPod>();
@@ -254,7 +265,7 @@ internal sealed class ClusterState
             if (pod.Gang?.Upwards.Any(gang => gang.Kept.Count > 0) == true) continue;
             var row = Nodes.RowOf(pod.NodeName!);
             var isPossible = row != BestFit.None && pod.Class.IsAdmittedBy(Nodes, row);
-            // The others may have left other GPUs than it counted on.
+            // The victims may have freed different GPUs than expected.
             if (isPossible) pod.Gpus = Nodes.ChooseGpus(row, pod.Class.Requests, pod.Gpus);
             if (isPossible && !pod.Class.IsOvercommitted(Nodes, row)
                 && !(pod.Queue.Node is { } queue && Queues.Tree.IsOverLimit(queue, pod.Class.Requests)))
@@ -271,19 +282,21 @@ internal sealed class ClusterState
         return ready;
     }
 
-    /// <summary>Takes over how the write of a binding ended, unless the watch was faster.</summary>
-    /// <param name="next"><see cref="SchedulingPhase.Waiting"/>: it was refused, and its room is free again. In the
-    /// other phases the room stays taken, because the binding may be stored.</param>
+    /// <summary>Applies the result of a binding write, unless the watch reported it first.</summary>
+    /// <param name="next">
+    /// <see cref="SchedulingPhase.Waiting"/> if the binding was rejected, which frees its resources. In other phases
+    /// the resources stay allocated, because the binding may have been stored.
+    /// </param>
     public void Settle(ScheduledPod pod, SchedulingPhase next)
     {
         if (!_unsettled.Contains(pod)) return;
         Move(pod, next, next == SchedulingPhase.Waiting ? null : pod.NodeName);
-        // Its claims may have got their node while the binding was on its way.
+        // Its claims may have been assigned a node while the binding was in flight.
         if (next == SchedulingPhase.Waiting) FollowClaims(pod);
     }
 
-    /// <summary>Settles a doubted binding by what the server has now.</summary>
-    /// <param name="current">The pod, read after the binding was refused. Null: it is gone.</param>
+    /// <summary>Resolves a conflicting binding from the pod's current state on the server.</summary>
+    /// <param name="current">The pod as read after the binding was rejected, or null if it was deleted.</param>
     public void SettleDoubt(ScheduledPod pod, ResourceObject? current)
     {
         if (pod.Phase != SchedulingPhase.Doubted) return;
@@ -301,7 +314,7 @@ internal sealed class ClusterState
             return;
         }
 
-        // The tree changes. Pods may have come before their group, or stay after it.
+        // The group tree changes. Pods can be created before their group or outlive it.
         var gang = Gangs.Of(change.Latest.Key);
         var top = gang.Upwards.Last();
         foreach (var pod in Unsettled(SchedulingPhase.Nominated))
@@ -330,7 +343,7 @@ internal sealed class ClusterState
         }
     }
 
-    /// <summary>Finds out anew what a pod is to others.</summary>
+    /// <summary>Recomputes a pod's scheduling class.</summary>
     private void Reclassify(ScheduledPod pod)
     {
         var next = ClassOf(pod.Pod.As<Pod>());
@@ -341,7 +354,7 @@ internal sealed class ClusterState
             return;
         }
 
-        // Once a pod has its node, only its requests and the selections that it is in matter.
+        // Once a pod has a node, only its requests and the selections that match it are relevant.
         if (next.Neighbours.Sets.SequenceEqual(pod.Class.Neighbours.Sets)
             && next.Requests.SequenceEqual(pod.Class.Requests))
         {
@@ -391,14 +404,16 @@ internal sealed class ClusterState
     private void ApplyPod(CacheChange change)
     {
         var item = change.Latest;
-        // A name that was deleted and made anew between two looks is two pods.
+        // A pod that was deleted and recreated between two observations is a different pod.
         if (change.Old is { } old && old.Uid != item.Uid) Forget(old.Uid);
         if (change.IsDeleted) Forget(item.Uid);
         else Take(item, isProof: false);
     }
 
-    /// <param name="isProof">The state was read after the binding in doubt was refused. What a watch brings may be
-    /// older than that binding, and an unbound pod in it proves nothing.</param>
+    /// <param name="isProof">
+    /// Whether the pod was read after its binding was rejected. A watch event can predate the binding, so an unbound
+    /// pod in one proves nothing.
+    /// </param>
     private void Take(ResourceObject item, bool isProof)
     {
         var view = item.As<Pod>();
@@ -417,7 +432,7 @@ internal sealed class ClusterState
         }
         else if (pod?.NodeName is not null && !isProof && (pod.Phase != SchedulingPhase.Nominated || IsOurs(view)))
         {
-            // Its binding is on its way. The watch or the answer will tell.
+            // Its binding is in flight. The watch or the response will report the result.
             Follow(pod, item);
         }
         else if (!IsOurs(view))
@@ -426,7 +441,7 @@ internal sealed class ClusterState
         }
         else
         {
-            // Its place in the order may change with it.
+            // Remove and re-add the pod, because its position in the queue may change.
             if (pod is not null)
             {
                 Move(pod, SchedulingPhase.Uncounted, null);
@@ -437,7 +452,7 @@ internal sealed class ClusterState
         }
     }
 
-    /// <summary>Takes over the new state of a pod that has a node.</summary>
+    /// <summary>Applies the new state of a pod that has a node.</summary>
     private void Follow(ScheduledPod pod, ResourceObject item)
     {
         var (before, now) = (pod.Pod.As<Pod>().Metadata, item.As<Pod>().Metadata);
@@ -445,7 +460,7 @@ internal sealed class ClusterState
         FollowLeaving(pod);
         // The spec has changed, perhaps by a resize.
         if (before.Generation != now.Generation) Reclassify(pod);
-        // Its labels may be others, and when it is being deleted it counts no more for some.
+        // Label changes and termination both affect which selections match the pod.
         if (_classes.Neighbours.Count == 0) return;
         if (before.IsBeingDeleted != now.IsBeingDeleted || !(before.Labels ?? []).SequenceEqual(now.Labels ?? []))
         {
@@ -476,9 +491,10 @@ internal sealed class ClusterState
         Gangs.Trim(pod.Gang);
     }
 
-    /// <summary>The one place where a pod changes its phase: keeps the indexes, and the room of its node and its queue,
-    /// right.</summary>
-    /// <param name="isRoomTaken">The round has taken the room already.</param>
+    /// <summary>
+    /// Performs every phase transition, and updates the indexes and the usage of the pod's node and queue.
+    /// </summary>
+    /// <param name="isRoomTaken">Whether the round has already allocated the resources.</param>
     private void Move(ScheduledPod pod, SchedulingPhase next, string? nodeName, bool isRoomTaken = false)
     {
         var before = pod.NodeName;

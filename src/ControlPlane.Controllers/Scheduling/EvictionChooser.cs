@@ -5,40 +5,43 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>Room for a pod, once others have left it.</summary>
-/// <param name="Pod">The pod that gets the room.</param>
-/// <param name="Message">Why it had to wait.</param>
+/// <summary>A preemption decision: a pod and the victims that must terminate before it fits.</summary>
+/// <param name="Pod">The preempting pod.</param>
+/// <param name="Message">The reason why it was pending.</param>
 internal sealed record FreedRoom(ScheduledPod Pod, string Message, IReadOnlyList<ScheduledPod> Victims);
 
-/// <summary>Chooses the pods to stop for those that find no room: less important pods of their queue, and those with
-/// which other queues use more than their share.</summary>
+/// <summary>
+/// Selects preemption victims for pods that do not fit: lower-priority pods of the same queue, and pods with which
+/// other queues exceed their share.
+/// </summary>
 internal sealed class EvictionChooser(TimeProvider time)
 {
-    // A search that looks at every node takes milliseconds in a large cluster, and the next one for a pod of the same
-    // kind much less. When they have looked at so many times all nodes together, the rest comes next time.
+    // A search over all nodes takes milliseconds in a large cluster, and a repeat for the same pod class much less. One
+    // pass does the work of at most this many full searches and leaves the rest to the next pass.
     private const int FullSearchesMax = 20;
 
-    // A search costs as much as a look at this many nodes, even when it remembers all of them.
+    // The minimum cost of a search, in nodes scanned, even if all its results are cached.
     private const int LeastLookedCount = 20;
 
-    // A gang needs a search for each pod. Larger ones wait until room comes free, and it is kept for them.
+    // A gang needs one search per pod. Larger gangs do not preempt. They reserve capacity as it becomes free.
     private const int GangSizeMax = 200;
 
-    // What a queue is entitled to changes with every pod that comes; so old failures are tried again from time to time.
+    // A queue's entitlement changes with every new pod, so failed searches are retried periodically.
     private static readonly TimeSpan FailuresLifetime = TimeSpan.FromSeconds(1);
 
     private readonly HashSet<ScheduledPod> _victims = [];
 
-    // Searches without success, until something has changed that could help.
+    // Failed searches, cached until a change that could make them succeed.
     private readonly HashSet<(PodQueue, PodClass, int)> _failures = [];
     private readonly HashSet<Gang> _failedGangs = [];
     private long _failuresVersion;
     private long _failuresSince;
 
-    /// <summary>The last search ended before every pod had been tried.</summary>
+    /// <summary>Whether the last pass stopped before trying every pod.</summary>
     public bool HasMore { get; private set; }
 
-    /// <summary>Chooses nodes for waiting pods that may stop others, and keeps the room there for them. Stops no pod.
+    /// <summary>
+    /// Chooses nodes for the pending pods that may preempt, and nominates them there. Does not delete any pod.
     /// </summary>
     public List<FreedRoom> Choose(ClusterState state)
     {
@@ -48,7 +51,7 @@ internal sealed class EvictionChooser(TimeProvider time)
         var shares = new QueueShares(state);
         var lookedCount = 0L;
         ForgetFailures(state);
-        // Production first; then the queue that has the least.
+        // The production tier first, then the queue with the smallest dominant share.
         var queues = state.Queues.All.Where(queue => queue.Node is not null && queue.Waiting.Count > 0)
             .OrderBy(queue => queue.Node!.Tier)
             .ThenBy(queue => state.Queues.Tree.DominantShareOf(state.Queues.Tree.UseOf(queue.Node!))).ToList();
@@ -79,8 +82,8 @@ internal sealed class EvictionChooser(TimeProvider time)
             lookedCount < (long)FullSearchesMax * Math.Max(LeastLookedCount, state.Nodes.RowCount);
     }
 
-    /// <summary>Chooses pods to stop for all pods of a gang that start together, or none.</summary>
-    /// <param name="evictions">Out: empty before.</param>
+    /// <summary>Selects victims for all pods of a gang that must start together, or for none of them.</summary>
+    /// <param name="evictions">Receives the decisions. Must be empty.</param>
     public bool TryMakeRoom(ClusterState state, Gang gang, List<FreedRoom> evictions)
     {
         if (!_failedGangs.Add(gang)
@@ -93,7 +96,7 @@ internal sealed class EvictionChooser(TimeProvider time)
         var before = state.Nodes.RoomVersion;
         var explanations = new Dictionary<PodClass, Explanation>();
         QueueShares? shares = null;
-        // A search in every domain would take too long.
+        // Searching every topology domain would take too long.
         if (shape.TryPlace(index => MakeRoom(pods[index]), UndoLast, triesDomains: false))
         {
             _failedGangs.Remove(gang);
@@ -141,17 +144,17 @@ internal sealed class EvictionChooser(TimeProvider time)
         (_failuresVersion, _failuresSince) = (version, time.GetTimestamp());
     }
 
-    /// <summary>The first waiting pod of a queue that may stop others and has not been tried.</summary>
+    /// <summary>Returns the first pending pod of a queue that may preempt and has not been tried.</summary>
     private (ScheduledPod Pod, RoomSeeker Seeker)? NextOf(ClusterState state, PodQueue queue, QueueShares shares)
     {
         if (queue.Waiting.Count == 0) return null;
-        // A queue that is alone has all that there is. The rest looks at every pod that runs.
+        // A lone queue is entitled to the whole cluster. Return early, because the rest scans every running pod.
         if (shares.Entitled.Count < 2 && queue.Waiting.First().Priority <= queue.LowestPriority) return null;
         var coverage = shares.Of(queue)!;
         var haveBorrowers = shares.HaveBorrowers;
         foreach (var pod in queue.Waiting)
         {
-            // Those that wait stand in the order of their priority.
+            // Pending pods are sorted by priority.
             if (!haveBorrowers && pod.Priority <= queue.LowestPriority) return null;
             if (pod.Gang?.StartsWith is not null || pod.Pod.As<Pod>().Spec.PreemptionPolicy == "Never"
                 || _failures.Contains((queue, pod.Class, pod.Priority)))
@@ -161,7 +164,7 @@ internal sealed class EvictionChooser(TimeProvider time)
 
             var seeker = coverage.SeekerOf(pod.Class, pod.Priority);
             if (!seeker.IsCovered && pod.Priority <= queue.LowestPriority) continue;
-            // Pods that are leaving will make room below a limit; how much is enough is known only then.
+            // Terminating pods will free capacity under the limit. Wait for them to learn how much more is needed.
             if (state.Queues.Tree.LimitAgainst(queue.Node!, pod.Class.Requests) is var (limited, _)
                 && state.Leaving.Any(leaving => limited.Holds(leaving.Queue.Node)))
             {
@@ -181,7 +184,7 @@ internal sealed class EvictionChooser(TimeProvider time)
         var found = VictimSearch.Find(state.Queues.Tree, seeker, HoldersOn,
             (chosen, next) => AreAllowed(state, companions, chosen, next), shares.Memory, out lookedCount);
         if (found is null || !found.Victims.Any(companions.Has)) return found;
-        // Room comes free on other nodes, too.
+        // Capacity is freed on other nodes too, which invalidates the cached results.
         shares.Memory.Clear();
         return found with { Victims = [.. found.Victims.SelectMany(companions.With).Distinct()] };
 
@@ -198,7 +201,7 @@ internal sealed class EvictionChooser(TimeProvider time)
         };
     }
 
-    /// <summary>Whether a pod may be stopped, with all that end with it.</summary>
+    /// <summary>Returns whether the disruption budgets allow a pod to be preempted together with its group.</summary>
     private bool AreAllowed(ClusterState state, Companions companions, IReadOnlyCollection<ScheduledPod> chosen,
         ScheduledPod next)
     {
@@ -215,8 +218,9 @@ internal sealed class EvictionChooser(TimeProvider time)
         return true;
     }
 
-    /// <summary>Whether the disruption budgets allow one more pod to be stopped, beside those that are being
-    /// stopped.</summary>
+    /// <summary>
+    /// Returns whether the disruption budgets allow one more victim in addition to those already chosen.
+    /// </summary>
     private bool IsAllowed(ClusterState state, IReadOnlyCollection<ScheduledPod> chosen, ScheduledPod next)
     {
         foreach (var budget in state.Budgets.Of(next.Pod.As<Pod>()))

@@ -6,14 +6,18 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>Finds the object that makes a scheduling round throw. A round handles all pods at once, so its exception
-/// names none. The search replays the round on scratch states, without writes, and bisects the objects.</summary>
+/// <summary>
+/// Finds the object that makes a scheduling round throw. A round handles all pods at once, so its exception does not
+/// identify one. The search replays the round on scratch states, without writes, and bisects the objects.
+/// </summary>
 /// <param name="newState">Creates an empty state.</param>
 internal sealed class FailureSearch(Func<ClusterState> newState, TimeProvider time)
 {
-    /// <summary>The object whose arrival turns a working round into a failing one, and its pending siblings, which
-    /// have the same template. Empty: the failure cannot be reproduced.</summary>
-    /// <param name="objects">In the order in which the scheduler applies them.</param>
+    /// <summary>
+    /// Returns the first object whose addition makes the round fail, and its pending siblings, which have the same
+    /// template. Returns an empty list if the failure cannot be reproduced.
+    /// </summary>
+    /// <param name="objects">The objects, in the order in which the scheduler applies them.</param>
     public List<ResourceObject> FindCulprits(IReadOnlyList<ResourceObject> objects, CancellationToken cancellationToken)
     {
         if (objects.Count == 0 || !Fails(objects)) return [];

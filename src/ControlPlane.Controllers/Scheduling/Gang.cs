@@ -8,7 +8,7 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>The pods that name one PodGroup, or all pods below one CompositePodGroup.</summary>
+/// <summary>The pods of one PodGroup, or all pods under one CompositePodGroup.</summary>
 /// <param name="key">The group's kind and name.</param>
 internal sealed class Gang(ResourceKey key)
 {
@@ -22,22 +22,22 @@ internal sealed class Gang(ResourceKey key)
 
     public string Name => key.Name;
 
-    /// <summary>Its members are groups, not pods.</summary>
+    /// <summary>Whether its members are groups rather than pods.</summary>
     public bool IsComposite { get; } = key.Resource.Kind == CompositePodGroup.Resource.Kind;
 
-    /// <summary>The word for its members in messages.</summary>
+    /// <summary>The noun for its members in messages.</summary>
     public string Members => IsComposite ? "groups" : "pods";
 
-    /// <summary>The CompositePodGroup that it names. Null: none.</summary>
+    /// <summary>The name of its parent CompositePodGroup, or null.</summary>
     public string? ParentName { get; private set; }
 
-    /// <summary>Null: it names none, or <see cref="IsInCircle"/>.</summary>
+    /// <summary>The parent gang. Null if it has none or if <see cref="IsInCircle"/>.</summary>
     public Gang? Parent { get; private set; }
 
-    /// <summary>The parent that it names is a part of it. Its pods wait.</summary>
+    /// <summary>Whether its parent is also its descendant. If so, its pods stay pending.</summary>
     public bool IsInCircle => ParentName is not null && Parent is null;
 
-    /// <summary>This gang and those of which it is a part, from the bottom up.</summary>
+    /// <summary>This gang and its ancestors, from the bottom up.</summary>
     public IEnumerable<Gang> Upwards
     {
         get
@@ -46,56 +46,66 @@ internal sealed class Gang(ResourceKey key)
         }
     }
 
-    /// <summary>It lies deeper in its tree than is allowed, and does not start as a gang.</summary>
+    /// <summary>Whether it is nested deeper than allowed, in which case it does not start as a gang.</summary>
     public bool IsTooDeep => Upwards.Skip(Workload.LevelsMax).Any();
 
-    /// <summary>The highest gang, from this one up, that has not started. Null: each pod is placed by itself.</summary>
+    /// <summary>
+    /// The highest gang, from this one up, that has not started. Null if its pods are placed individually.
+    /// </summary>
     public Gang? StartsWith => Upwards.LastOrDefault(gang => !gang.HasStarted);
 
-    /// <summary>The highest gang, from this one up, that ends as a whole. Null: each pod ends by itself.</summary>
+    /// <summary>
+    /// The highest gang, from this one up, that is disrupted as a whole. Null if its pods are preempted individually.
+    /// </summary>
     public Gang? EndsWith => Upwards.LastOrDefault(gang => gang._endsTogether);
 
-    /// <summary>Null: there is no such group (yet).</summary>
+    /// <summary>The group object, or null if it does not exist.</summary>
     public ResourceObject? Group { get; private set; }
 
-    /// <summary>Keeps its pods in one domain. Null: they may be anywhere.</summary>
+    /// <summary>The rule that confines its pods to one topology domain, or null.</summary>
     public TogetherRule? Together { get; private set; }
 
-    /// <summary>The number of members that start together.</summary>
+    /// <summary>The number of members that must start together.</summary>
     public int MinCount { get; private set; } = int.MaxValue;
 
-    /// <summary>Each member is placed by itself: enough of them have had a node at once, or they need not wait for
-    /// each other.</summary>
+    /// <summary>
+    /// Whether members are placed individually, because enough of them have been scheduled together or only one is
+    /// required.
+    /// </summary>
     public bool HasStarted => IsWhole || (MinCount == 1 && !IsInCircle);
 
-    /// <summary>Enough pods have had a node at once. One that has or had a node proves it: none gets one
-    /// before.</summary>
+    /// <summary>
+    /// Whether enough pods have been scheduled together. Any pod that is or was bound proves this, because none is
+    /// bound earlier.
+    /// </summary>
     public bool IsWhole { get; private set; }
 
-    /// <summary>The server knows that it is whole.</summary>
+    /// <summary>Whether the group's status already records that it was scheduled.</summary>
     public bool IsReported { get; set; }
 
-    /// <summary>The pods of the gang that have a node. Those for which room is only kept are not among them.</summary>
+    /// <summary>The gang's pods that have a node, excluding those that only have a reservation.</summary>
     public IReadOnlyCollection<ScheduledPod> Holders => _holders;
 
     public int HolderCount => _holders.Count;
 
-    /// <summary>The pods that wait or have a node.</summary>
+    /// <summary>The pods that are pending or have a node.</summary>
     public IEnumerable<ScheduledPod> Pods => _waiting.Concat(_holders);
 
-    /// <summary>The first of those that wait. Null: none does.</summary>
+    /// <summary>The first pending pod, or null.</summary>
     public ScheduledPod? First => _waiting.Min;
 
-    /// <summary>The pods for which room is kept until it is enough for all. Empty: none is kept.</summary>
+    /// <summary>The pods that hold a reservation until the whole gang fits.</summary>
     public List<ScheduledPod> Kept { get; } = [];
 
-    /// <summary>Its last turn of having room kept. 0: it has had none.</summary>
+    /// <summary>The sequence number of its last reservation, or 0 if it has had none.</summary>
     public long LastTurn { get; set; }
 
-    /// <summary>The number of pods that wait, or of parts of which enough pods wait.</summary>
+    /// <summary>The number of pending pods, or of child groups with enough pending pods.</summary>
     public int WaitingMemberCount => IsComposite ? _parts.Count(part => part.HasEnough) : _waiting.Count;
 
-    /// <summary>Its members wait for each other and for no gang above, and all that are needed are there.</summary>
+    /// <summary>
+    /// Whether it is the top gang that has not started, holds no reservation and has all required members.
+    /// </summary>
     public bool IsReady => !HasStarted && Kept.Count == 0 && StartsWith == this && HasEnough;
 
     public bool IsEmpty =>
@@ -103,19 +113,19 @@ internal sealed class Gang(ResourceKey key)
 
     private bool HasEnough => !IsInCircle && !IsTooDeep && WaitingMemberCount >= MinCount;
 
-    /// <summary>Lists the pods with which a gang that is ready can start.</summary>
-    /// <param name="canTry">False for a pod that is known to find no room.</param>
-    /// <returns>Null: too few are left.</returns>
+    /// <summary>Returns the pods with which a ready gang can start.</summary>
+    /// <param name="canTry">Returns false for a pod that is known not to fit.</param>
+    /// <returns>Null if too few pods remain.</returns>
     public (List<ScheduledPod> Pods, GangShape Shape)? Starters(Predicate<ScheduledPod> canTry)
     {
         var pods = new List<ScheduledPod>();
         if (AddStarters(pods, canTry) is not { } shape) return null;
-        // The first part that starts chooses the domains of the groups above it.
+        // The first child to start determines the topology domains of its ancestors.
         foreach (var above in Upwards.Skip(1)) shape = new([shape], 1, above.Together);
         return (pods, shape);
     }
 
-    /// <summary>Takes over the newest state of the group. Null: it is gone.</summary>
+    /// <summary>Applies the latest state of the group, or null if it was deleted.</summary>
     public void Apply(ResourceObject? group, NodeTable nodes)
     {
         if (group is null || group.Uid != Group?.Uid) (Together, IsWhole) = (null, false);
@@ -131,8 +141,8 @@ internal sealed class Gang(ResourceKey key)
         ForgetRefusals();
     }
 
-    /// <summary>Makes it a part of another gang, with its pods. No room may be kept for them.</summary>
-    /// <param name="parent">Null: of none.</param>
+    /// <summary>Moves this gang and its pods under another gang. The pods must not hold a reservation.</summary>
+    /// <param name="parent">The new parent, or null for none.</param>
     public void MoveUnder(Gang? parent)
     {
         if (parent == Parent) return;
@@ -155,7 +165,7 @@ internal sealed class Gang(ResourceKey key)
         ForgetRefusals();
     }
 
-    /// <summary>Follows a pod of this PodGroup from one phase to the next.</summary>
+    /// <summary>Records a phase transition of one of this PodGroup's pods.</summary>
     public void Follow(ScheduledPod pod, SchedulingPhase before, SchedulingPhase next)
     {
         var hasNode = next is not (SchedulingPhase.Uncounted or SchedulingPhase.Waiting or SchedulingPhase.Nominated);
@@ -169,20 +179,20 @@ internal sealed class Gang(ResourceKey key)
             gang.IsWhole |= gang.HolderCount > 0;
         }
 
-        // This part may fit where the others did not.
+        // This child may fit where its siblings did not.
         if (before == SchedulingPhase.Uncounted && _waiting.Count == MinCount) Parent?.ForgetRefusals();
     }
 
-    /// <summary>A pod of the gang has ended on its node.</summary>
+    /// <summary>Records that one of the gang's pods has finished on its node.</summary>
     public void End()
     {
         foreach (var gang in Upwards) gang.IsWhole = true;
     }
 
-    /// <summary>Remembers that there was no room for all.</summary>
+    /// <summary>Records that the gang did not fit.</summary>
     public void Refuse(ClusterState state) => _refusedAt = (state.Nodes.RoomVersion, state.Queues.Tree);
 
-    /// <summary>Whether nothing has changed since that could give room.</summary>
+    /// <summary>Returns whether the gang did not fit and no capacity has been freed since.</summary>
     public bool IsRefused(ClusterState state) => _refusedAt == (state.Nodes.RoomVersion, state.Queues.Tree);
 
     public override string ToString() => $"{key.Resource.Kind.Kind} \"{Name}\"";

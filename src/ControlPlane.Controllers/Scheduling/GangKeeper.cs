@@ -2,21 +2,25 @@ using ControlPlane.Scheduler.Gangs;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>Keeps room for a gang that finds none for all its pods, so that smaller pods do not take it away bit by bit.
-/// Those fill the gaps that it leaves.</summary>
-/// <remarks>Room is kept for one gang at a time: two could else wait for each other.</remarks>
+/// <summary>
+/// Reserves capacity for a gang that does not fit yet, so that smaller pods cannot starve it. They can still backfill
+/// around the reservation.
+/// </summary>
+/// <remarks>Only one gang holds a reservation at a time, because two could deadlock.</remarks>
 internal sealed class GangKeeper(TimeProvider time)
 {
-    /// <summary>Then it is another gang's turn, and room that was kept in vain is used.</summary>
+    /// <summary>
+    /// After this time the reservation is released, so that another gang gets a turn and idle capacity is used.
+    /// </summary>
     public static readonly TimeSpan KeepingMax = TimeSpan.FromMinutes(5);
 
     private Gang? _kept;
     private long _keptSince;
     private long _turn;
 
-    /// <summary>Begins to keep room for a gang, or ends it.</summary>
-    /// <param name="makeRoom">Stops other pods for a gang, if it may and that is enough.</param>
-    /// <returns>Whether anything has changed.</returns>
+    /// <summary>Starts or ends a gang's reservation.</summary>
+    /// <param name="makeRoom">Preempts pods for a gang, if that is allowed and sufficient.</param>
+    /// <returns>Whether anything changed.</returns>
     public bool Keep(ClusterState state, Func<Gang, bool> makeRoom)
     {
         if (_kept is { Kept.Count: > 0 } kept)
@@ -48,20 +52,22 @@ internal sealed class GangKeeper(TimeProvider time)
         var (queue, tree) = (gang.First!.Queue.Node!, state.Queues.Tree);
         var asked = places.SelectMany(place => pods[place.Pod].Class.Requests).GroupBy(request => request.Resource)
             .Select(requests => requests.First() with { Amount = requests.Sum(request => request.Amount) });
-        // Below a limit, pods of its own queue must end first; to keep room would help none of them.
+        // At a queue limit, the queue's own pods must finish first, so a reservation would not help.
         if (tree.LimitAgainst(queue, [.. asked]) is not null) return false;
         foreach (var (pod, row) in places) state.Keep(pods[pod], row);
         gang.Refuse(state);
         return true;
 
-        // Room that is kept for others does not come free.
+        // Capacity reserved for other pods will not become free.
         long TakenBy(int row, int resource) => state.PodsOn(state.Nodes.FactsOf(row)!.Name)
             .Where(pod => pod.Phase == SchedulingPhase.Nominated)
             .Sum(pod => pod.Class.Requests.FirstOrDefault(request => request.Resource == resource).Amount);
     }
 
-    /// <summary>Whether a pod waits for room that comes before the gang: of a higher tier, or more important in the same
-    /// queue.</summary>
+    /// <summary>
+    /// Returns whether a pending pod takes precedence over the gang, by a higher tier or by a higher priority in the
+    /// same queue.
+    /// </summary>
     private static bool IsOvertaken(ClusterState state, Gang gang)
     {
         var first = gang.First ?? gang.Kept[0];

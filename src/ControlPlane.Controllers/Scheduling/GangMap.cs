@@ -6,14 +6,14 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>Finds the gang of each pod that names a PodGroup, and joins gangs into trees.</summary>
+/// <summary>Maps pods to their gangs by PodGroup, and links gangs into trees.</summary>
 internal sealed class GangMap(NodeTable nodes)
 {
     private readonly Dictionary<(string Kind, string? Namespace, string Name), Gang> _gangs = [];
 
     public IReadOnlyCollection<Gang> All => _gangs.Values;
 
-    /// <summary>Takes over a change of a PodGroup or a CompositePodGroup.</summary>
+    /// <summary>Applies a change to a PodGroup or CompositePodGroup.</summary>
     public void Apply(CacheChange change)
     {
         var gang = Of(change.Latest.Key);
@@ -22,29 +22,29 @@ internal sealed class GangMap(NodeTable nodes)
         Join(gang);
         if (gang.IsComposite && parentName is not null && parentName != gang.ParentName)
         {
-            // It may have been a link of a circle.
+            // The change may have broken a cycle.
             foreach (var other in All.Where(other => other.IsInCircle).ToList()) Join(other);
         }
 
         Trim(gang);
     }
 
-    /// <summary>Forgets a gang if it has no group, pods or parts any more.</summary>
+    /// <summary>Removes a gang that no longer has a group, pods or children.</summary>
     public void Trim(Gang? gang)
     {
         if (gang is { IsEmpty: true }) _gangs.Remove(NameOf(gang.Key));
     }
 
-    /// <summary>Takes over that a pod has ended on its node.</summary>
+    /// <summary>Records that a pod has finished on its node.</summary>
     public void End(Pod pod)
     {
         if (GroupOf(pod) is { } key) _gangs.GetValueOrDefault(NameOf(key))?.End();
     }
 
-    /// <summary>Null: the pod is in no group.</summary>
+    /// <summary>Returns the pod's gang, or null if it is not in a group.</summary>
     public Gang? Of(Pod pod) => GroupOf(pod) is { } key ? Of(key) : null;
 
-    /// <summary>The gang of a group, which need not exist.</summary>
+    /// <summary>Returns the gang of a group, which need not exist.</summary>
     public Gang Of(ResourceKey group)
     {
         if (!_gangs.TryGetValue(NameOf(group), out var gang)) _gangs.Add(NameOf(group), gang = new(group));

@@ -7,7 +7,7 @@ using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>Writes into each group that enough of its members have had a node.</summary>
+/// <summary>Sets the scheduled condition on each group once enough of its members have been scheduled.</summary>
 internal sealed class GangReports(ControllerContext context)
 {
     public async Task WriteAsync(ClusterState state, CancellationToken cancellationToken)
@@ -21,7 +21,7 @@ internal sealed class GangReports(ControllerContext context)
                 ["type"] = PodGroupStatus.InitiallyScheduledOf(group.Resource),
                 ["status"] = "True",
                 ["reason"] = "Scheduled",
-                ["message"] = $"{gang.MinCount} {gang.Members} had room at once",
+                ["message"] = $"{gang.MinCount} {gang.Members} were scheduled together",
                 ["lastTransitionTime"] = Timestamps.Format(context.Time.GetUtcNow()),
             };
             var status = new JsonObject { ["conditions"] = new JsonArray(condition) };
@@ -33,7 +33,7 @@ internal sealed class GangReports(ControllerContext context)
             }
             catch (ApiException refusal)
             {
-                // It is said again at the next look, unless the group is gone.
+                // Retry in the next pass, unless the group was deleted.
                 gang.IsReported = refusal.IsNotFound;
                 if (refusal.IsNotFound) continue;
                 context.Logger.Refused(

@@ -9,12 +9,16 @@ using ControlPlane.Scheduler.Neighbours;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>Translates affinities between pods, and spreads: knows which pods each of them means. One caller.</summary>
+/// <summary>
+/// Translates inter-pod affinity and topology spread constraints, and tracks the pods that each one selects. Not
+/// thread-safe.
+/// </summary>
 internal sealed class NeighbourMap(NodeTable nodes)
 {
     private readonly Dictionary<string, PodSelection> _selections = new(StringComparer.Ordinal);
 
-    // So that a pod need not be compared with each: by a label that all its pods have; those without one.
+    // Selections indexed by one required label, to avoid testing a pod against all of them. Those without one are in
+    // _others.
     private readonly Dictionary<(string Key, string Value), List<PodSelection>> _byLabel = [];
     private readonly List<PodSelection> _others = [];
     private readonly Dictionary<string, IReadOnlyDictionary<string, string>?> _namespaces = new(StringComparer.Ordinal);
@@ -22,13 +26,13 @@ internal sealed class NeighbourMap(NodeTable nodes)
     private readonly HashSet<PodSelection> _changed = [];
     private readonly HashSet<string> _changedNamespaces = new(StringComparer.Ordinal);
 
-    /// <summary>The number of different selections; those that no pod uses any more are among them.</summary>
+    /// <summary>The number of distinct selections, including unused ones.</summary>
     public int Count => _selections.Count;
 
-    /// <summary>Pods may be something else to each other than when <see cref="Of"/> was last asked.</summary>
+    /// <summary>Whether earlier results of <see cref="Of"/> may be stale.</summary>
     public bool HasChanged => _changed.Count > 0 || _changedNamespaces.Count > 0;
 
-    /// <summary>Takes over a change of a Namespace.</summary>
+    /// <summary>Applies a Namespace change.</summary>
     public void Apply(CacheChange change)
     {
         var name = change.Latest.Name;
@@ -41,7 +45,7 @@ internal sealed class NeighbourMap(NodeTable nodes)
         }
     }
 
-    /// <summary>Forgets all selections. Every pod must be asked for again.</summary>
+    /// <summary>Clears all selections. Every pod must then be reclassified.</summary>
     public void Clear()
     {
         _selections.Clear();
@@ -50,7 +54,9 @@ internal sealed class NeighbourMap(NodeTable nodes)
         _changed.Clear();
     }
 
-    /// <summary>The pods among some that a change since the last call concerns.</summary>
+    /// <summary>
+    /// Returns the given pods that are affected by changes since the last call, and resets the changes.
+    /// </summary>
     public List<ScheduledPod> TakeChanged(IEnumerable<ScheduledPod> pods)
     {
         var concerned = pods.Where(pod => _changedNamespaces.Contains(pod.Pod.Namespace!)
@@ -60,10 +66,10 @@ internal sealed class NeighbourMap(NodeTable nodes)
         return concerned;
     }
 
-    /// <summary>The relations of a pod to others.</summary>
-    /// <param name="constraints">Those of the pod.</param>
-    /// <param name="gang">The pod's group. Null: it has none.</param>
-    /// <param name="key">Out: equal for pods of which the answer is the same.</param>
+    /// <summary>Returns a pod's affinity and spread constraints.</summary>
+    /// <param name="constraints">The pod's node constraints.</param>
+    /// <param name="gang">The pod's gang, or null.</param>
+    /// <param name="key">Receives a key that is equal for pods with the same result.</param>
     public Neighbourhood Of(Pod pod, PlacementConstraints constraints, Gang? gang, out string key)
     {
         var text = new StringBuilder();
@@ -125,7 +131,7 @@ internal sealed class NeighbourMap(NodeTable nodes)
             var required = asked.RequiredDuringSchedulingIgnoredDuringExecution;
             if (!required.IsEmpty)
             {
-                // One pod must match all terms, wherever they are asked for.
+                // A single pod must match all terms, regardless of their topology keys.
                 var selection = Find([.. required.Select(term => PodTerm.Of(term, pod))], isForSpread: false);
                 var isMember = selection.Selects(pod, LabelsOf);
                 text.Append($"\nnear {selection.Number} {isMember}");
@@ -133,7 +139,7 @@ internal sealed class NeighbourMap(NodeTable nodes)
                 {
                     text.Append(' ').Append(term.TopologyKey);
                     rules.Add(new NearRule(selection.Pods, nodes.TopologyOf(term.TopologyKey), isMember));
-                    // Those that it needs would like to be near it, too.
+                    // Required affinity is symmetric: the selected pods prefer to be near this one.
                     Hold(term, weight: 1);
                 }
             }
@@ -158,7 +164,7 @@ internal sealed class NeighbourMap(NodeTable nodes)
             wishes.Add(new(selection.Pods, nodes.TopologyOf(wish.PodAffinityTerm.TopologyKey), weight));
         }
 
-        // Makes it known to the pods that are meant.
+        // Registers the term with the pods that it selects.
         PodSelection Hold(PodAffinityTerm term, int weight)
         {
             var selection = Find([PodTerm.Of(term, pod)], isForSpread: false);
@@ -172,7 +178,7 @@ internal sealed class NeighbourMap(NodeTable nodes)
         {
             foreach (var selection in SelectionsOf(pod))
             {
-                // The number of askers only grows, so it tells which of them the pod knows.
+                // Terms are only ever added, so their count identifies the set that applies to the pod.
                 text.Append($"\nis {selection.Number} {selection.Askers.Count}");
                 sets.Add(selection.Pods);
                 foreach (var (topology, weight, holders) in selection.Askers)

@@ -4,7 +4,7 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>From a Node object to its row.</summary>
+/// <summary>Converts a Node object to the scheduler's representation.</summary>
 internal static class NodeMirror
 {
     public static NodeFacts FactsOf(Node node)
@@ -14,9 +14,13 @@ internal static class NodeMirror
                 new ControlPlane.Scheduler.Columns.Taint(
                     taint.Key, taint.Value ?? "", EffectOf(taint.Effect) ?? TaintEffect.NoSchedule))
             .ToImmutableArray();
-        // A node that does not say it is ready takes no pods, even before the node controller has put the taint on it.
-        // The taint that drives pods off is not enough: by default they tolerate that one for a while.
-        if (!node.IsReady && !taints.Any(taint => taint is { Key: "node.kubernetes.io/not-ready" or "node.kubernetes.io/unreachable", Effect: TaintEffect.NoSchedule }))
+        // A node that is not ready accepts no pods, even before the node controller has tainted it. The NoExecute taint
+        // is not sufficient, because pods tolerate it for a while by default.
+        if (!node.IsReady && !taints.Any(taint => taint is
+            {
+                Key: "node.kubernetes.io/not-ready" or "node.kubernetes.io/unreachable",
+                Effect: TaintEffect.NoSchedule,
+            }))
         {
             taints = taints.Add(new("node.kubernetes.io/not-ready", "", TaintEffect.NoSchedule));
         }
@@ -29,7 +33,7 @@ internal static class NodeMirror
         [.. PodDemand.Read(node.Status.Allocatable ?? node.Status.Capacity)
             .Select(amount => new ResourceAmount(table.ResourceId(amount.Key), amount.Value))];
 
-    /// <summary>Null for none, which in a toleration means every effect.</summary>
+    /// <summary>Returns null for an empty effect, which in a toleration matches all effects.</summary>
     public static TaintEffect? EffectOf(string? effect) => effect switch
     {
         "NoSchedule" => TaintEffect.NoSchedule,

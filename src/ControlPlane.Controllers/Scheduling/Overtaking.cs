@@ -1,19 +1,22 @@
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>The order of one queue's pods in one round, where the queue allows overtaking for tighter packing. A pod
-/// that fits badly beside others lets pods behind it choose first, but never waits for pods that have not come.
+/// <summary>
+/// Reorders one queue's pods in one round, if the queue allows overtaking for tighter packing. A pod that packs badly
+/// yields to pods behind it, but never waits for pods that have not arrived.
 /// </summary>
-/// <param name="countMax">The most pods that may overtake one pod, in all rounds together.</param>
+/// <param name="countMax">The maximum number of pods that may overtake one pod, across all rounds.</param>
 internal sealed class Overtaking(int countMax, Func<ScheduledPod, bool> fitsBadly)
 {
     private readonly List<ScheduledPod> _heldBack = [];
 
-    /// <summary>The pods in the order of choosing. Those that are held back keep their order among themselves, and
-    /// neither gangs nor less important pods overtake them.</summary>
-    /// <param name="waiting">In <see cref="ScheduledPod.QueueOrder"/>.</param>
+    /// <summary>
+    /// Returns the pods in scheduling order. Deferred pods keep their relative order and are never overtaken by gangs
+    /// or lower-priority pods.
+    /// </summary>
+    /// <param name="waiting">The pending pods, in <see cref="ScheduledPod.QueueOrder"/>.</param>
     public IEnumerable<ScheduledPod> Order(IEnumerable<ScheduledPod> waiting)
     {
-        // For each pod that is held back: the number of pods that have passed when it must choose.
+        // For each deferred pod, the value of passedCount at which it must be released.
         var turns = new PriorityQueue<int, long>();
         var (passedCount, releasedCount) = (0L, 0);
         foreach (var pod in waiting)
@@ -40,7 +43,7 @@ internal sealed class Overtaking(int countMax, Func<ScheduledPod, bool> fitsBadl
         while (releasedCount < _heldBack.Count) yield return _heldBack[releasedCount++];
     }
 
-    /// <summary>Counts for each pod that was held back the pods behind it that got a node in the round.</summary>
+    /// <summary>Adds to each deferred pod's count the pods behind it that were placed in this round.</summary>
     public void Count(IEnumerable<ScheduledPod> placed)
     {
         var overtakers = placed.Except(_heldBack).Order(ScheduledPod.QueueOrder).ToList();

@@ -4,14 +4,14 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>Why a pod waits, in words.</summary>
-/// <param name="Text">The reason. It stays the same as long as the cluster is about the same.</param>
-/// <param name="Advice">The smallest change that would let the pod run now; it may be another a moment later.</param>
+/// <summary>A human-readable explanation of why a pod is pending.</summary>
+/// <param name="Text">The reason. Stable as long as the cluster does not change much.</param>
+/// <param name="Advice">The smallest change that would let the pod run now. May change at any time.</param>
 internal sealed record PendingReason(string Text, string Advice)
 {
-    /// <summary>The reason of a pod that could not be placed.</summary>
-    /// <param name="explanations">Explanations of this round, which are made once for each class of pods.</param>
-    /// <param name="shares">To say that other queues come first. Null: it is left out.</param>
+    /// <summary>Explains why a pod could not be placed.</summary>
+    /// <param name="explanations">This round's explanations, cached per pod class.</param>
+    /// <param name="shares">Used to report that other queues take precedence. Null omits that part.</param>
     public static PendingReason Of(ClusterState state, ScheduledPod pod,
         Dictionary<PodClass, Explanation> explanations, QueueShares? shares = null)
     {
@@ -31,7 +31,7 @@ internal sealed record PendingReason(string Text, string Advice)
             var asked = pod.Class.Requests.First(amount => amount.Resource == resource).Amount;
             return new(
                 $"queue \"{limited.Name}\" has reached its limit of {name}: {Show(name, limit)}.",
-                $"It uses {Show(name, used)}, and the pod asks for {Show(name, asked)}.");
+                $"It uses {Show(name, used)}, and the pod requests {Show(name, asked)}.");
         }
 
         if (!explanations.TryGetValue(pod.Class, out var explanation))
@@ -40,19 +40,19 @@ internal sealed record PendingReason(string Text, string Advice)
         }
 
         var others = shares?.HasShareWithout(pod) == true
-            ? $" Queue \"{pod.Queue.Name}\" has its share of the cluster, and other queues want the rest." : "";
+            ? $" Queue \"{pod.Queue.Name}\" has its share of the cluster, and other queues need the rest." : "";
         return new(explanation + others, AdviceOf(explanation.Nearest));
     }
 
     /// <param name="own">The pod's own group.</param>
-    /// <param name="whole">The gang with which it starts.</param>
+    /// <param name="whole">The gang with which the pod starts.</param>
     private static PendingReason Of(Gang own, Gang whole)
     {
         if (whole.Group is null) return new($"{whole} does not exist.", "Create it.");
-        if (whole.IsInCircle) return new($"{whole} is a part of itself.", "Create it again without a parent.");
+        if (whole.IsInCircle) return new($"{whole} is its own ancestor.", "Recreate it without a parent.");
         if (own.IsTooDeep)
         {
-            return new($"{own} lies deeper than {Workload.LevelsMax} levels of groups.", "Create it again higher up.");
+            return new($"{own} is nested more than {Workload.LevelsMax} levels deep.", "Recreate it higher up.");
         }
 
         var lacking = own.Upwards.FirstOrDefault(gang => !gang.HasStarted && gang.WaitingMemberCount < gang.MinCount);
@@ -64,10 +64,10 @@ internal sealed record PendingReason(string Text, string Advice)
 
         var places = own.Upwards.Where(gang => gang.Together is not null)
             .Select(gang => $" in one {gang.Together!.Label}");
-        return new($"{Start(whole)} there is not enough room{string.Concat(places)}.",
-            whole.Kept.Count > 0 ? "Room that comes free is kept for it." : "");
+        return new($"{Start(whole)} there is not enough capacity{string.Concat(places)}.",
+            whole.Kept.Count > 0 ? "Capacity is reserved for it as it becomes free." : "");
 
-        static string Start(Gang gang) => $"{gang} starts with {gang.MinCount} {gang.Members} at once, and";
+        static string Start(Gang gang) => $"{gang} must start {gang.MinCount} {gang.Members} at once, and";
     }
 
     public override string ToString() => Advice.Length == 0 ? Text : $"{Text} {Advice}";
@@ -77,19 +77,21 @@ internal sealed record PendingReason(string Text, string Advice)
         if (nearest is null) return "";
         if (nearest.Refusal is not null)
         {
-            return nearest.Shortages.IsEmpty ? $"{nearest.NodeName} has room but {OfOne(nearest.Refusal)}." : "";
+            return nearest.Shortages.IsEmpty
+                ? $"{nearest.NodeName} has enough capacity but {OfOne(nearest.Refusal)}."
+                : "";
         }
 
-        // Nothing is free there: to ask for less would not help.
+        // If none of the resource is free, a smaller request would not help.
         var shortages = nearest.Shortages;
         if (shortages.IsEmpty || shortages.Any(shortage => shortage.Free <= 0)) return "";
         var wishes = shortages.Select(shortage => $"{shortage.Resource} {Show(shortage.Resource, shortage.Free)}");
-        var facts = shortages.Select(shortage => $"asks for {Show(shortage.Resource, shortage.Asked)}, "
+        var facts = shortages.Select(shortage => $"requests {Show(shortage.Resource, shortage.Asked)}, "
             + $"the largest node has {Show(shortage.Resource, shortage.Largest)}");
         return $"It would run on {nearest.NodeName} with {string.Join(" and ", wishes)} ({string.Join("; ", facts)}).";
     }
 
-    // Kubernetes speaks of "node(s)".
+    // Converts the "node(s)" wording of Kubernetes to the singular.
     private static string OfOne(string refusal) => refusal
         .Replace("node(s) ", "", StringComparison.Ordinal).Replace("were ", "was ", StringComparison.Ordinal);
 

@@ -10,16 +10,16 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>Tells waiting pods why they wait: in their condition and in an event.</summary>
+/// <summary>Reports why pods are pending, in their PodScheduled condition and in an event.</summary>
 internal sealed class PendingReports(ControllerContext context)
 {
-    // Reasons change with every node that fills up; people read them once in a while.
+    // Reasons change whenever a node fills up, so rate-limit the updates per pod.
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
     private const int ReportsMax = 100;
     private const int ReportsAtOnce = 8;
 
-    /// <summary>Writes the reasons that are new.</summary>
-    /// <returns>Whether more are left to write.</returns>
+    /// <summary>Writes the reasons that have changed.</summary>
+    /// <returns>Whether more remain to be written.</returns>
     public async Task<bool> WriteAsync(ClusterState state, CancellationToken cancellationToken)
     {
         var now = context.Time.GetUtcNow();
@@ -30,10 +30,10 @@ internal sealed class PendingReports(ControllerContext context)
         {
             if (due.Count == ReportsMax) break;
             if (pod.Reported is not null && now - pod.ReportedAt < Interval) continue;
-            // Its namespace will be seen in a moment.
+            // Its namespace is not in the cache yet.
             if (pod.Queue.Name.Length == 0) continue;
             var reason = PendingReason.Of(state, pod, explanations, shares ??= new(state));
-            // What an earlier leader wrote has the advice in it.
+            // A message written by a previous leader includes the advice, so compare by prefix.
             var isNew = pod.Reported != reason.Text && (pod.ReportedAt != default
                 || pod.Reported?.StartsWith(reason.Text, StringComparison.Ordinal) != true);
             (pod.Reported, pod.ReportedAt) = (reason.Text, now);
@@ -52,8 +52,8 @@ internal sealed class PendingReports(ControllerContext context)
         return due.Count == ReportsMax;
     }
 
-    /// <summary>Tells one pod why it waits.</summary>
-    /// <param name="nominatedNode">The node that is being cleared for it. Null: there is none.</param>
+    /// <summary>Reports why one pod is pending.</summary>
+    /// <param name="nominatedNode">The node on which it is preempting pods, or null.</param>
     public async Task TellAsync(
         ScheduledPod pod, string message, string? nominatedNode, CancellationToken cancellationToken)
     {
@@ -82,7 +82,7 @@ internal sealed class PendingReports(ControllerContext context)
         }
         catch (ApiException refusal)
         {
-            // Gone meanwhile, most likely; if not, it is said again when the reason changes.
+            // The pod was probably deleted. Otherwise the write is retried when the reason changes.
             if (refusal.IsNotFound) return;
             context.Logger.Refused(
                 ClusterState.SchedulerName, $"the condition of {pod.Pod.Key}", refusal.Status.Message);

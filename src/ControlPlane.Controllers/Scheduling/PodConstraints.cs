@@ -4,7 +4,7 @@ using ControlPlane.Scheduler.Constraints;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>A pod's demands on its node, besides resources, in the scheduler's terms.</summary>
+/// <summary>Converts a pod's node constraints, other than resource requests, to the scheduler's types.</summary>
 internal static class PodConstraints
 {
     public static PlacementConstraints Of(PodSpec spec) => new()
@@ -20,7 +20,7 @@ internal static class PodConstraints
             .Where(spread => spread.WhenUnsatisfiable == "DoNotSchedule").Select(spread => spread.TopologyKey)],
     };
 
-    /// <summary>The terms of a selector of nodes.</summary>
+    /// <summary>Converts the terms of a node selector.</summary>
     public static ImmutableArray<NodeTerm> TermsOf(NodeSelector selector) =>
         [.. selector.NodeSelectorTerms.Select(TermOf)];
 

@@ -5,18 +5,17 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>The resources that a pod takes from its node: its requests, one place among the pods, and its host
-/// ports.</summary>
-/// <remarks>CPU in millicores, GPUs in thousandths, the rest in base units.</remarks>
+/// <summary>The resources that a pod consumes on its node: its requests, one pod slot and its host ports.</summary>
+/// <remarks>CPU is in millicores, GPUs are in thousandths, and everything else is in base units.</remarks>
 internal static class PodDemand
 {
     public const string Pods = "pods";
     private const string Cpu = "cpu";
 
-    // 8 PiB, or nine trillion cores. No node has more, and a thousand such pods on one node still add up in 64 bits.
+    // 8 PiB, or nine trillion cores. No node has more, and the sum over a thousand such pods still fits in 64 bits.
     private const long AmountMax = 1L << 53;
 
-    /// <summary>Amount by resource name, in name order.</summary>
+    /// <summary>Returns the amount of each resource, sorted by name.</summary>
     public static ImmutableSortedDictionary<string, long> Of(PodSpec spec)
     {
         var running = new SortedDictionary<string, long>(StringComparer.Ordinal);
@@ -25,14 +24,17 @@ internal static class PodDemand
         running[Pods] = 1;
         foreach (var container in spec.Containers.Concat(spec.InitContainers.Where(IsSidecar)))
         {
-            // Whatever address of the host it is bound to: two pods on different addresses are kept apart too.
-            foreach (var port in container.Ports.Where(port => port.HostPort > 0)) running[$"{NodeTable.HostPortPrefix}{port.Protocol ?? "TCP"}/{port.HostPort}"] = 1;
+            // The host IP is ignored, so pods that bind the same port on different addresses also conflict.
+            foreach (var port in container.Ports.Where(port => port.HostPort > 0))
+            {
+                running[$"{NodeTable.HostPortPrefix}{port.Protocol ?? "TCP"}/{port.HostPort}"] = 1;
+            }
         }
 
         return running.ToImmutableSortedDictionary(StringComparer.Ordinal);
     }
 
-    /// <summary>Quantities by name as amounts, 2^53 at most.</summary>
+    /// <summary>Converts quantities to amounts, capped at 2^53.</summary>
     public static IEnumerable<KeyValuePair<string, long>> Read(IReadOnlyDictionary<string, string>? quantities)
     {
         foreach (var (name, text) in quantities ?? ImmutableDictionary<string, string>.Empty)
@@ -41,7 +43,7 @@ internal static class PodDemand
         }
     }
 
-    /// <summary>An amount as people write it: <c>1500m</c>, <c>2Gi</c>.</summary>
+    /// <summary>Converts an amount to a human-readable quantity, such as <c>1500m</c> or <c>2Gi</c>.</summary>
     public static Quantity QuantityOf(string name, Int128 amount)
     {
         var bounded = (long)Int128.Min(amount, long.MaxValue);
@@ -51,7 +53,7 @@ internal static class PodDemand
         return areBytes ? Quantity.FromBytes(bounded) : Quantity.FromValue(bounded);
     }
 
-    // Parts of the pod's containers are of one GPU. When they are more than one, the pod gets whole ones.
+    // The containers' GPU fractions share one GPU. If they total more than one, round up to whole GPUs.
     private static void AddParts(SortedDictionary<string, long> running)
     {
         const long Whole = 1000;

@@ -5,8 +5,10 @@ using ControlPlane.Scheduler.Rounds;
 namespace ControlPlane.Controllers.Scheduling;
 
 /// <summary>The pods of one queue.</summary>
-/// <param name="name">The name by which namespaces mean it.</param>
-/// <param name="node">Its place in the tree. Null: there is no such queue, and its pods wait until there is.</param>
+/// <param name="name">The name by which namespaces refer to the queue.</param>
+/// <param name="node">
+/// The queue's node in the tree. Null if the queue does not exist, in which case its pods stay pending.
+/// </param>
 internal sealed class PodQueue(string name, QueueNode? node)
 {
     private readonly SortedSet<ScheduledPod> _waiting = new(ScheduledPod.QueueOrder);
@@ -18,24 +20,25 @@ internal sealed class PodQueue(string name, QueueNode? node)
 
     public QueueNode? Node => node;
 
-    /// <summary>The most pods that may overtake one that fits badly. 0: the pods choose in their order.</summary>
+    /// <summary>The maximum number of pods that may overtake a pod that packs badly. 0 disables overtaking.</summary>
     public int OvertakingMax { get; init; }
 
-    /// <summary>In the order of choosing.</summary>
+    /// <summary>The pending pods, in scheduling order.</summary>
     public IReadOnlyCollection<ScheduledPod> Waiting => _waiting;
 
-    /// <summary>The pods that have a node: the important ones first, then those that got theirs earlier.</summary>
+    /// <summary>The pods that have a node, by descending priority and then by time of placement.</summary>
     public IReadOnlyCollection<ScheduledPod> Holders => _holders;
 
-    /// <summary>The lowest priority among the queue's pods that have a node. Without any, the highest there
-    /// is.</summary>
+    /// <summary>
+    /// The lowest priority among the pods that have a node, or <c>int.MaxValue</c> if there are none.
+    /// </summary>
     public int LowestPriority => _holders.Max?.Priority ?? int.MaxValue;
 
-    /// <summary>The number of waiting pods of each class.</summary>
+    /// <summary>The number of pending pods in each class.</summary>
     public IReadOnlyDictionary<PodClass, int> Classes => _classes;
 
-    /// <summary>The amount of each resource that the waiting pods ask for together.</summary>
-    /// <param name="nodes">Leaves out pods that no node could take if it were empty. Null: all count.</param>
+    /// <summary>Returns the total requests of the pending pods, by resource.</summary>
+    /// <param name="nodes">If not null, excludes pods that would not fit even on an empty node.</param>
     public Dictionary<int, Int128> Asked(NodeTable? nodes = null)
     {
         var sum = new Dictionary<int, Int128>();
@@ -51,10 +54,10 @@ internal sealed class PodQueue(string name, QueueNode? node)
         return sum;
     }
 
-    /// <summary>Counts a pod that has a node.</summary>
+    /// <summary>Adds a pod that has a node.</summary>
     public void Hold(ScheduledPod pod) => _holders.Add(pod);
 
-    /// <summary>Counts it no more.</summary>
+    /// <summary>Removes a pod that had a node.</summary>
     public void Release(ScheduledPod pod) => _holders.Remove(pod);
 
     public void Add(ScheduledPod pod)
@@ -67,7 +70,7 @@ internal sealed class PodQueue(string name, QueueNode? node)
         if (_waiting.Remove(pod)) Count(pod, -1);
     }
 
-    /// <summary>Puts a waiting pod into another class. Its place among the others stays.</summary>
+    /// <summary>Moves a pending pod to another class without changing its position.</summary>
     public void Change(ScheduledPod pod, PodClass next)
     {
         Count(pod, -1);

@@ -8,10 +8,10 @@ using ControlPlane.Scheduler.Neighbours;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>The pods that an affinity or a spread means.</summary>
-/// <param name="number">Unique.</param>
-/// <param name="terms">A pod is meant when every one holds for it.</param>
-/// <param name="isForSpread">Pods that are being deleted do not count.</param>
+/// <summary>The pods selected by an affinity term or topology spread constraint.</summary>
+/// <param name="number">A unique ID.</param>
+/// <param name="terms">A pod is selected if it matches every term.</param>
+/// <param name="isForSpread">Whether to exclude terminating pods.</param>
 internal sealed class PodSelection(int number, ImmutableArray<PodTerm> terms, bool isForSpread)
 {
     private readonly List<(Topology Topology, int Weight, PodSet Holders)> _askers = [];
@@ -22,19 +22,21 @@ internal sealed class PodSelection(int number, ImmutableArray<PodTerm> terms, bo
 
     public ImmutableArray<PodTerm> Terms => terms;
 
-    /// <summary>The pods that ask to be near these (weight above 0), rather away from them (below 0), or not beside
-    /// them at all (0).</summary>
+    /// <summary>
+    /// The pods that have affinity (positive weight), preferred anti-affinity (negative weight) or required
+    /// anti-affinity (zero weight) to the selected pods.
+    /// </summary>
     public IReadOnlyList<(Topology Topology, int Weight, PodSet Holders)> Askers => _askers;
 
     public static string KeyOf(IEnumerable<PodTerm> terms, bool isForSpread) =>
         $"{isForSpread}{string.Concat(terms.Select(term => term.Text))}";
 
-    /// <param name="labelsOf">The labels of a namespace.</param>
+    /// <param name="labelsOf">Returns the labels of a namespace.</param>
     public bool Selects(Pod pod, Func<string, IReadOnlyDictionary<string, string>?> labelsOf) =>
         !(isForSpread && pod.Metadata.IsBeingDeleted) && terms.All(term => term.Holds(pod, labelsOf));
 
-    /// <summary>The pods that ask the same of these.</summary>
-    /// <param name="isNew">Whether none asked so before.</param>
+    /// <summary>Returns the set of pods that refer to this selection with the given topology and weight.</summary>
+    /// <param name="isNew">Whether the set was just created.</param>
     public PodSet HoldersOf(Topology topology, int weight, out bool isNew)
     {
         var known = _askers.Find(asker => asker.Topology == topology && asker.Weight == weight).Holders;
@@ -44,7 +46,7 @@ internal sealed class PodSelection(int number, ImmutableArray<PodTerm> terms, bo
     }
 }
 
-/// <summary>One condition for pods: namespaces and labels.</summary>
+/// <summary>A predicate on a pod's namespace and labels.</summary>
 internal sealed class PodTerm
 {
     private readonly ImmutableArray<string> _namespaces;
@@ -70,16 +72,16 @@ internal sealed class PodTerm
             text.Append(word).Append(JsonSerializer.Serialize(selector, LabelSelectorSpec.TypeInfo));
     }
 
-    /// <summary>Equal for equal terms.</summary>
+    /// <summary>A key that is equal for equal terms.</summary>
     public string Text { get; }
 
-    /// <summary>A label that every such pod has. Null: there is none that is known beforehand.</summary>
+    /// <summary>A label that every matching pod has, or null if the selector requires no specific label.</summary>
     public (string Key, string Value)? Label =>
         _labels?.MatchLabels is { Count: > 0 } labels && labels.First() is var (key, value) ? (key, value) : null;
 
     public bool HasNamespaceSelector => _namespaceSelector is not null;
 
-    /// <summary>The pods that a pod's affinity means.</summary>
+    /// <summary>Creates the term for a pod's affinity term.</summary>
     public static PodTerm Of(PodAffinityTerm term, Pod pod) => new(
         term.Namespaces.IsEmpty && term.NamespaceSelector is null
             ? [pod.Metadata.Namespace ?? ""]
@@ -88,7 +90,7 @@ internal sealed class PodTerm
         term.LabelSelector,
         [.. Own(pod, term.MatchLabelKeys, "In"), .. Own(pod, term.MismatchLabelKeys, "NotIn")]);
 
-    /// <summary>The pods that are spread together with a pod.</summary>
+    /// <summary>Creates the term for a pod's topology spread constraint.</summary>
     public static PodTerm Of(TopologySpreadConstraint spread, Pod pod) => new(
         [pod.Metadata.Namespace ?? ""], null, spread.LabelSelector, [.. Own(pod, spread.MatchLabelKeys, "In")]);
 
@@ -102,7 +104,7 @@ internal sealed class PodTerm
             && _more.All(requirement => requirement.Matches(pod.Metadata.Labels));
     }
 
-    // Keys that the pod itself does not have are left out, as in Kubernetes.
+    // As in Kubernetes, keys that the pod itself lacks are ignored.
     private static IEnumerable<LabelSelectorRequirement> Own(Pod pod, ImmutableArray<string> keys, string how)
     {
         foreach (var key in keys)

@@ -7,11 +7,13 @@ using ControlPlane.Controllers.Runtime;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>Makes room for pods that find none: stops less important pods of their queue, and those with which other
-/// queues use more than their share.</summary>
+/// <summary>
+/// Preempts pods for those that do not fit. Victims are lower-priority pods of the same queue, and pods with which
+/// other queues exceed their share.
+/// </summary>
 internal sealed class Preemptor(ControllerContext context, PendingReports reports)
 {
-    // Searching takes no more than a tenth of the time, however many queues and pods there are.
+    // Limits victim searches to a tenth of the wall time, regardless of the number of queues and pods.
     private const int PauseFactor = 9;
 
     private readonly EvictionChooser _chooser = new(context.Time);
@@ -19,8 +21,8 @@ internal sealed class Preemptor(ControllerContext context, PendingReports report
     private long _pausedAt;
     private TimeSpan _pause;
 
-    /// <summary>Chooses nodes for pods that may stop others, and stops the pods that are in the way.</summary>
-    /// <returns>Whether any were chosen.</returns>
+    /// <summary>Chooses nodes for the pods that may preempt, and deletes their victims.</summary>
+    /// <returns>Whether any nomination or reservation changed.</returns>
     public async Task<bool> MakeRoomAsync(ClusterState state, CancellationToken cancellationToken)
     {
         if (!state.Waiting.Any() || context.Time.GetElapsedTime(_pausedAt) < _pause) return false;
@@ -41,12 +43,12 @@ internal sealed class Preemptor(ControllerContext context, PendingReports report
             await reports.TellAsync(eviction.Pod, eviction.Message, eviction.Pod.NodeName, cancellationToken);
         }
 
-        // At once, it would be refused again.
+        // An immediate retry would be rejected again.
         if (!isDone) await Task.Delay(SchedulingLoop.RetryInterval, context.Time, cancellationToken);
         return isChanged;
     }
 
-    /// <returns>False when the server refused, so that the pod goes on.</returns>
+    /// <returns>False if the server rejected the deletion and the victim keeps running.</returns>
     private async Task<bool> StopAsync(
         ClusterState state, ScheduledPod victim, ScheduledPod pod, CancellationToken cancellationToken)
     {
@@ -74,13 +76,13 @@ internal sealed class Preemptor(ControllerContext context, PendingReports report
         }
         catch (ApiException gone) when (gone.IsNotFound || gone.IsConflict)
         {
-            // Another pod may have its name by now. The watch will tell.
+            // The pod was deleted or replaced. The watch will report it.
         }
         catch (ApiException refusal)
         {
             state.SetVictim(victim, false);
             context.Logger.Refused(
-                ClusterState.SchedulerName, $"the end of {victim.Pod.Key}", refusal.Status.Message);
+                ClusterState.SchedulerName, $"the deletion of {victim.Pod.Key}", refusal.Status.Message);
             return false;
         }
 

@@ -26,7 +26,7 @@ internal sealed class Quarantine(ControllerContext context)
     public bool Withholds(ResourceObject? item) => _byUid.Count > 0 && item is not null
         && _byUid.GetValueOrDefault(item.Uid) is { IsReleased: false } entry && entry.Key == item.Key;
 
-    /// <summary>The current state of each object whose backoff has expired, to be applied again.</summary>
+    /// <summary>Returns the current state of each object whose backoff has expired, to be applied again.</summary>
     public List<CacheChange> ReleaseDue()
     {
         if (_byUid.Count == 0) return [];
@@ -42,7 +42,7 @@ internal sealed class Quarantine(ControllerContext context)
             }
             else if (now - entry.RetryAt > RetryBackoff.Cap)
             {
-                // It has not failed again, or is gone.
+                // It has not failed again, or it was deleted.
                 _byUid.Remove(uid);
             }
         }

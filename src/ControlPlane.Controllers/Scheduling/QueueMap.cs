@@ -7,7 +7,7 @@ using ControlPlane.Scheduler.Queues;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>Finds the queue of each pod, by the Queues of the cluster and the labels of its Namespaces.</summary>
+/// <summary>Maps pods to queues, based on the cluster's Queues and the labels of its Namespaces.</summary>
 internal sealed class QueueMap
 {
     private readonly NodeTable _nodes;
@@ -16,7 +16,7 @@ internal sealed class QueueMap
     private readonly Dictionary<string, string> _queueNameOf = new(StringComparer.Ordinal);
     private readonly Dictionary<string, PodQueue> _queues = new(StringComparer.Ordinal);
 
-    // Namespaces that came later than their first pods: the two are watched apart.
+    // Namespaces whose pods were observed first. The two kinds use separate watches.
     private readonly HashSet<string> _missing = new(StringComparer.Ordinal);
     private bool _isStale;
 
@@ -31,8 +31,10 @@ internal sealed class QueueMap
     /// <summary>The queues that have or had pods.</summary>
     public IReadOnlyCollection<PodQueue> All => _queues.Values;
 
-    /// <summary>The queue of a namespace's pods. As long as the namespace is not seen, it has no name and no node: a
-    /// pod that started meanwhile could exceed the limit of its queue.</summary>
+    /// <summary>
+    /// Returns the queue for a namespace's pods. Until the namespace is observed, returns an unnamed queue with no tree
+    /// node, because a pod scheduled in the meantime could exceed its real queue's limit.
+    /// </summary>
     public PodQueue Of(string @namespace)
     {
         if (!_queueNameOf.TryGetValue(@namespace, out var name))
@@ -48,13 +50,13 @@ internal sealed class QueueMap
         };
     }
 
-    /// <summary>Takes over one change of a Queue or a Namespace.</summary>
+    /// <summary>Applies a change to a Queue or Namespace.</summary>
     public void Apply(CacheChange change)
     {
         var name = change.Latest.Name;
         if (change.Latest.Resource.Kind == Queue.Resource.Kind)
         {
-            // The status changes all the time, and the tree does not depend on it.
+            // The status changes constantly and does not affect the tree.
             if (change is { Old: { } old, New: { } renewed }
                 && old.As<Queue>().Metadata.Generation == renewed.As<Queue>().Metadata.Generation
                 && old.Uid == renewed.Uid)
@@ -70,7 +72,7 @@ internal sealed class QueueMap
 
         if (change.New is not { } home)
         {
-            // Its pods went before it.
+            // Its pods were deleted first.
             _queueNameOf.Remove(name);
             return;
         }
@@ -82,8 +84,8 @@ internal sealed class QueueMap
         _isStale |= _missing.Remove(name) || (before is not null && before != queue);
     }
 
-    /// <summary>Sorts the pods anew if queues or namespaces have changed.</summary>
-    /// <param name="pods">Every pod that is counted.</param>
+    /// <summary>Reassigns pods to queues if queues or namespaces have changed.</summary>
+    /// <param name="pods">All tracked pods.</param>
     public void Refresh(IReadOnlyCollection<ScheduledPod> pods)
     {
         if (!_isStale) return;

@@ -5,7 +5,7 @@ using Amounts = System.Collections.Generic.Dictionary<int, System.Int128>;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>The room that each queue is entitled to at one moment, and which of its pods borrow.</summary>
+/// <summary>A snapshot of each queue's entitlement and of the pods that borrow beyond it.</summary>
 internal sealed class QueueShares
 {
     private readonly ClusterState _state;
@@ -19,11 +19,11 @@ internal sealed class QueueShares
         {
             if (queue.Node is not { } node) continue;
             var demand = Demands[node] = tree.UseOf(node);
-            // Pods that no node can take would else keep room from those that could use it.
+            // Exclude pods that fit on no node, which would otherwise withhold capacity from pods that can use it.
             foreach (var (resource, amount) in queue.Asked(state.Nodes)) Count(demand, resource, amount);
         }
 
-        // Who is being stopped has a successor that waits already: both together are one demand.
+        // A terminating pod's replacement is already pending, so count the two as one demand.
         foreach (var pod in state.Leaving)
         {
             if (pod.Queue.Node is not { } node) continue;
@@ -39,19 +39,22 @@ internal sealed class QueueShares
             sum[resource] = sum.GetValueOrDefault(resource) + change;
     }
 
-    /// <summary>The amounts that each queue has or wants, without those of the queues below it.</summary>
+    /// <summary>Each queue's used plus pending resources, excluding its child queues.</summary>
     public Dictionary<QueueNode, Amounts> Demands { get; } = [];
 
-    /// <summary>The granted part of each demand, and its dominant share. Queues without demand are left out.</summary>
+    /// <summary>
+    /// The granted fraction of each demand, and its dominant share. Queues without demand are omitted.
+    /// </summary>
     public Dictionary<QueueNode, (double Part, double Share)> Entitled { get; }
 
-    /// <summary>The results of searches for pods to stop.</summary>
+    /// <summary>The cached results of victim searches.</summary>
     public SearchMemory Memory { get; } = new();
 
     /// <summary>Whether any queue has pods that borrow.</summary>
-    public bool HaveBorrowers => _state.Queues.All.Any(queue => queue.Holders.Count > 0 && Of(queue)?.HasBorrowers == true);
+    public bool HaveBorrowers =>
+        _state.Queues.All.Any(queue => queue.Holders.Count > 0 && Of(queue)?.HasBorrowers == true);
 
-    /// <summary>Null: there is no such queue in the tree.</summary>
+    /// <summary>Returns null if the queue is not in the tree.</summary>
     public Coverage<ScheduledPod>? Of(PodQueue queue)
     {
         if (queue.Node is not { } node) return null;
@@ -65,21 +68,23 @@ internal sealed class QueueShares
         return coverage;
     }
 
-    /// <summary>Whether a waiting pod's queue has what it is entitled to, and others want the rest.</summary>
+    /// <summary>
+    /// Returns whether a pending pod's queue already has its entitlement while other queues need the rest.
+    /// </summary>
     public bool HasShareWithout(ScheduledPod pod) => Entitled.Count > 1 && pod.Class.IsPossible(_state.Nodes)
         && Of(pod.Queue)?.SeekerOf(pod.Class, pod.Priority).IsCovered == false;
 
-    /// <summary>A share as people read it: <c>24.2%</c>.</summary>
+    /// <summary>Formats a share as a percentage, such as <c>24.2%</c>.</summary>
     public static string Percent(double share) =>
         (share * 100).ToString("0.#", CultureInfo.InvariantCulture) + "%";
 
-    /// <summary>A pod has got room since, in the place of others.</summary>
+    /// <summary>Records that a pod has preempted others since the snapshot was taken.</summary>
     public void Replace(IEnumerable<ScheduledPod> gone, ScheduledPod came)
     {
         var known = _coverages.GetValueOrDefault(came.Queue);
         var own = gone.Where(pod => pod.Queue == came.Queue).Select(pod => (pod.Class, pod.Priority));
         if (known?.TryReplace(own, came.Class, came.Priority) == true) return;
-        // Other pods may borrow now.
+        // The set of borrowing pods may have changed.
         _coverages.Remove(came.Queue);
         Memory.Clear();
     }

@@ -8,19 +8,21 @@ using Amounts = System.Collections.Generic.Dictionary<int, System.Int128>;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>Writes into each Queue what it uses, what it is entitled to, and what waits.</summary>
+/// <summary>Writes each Queue's usage, entitlement and pending demand to its status.</summary>
 internal sealed class QueueStatuses(ControllerContext context, Informer queues)
 {
-    /// <summary>At most so often: every write is an entry of the log, and people read it.</summary>
+    /// <summary>
+    /// The minimum interval between updates. Each write is a Raft entry, and the status is only for display.
+    /// </summary>
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
     private long? _writtenAt;
     private long _writtenVersion;
 
-    // One writer at a time, beside the rounds: a thousand queues must not hold up the pods.
+    // One background writer at a time, so that a thousand queues do not delay scheduling.
     private Task<bool> _writing = Task.FromResult(true);
 
-    /// <summary>Begins to write those that have changed, unless it is too soon.</summary>
+    /// <summary>Starts writing the changed statuses, unless the last write was too recent.</summary>
     public void Write(ClusterState state, CancellationToken cancellationToken)
     {
         if (!_writing.IsCompleted || queues.Cache.Count == 0) return;
@@ -30,10 +32,10 @@ internal sealed class QueueStatuses(ControllerContext context, Informer queues)
         _writing = WriteAsync(Of(state), cancellationToken);
     }
 
-    /// <summary>Ends when no write is under way.</summary>
+    /// <summary>Completes when no write is in progress.</summary>
     public Task WhenIdle() => _writing;
 
-    /// <returns>Whether every status is written.</returns>
+    /// <returns>Whether every status was written.</returns>
     private async Task<bool> WriteAsync(Dictionary<string, JsonObject> statuses, CancellationToken cancellationToken)
     {
         var isComplete = true;
@@ -50,7 +52,7 @@ internal sealed class QueueStatuses(ControllerContext context, Informer queues)
             }
             catch (ApiException refusal)
             {
-                // Changed or deleted meanwhile: the next look writes what is true then.
+                // The queue was modified or deleted. The next pass writes the current status.
                 isComplete = false;
                 if (refusal.Status.Reason is "NotFound" or "Conflict") continue;
                 context.Logger.Refused(
@@ -65,7 +67,7 @@ internal sealed class QueueStatuses(ControllerContext context, Informer queues)
         return isComplete;
     }
 
-    /// <summary>The status of each queue of the tree, by name.</summary>
+    /// <summary>Returns the status of each queue in the tree, by name.</summary>
     internal static Dictionary<string, JsonObject> Of(ClusterState state)
     {
         var tree = state.Queues.Tree;
@@ -108,7 +110,7 @@ internal sealed class QueueStatuses(ControllerContext context, Informer queues)
         }
     }
 
-    // Counts for the queue and for all above it.
+    // Adds to the queue and all its ancestors.
     private static void AddUp(
         Dictionary<QueueNode, Amounts> sums, QueueNode queue, IEnumerable<KeyValuePair<int, Int128>> more)
     {

@@ -7,66 +7,71 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>Everything that the scheduling loop knows about one pod.</summary>
+/// <summary>The scheduling loop's state for one pod.</summary>
 internal sealed class ScheduledPod
 {
     private readonly DateTimeOffset _created;
 
-    /// <param name="wanted">What it asks of a node.</param>
+    /// <param name="wanted">The pod's scheduling class.</param>
     public ScheduledPod(ResourceObject pod, PodClass wanted)
     {
         var view = pod.As<Pod>();
         _created = view.Metadata.CreationTimestamp;
-        Reported = view.Status.Conditions.Find("PodScheduled") is { Status: "False" } condition ? condition.Message : null;
+        Reported = view.Status.Conditions.Find("PodScheduled") is { Status: "False" } condition
+            ? condition.Message
+            : null;
         (Pod, Class) = (pod, wanted);
         Renew(pod, wanted);
     }
 
-    /// <summary>The newest state that was seen.</summary>
+    /// <summary>The latest observed state of the pod.</summary>
     public ResourceObject Pod { get; private set; }
 
-    /// <summary>What it asks of a node, and what it takes from it. Changed only together with the node's row.</summary>
+    /// <summary>The pod's requests and constraints. Must be changed together with its node's row.</summary>
     public PodClass Class { get; set; }
 
     public SchedulingPhase Phase { get; private set; }
 
-    /// <summary>The node on which it holds room. Null: none.</summary>
+    /// <summary>The node on which it holds resources, or null.</summary>
     public string? NodeName { get; private set; }
 
-    /// <summary>The GPUs that it has there, as the scheduler counts them.</summary>
+    /// <summary>The GPUs that the scheduler has allocated to it on that node.</summary>
     public GpuSet Gpus { get; set; }
 
-    /// <summary>The queue whose room it uses or waits for.</summary>
+    /// <summary>The queue that it is charged to.</summary>
     public required PodQueue Queue { get; set; }
 
-    /// <summary>The pods with which it starts. Null: it is in no group.</summary>
+    /// <summary>Its gang, or null if it is not in a group.</summary>
     public Gang? Gang { get; init; }
 
     public int Priority { get; private set; }
 
-    /// <summary>Orders pods by when they got their node; lower is earlier. Set before the pod gets one.</summary>
+    /// <summary>
+    /// A sort key for the time of placement (lower is earlier). Set before the pod is assigned a node.
+    /// </summary>
     public long HeldSince { get; private set; }
 
-    /// <summary>The number of pods that got a node while <see cref="Overtaking"/> held it back.</summary>
+    /// <summary>The number of pods that were placed while <see cref="Overtaking"/> deferred this one.</summary>
     public long OvertakenCount { get; set; }
 
-    /// <summary>The scheduler is stopping it for a more important one.</summary>
+    /// <summary>Whether the scheduler is preempting it.</summary>
     public bool IsVictim { get; set; }
 
-    /// <summary>Its room will come free without more being done.</summary>
+    /// <summary>Whether its resources will be freed without further action.</summary>
     public bool IsLeaving => IsVictim || Pod.As<Pod>().Metadata.IsBeingDeleted;
 
-    /// <summary>The message in the pod's condition; null when it has none.</summary>
+    /// <summary>The message in the pod's PodScheduled condition, or null.</summary>
     public string? Reported { get; set; }
 
-    /// <summary>When it was written.</summary>
+    /// <summary>The time at which that message was written.</summary>
     public DateTimeOffset ReportedAt { get; set; }
 
     public PodBinding Binding => new(Pod.Namespace!, Pod.Name, Pod.Uid, NodeName!, Gpus.Count == 0 ? null
         : new Dictionary<string, string> { [ControlPlane.Api.Kinds.Pods.Pod.GpusAnnotation] = Gpus.ToString() });
 
-    /// <summary>The order of choosing: higher priority first, then the older, then by name, so that every leader
-    /// chooses alike.</summary>
+    /// <summary>
+    /// The scheduling order: higher priority first, then older, then by name, so that every leader uses the same order.
+    /// </summary>
     public static IComparer<ScheduledPod> QueueOrder { get; } = Comparer<ScheduledPod>.Create(static (left, right) =>
     {
         var order = right.Priority.CompareTo(left.Priority);
@@ -76,7 +81,7 @@ internal sealed class ScheduledPod
         return order != 0 ? order : string.CompareOrdinal(left.Pod.Uid, right.Pod.Uid);
     });
 
-    /// <summary>Higher priority first, then those that got their node earlier.</summary>
+    /// <summary>Higher priority first, then earlier placement.</summary>
     public static IComparer<ScheduledPod> HolderOrder { get; } = Comparer<ScheduledPod>.Create(static (left, right) =>
     {
         var order = right.Priority.CompareTo(left.Priority);
@@ -84,16 +89,20 @@ internal sealed class ScheduledPod
         return order != 0 ? order : string.CompareOrdinal(left.Pod.Uid, right.Pod.Uid);
     });
 
-    /// <summary>Gives the pod its place among those that have a node: after all that got theirs from this scheduler.
-    /// One that had its node before stands where its age puts it.</summary>
-    /// <param name="last">The highest place so far.</param>
+    /// <summary>
+    /// Sets the placement sort key. A pod placed by this scheduler sorts after all earlier ones. A pod that was already
+    /// bound sorts by its creation time.
+    /// </summary>
+    /// <param name="last">The highest key so far.</param>
     public void Arrive(ref long last)
     {
         HeldSince = Phase == SchedulingPhase.Uncounted ? _created.UtcTicks : Math.Max(last + 1, _created.UtcTicks);
         last = Math.Max(last, HeldSince);
     }
 
-    /// <summary>Takes its room on a row: the GPUs that its binding names, else those that it had, else any.</summary>
+    /// <summary>
+    /// Allocates its resources on a row. Prefers the GPUs named in its binding, then those that it had, then any.
+    /// </summary>
     public void Enter(NodeTable nodes, int row)
     {
         var view = Pod.As<Pod>();
@@ -102,10 +111,10 @@ internal sealed class ScheduledPod
         Gpus = Class.Enter(nodes, row, gpus ?? Gpus);
     }
 
-    /// <summary>Gives its room back.</summary>
+    /// <summary>Releases its resources.</summary>
     public void Leave(NodeTable nodes, int row) => Class.Leave(nodes, row, Gpus);
 
-    /// <summary>The same pod, changed while it holds no room.</summary>
+    /// <summary>Updates the pod and its class. The pod must not hold resources.</summary>
     public void Renew(ResourceObject pod, PodClass wanted)
     {
         Invariant.That(NodeName is null);
@@ -114,16 +123,16 @@ internal sealed class ScheduledPod
         Renew(pod);
     }
 
-    /// <summary>The same pod, changed in nothing that the scheduler looks at.</summary>
+    /// <summary>Updates the pod after a change that does not affect scheduling.</summary>
     public void Renew(ResourceObject pod) => Pod = pod;
 
-    /// <param name="nodeName">The node on which it holds room in the next phase. Null: it holds none.</param>
+    /// <param name="nodeName">The node on which it holds resources in the next phase, or null.</param>
     public void MoveTo(SchedulingPhase next, string? nodeName)
     {
         var isLegal = (Phase, next) switch
         {
             (_, SchedulingPhase.Uncounted) => true,
-            // Another writer may bind a pod at any time, also one whose binding is on its way.
+            // Another client can bind a pod at any time, even while our binding is in flight.
             (_, SchedulingPhase.Bound) => true,
             (SchedulingPhase.Bound, _) => false,
             (SchedulingPhase.Uncounted, SchedulingPhase.Waiting) => true,

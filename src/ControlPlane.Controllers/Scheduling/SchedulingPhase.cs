@@ -1,28 +1,35 @@
 namespace ControlPlane.Controllers.Scheduling;
 
-/// <summary>The way of a pod to its node. In every phase but the first two, the pod holds room on a node.</summary>
+/// <summary>
+/// A pod's progress toward a binding. In every phase except the first two, the pod holds resources on a node.
+/// </summary>
 internal enum SchedulingPhase
 {
-    /// <summary>The scheduler does not count the pod: it is new, gone, finished, gated, or another scheduler's.</summary>
+    /// <summary>
+    /// The scheduler does not track the pod: it is new, deleted, finished, gated or assigned to another scheduler.
+    /// </summary>
     Uncounted,
 
-    /// <summary>It has no node and wants one.</summary>
+    /// <summary>The pod is pending.</summary>
     Waiting,
 
-    /// <summary>Pods of lower priority are being stopped for it on a node, where it already counts.</summary>
+    /// <summary>The pod holds a reservation on a node while lower-priority pods are being preempted.</summary>
     Nominated,
 
-    /// <summary>A node is chosen, and the binding is being written.</summary>
+    /// <summary>A node has been chosen, and the binding is being written.</summary>
     Assumed,
 
-    /// <summary>The write ended without an answer: the binding may be stored or not. The same one is written
-    /// again.</summary>
+    /// <summary>
+    /// The write got no response, so the binding may or may not be stored. The same binding is retried.
+    /// </summary>
     Unanswered,
 
-    /// <summary>The server refused the binding because the pod is not what it was. It may have been bound by an earlier
-    /// write whose answer was lost, so the server is asked for the pod.</summary>
+    /// <summary>
+    /// The server rejected the binding because the pod has changed. An earlier write whose response was lost may have
+    /// bound it, so the pod is re-read.
+    /// </summary>
     Doubted,
 
-    /// <summary>The stored pod names its node.</summary>
+    /// <summary>The stored pod has a node name.</summary>
     Bound,
 }

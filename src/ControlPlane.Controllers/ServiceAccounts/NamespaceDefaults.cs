@@ -7,9 +7,11 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.ServiceAccounts;
 
-/// <summary>Gives every namespace its ServiceAccount <c>default</c> and, when the cluster's CA is known, the ConfigMap
-/// <c>kube-root-ca.crt</c>.</summary>
-/// <param name="caCertificate">PEM, or null: no ConfigMap.</param>
+/// <summary>
+/// Creates the <c>default</c> ServiceAccount in every namespace and, if the cluster's CA is configured, the
+/// <c>kube-root-ca.crt</c> ConfigMap.
+/// </summary>
+/// <param name="caCertificate">The CA certificate in PEM, or null to skip the ConfigMap.</param>
 public sealed class NamespaceDefaults(string? caCertificate) : IReconciler<Namespace>
 {
     private const string AccountName = "default";

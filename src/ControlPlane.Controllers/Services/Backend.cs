@@ -6,17 +6,16 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Services;
 
-/// <summary>A pod behind a service.</summary>
-/// <param name="Zone">Of its node. Null: not known.</param>
-/// <param name="Ports">The service's ports as numbers of this pod. A named port that the pod does not have is left
-/// out.</param>
-/// <param name="IsReady">Takes new connections.</param>
+/// <summary>A pod that backs a Service.</summary>
+/// <param name="Zone">The zone of its node, or null if unknown.</param>
+/// <param name="Ports">The Service's ports, resolved for this pod. Named ports that the pod lacks are omitted.</param>
+/// <param name="IsReady">Whether it accepts new connections.</param>
 internal sealed record Backend(Pod Pod, string? Zone, ImmutableArray<EndpointPort> Ports, bool IsReady)
 {
     private const string ZoneLabel = "topology.kubernetes.io/zone";
 
-    /// <summary>Null: the pod has no address, or nothing of it runs any more.</summary>
-    /// <param name="node">The pod's node. Null: not bound, or the node is gone.</param>
+    /// <summary>Returns null if the pod has no IP address or has finished.</summary>
+    /// <param name="node">The pod's node, or null if the pod is unbound or the node was deleted.</param>
     public static Backend? Of(Service service, Pod pod, Node? node)
     {
         if (pod.IsFinished || string.IsNullOrEmpty(pod.Status.PodIP)) return null;
@@ -51,7 +50,7 @@ internal sealed record Backend(Pod Pod, string? Zone, ImmutableArray<EndpointPor
         Uid = Pod.Metadata.Uid,
     };
 
-    // The pod's own name within a headless service.
+    // Returns the pod's hostname within a headless Service.
     private string? HostnameIn(Service service) =>
         Pod.Spec.Hostname is { Length: > 0 } hostname && Pod.Spec.Subdomain == service.Metadata.Name ? hostname : null;
 

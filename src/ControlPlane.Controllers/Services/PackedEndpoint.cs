@@ -3,13 +3,15 @@ using ControlPlane.Api.Kinds.Services;
 
 namespace ControlPlane.Controllers.Services;
 
-/// <summary>An address on its way into a slice, with the ports that all of the slice must have.</summary>
+/// <summary>An endpoint to be placed in an EndpointSlice, with the ports that the slice must have.</summary>
 internal readonly record struct PackedEndpoint(ImmutableArray<EndpointPort> Ports, SliceEndpoint Endpoint)
 {
-    /// <summary>Equal for equal ports.</summary>
+    /// <summary>A key that is equal for equal port lists.</summary>
     public string PortsKey => KeyOf(Ports);
 
-    /// <summary>Equal for the same pod or address with the same ports, whatever its state.</summary>
+    /// <summary>
+    /// A key that is equal for the same pod or address with the same ports, regardless of its conditions.
+    /// </summary>
     public string Key => $"{Endpoint.TargetRef?.Uid ?? Endpoint.Addresses[0]} {PortsKey}";
 
     public static string KeyOf(ImmutableArray<EndpointPort> ports) =>

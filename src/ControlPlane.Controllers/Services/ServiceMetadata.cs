@@ -7,7 +7,9 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.Services;
 
-/// <summary>Metadata of the objects that hold a service's addresses. They go with the service.</summary>
+/// <summary>
+/// Builds the metadata of a Service's Endpoints and EndpointSlices. The Service owns them, so they are deleted with it.
+/// </summary>
 internal static class ServiceMetadata
 {
     public static JsonObject For(Service service, string name, JsonObject labels) => new()
@@ -19,7 +21,7 @@ internal static class ServiceMetadata
             new JsonArray(JsonSerializer.SerializeToNode(OwnerReference.To(service), KindJson.OwnerReference)),
     };
 
-    /// <summary>The service's own labels, and one that marks headless services.</summary>
+    /// <summary>Returns the Service's labels, plus the headless label if it applies.</summary>
     public static JsonObject LabelsOf(Service service)
     {
         var labels = new JsonObject();
@@ -32,7 +34,9 @@ internal static class ServiceMetadata
         return labels;
     }
 
-    /// <summary>A merge patch of <c>metadata</c> that makes the labels equal. Null: they are.</summary>
+    /// <summary>
+    /// Returns a <c>metadata</c> merge patch that makes the labels equal, or null if they already are.
+    /// </summary>
     public static JsonObject? Difference(IReadOnlyDictionary<string, string>? present, JsonObject wanted)
     {
         var patch = new JsonObject();

@@ -5,13 +5,15 @@ using ControlPlane.Api.Kinds.Services;
 
 namespace ControlPlane.Controllers.Services;
 
-/// <summary>Keeps the addresses behind each Service: its EndpointSlices, and the older Endpoints. They follow the pods
-/// that the selector finds. Without a selector a user writes the Endpoints, and the slices say the same.</summary>
+/// <summary>
+/// Maintains each Service's EndpointSlices and legacy Endpoints from the pods that match its selector. For a Service
+/// without a selector, mirrors the user-managed Endpoints to EndpointSlices.
+/// </summary>
 public sealed class ServiceReconciler : IReconciler<Service>
 {
     private const string SkipMirrorLabel = "endpointslice.kubernetes.io/skip-mirror";
 
-    // Thousands of pods become ready together; each look goes through all pods of the service.
+    // Thousands of pods can become ready together, and each sync scans all of the Service's pods, so debounce.
     private static readonly TimeSpan GatherTime = TimeSpan.FromMilliseconds(100);
 
     public static string Name => "endpointslice-controller";
@@ -50,7 +52,8 @@ public sealed class ServiceReconciler : IReconciler<Service>
         return plan;
     }
 
-    // A pod without an address is no backend. One that has just lost it is also asked about as it was before.
+    // A pod without an IP address is not a backend. If it has just lost its address, this is also called with its old
+    // state.
     private static IEnumerable<ObjectName> Selecting(Pod pod, World world) => string.IsNullOrEmpty(pod.Status.PodIP)
         ? []
         : world.All<Service>(pod.Metadata.Namespace)

@@ -7,11 +7,13 @@ using ControlPlane.Controllers.Pods;
 
 namespace ControlPlane.Controllers.Services;
 
-/// <summary>Packs the addresses behind a service into EndpointSlices. An address stays in its slice, so that one change
-/// rewrites one slice.</summary>
+/// <summary>
+/// Packs a Service's endpoints into EndpointSlices. An endpoint stays in its slice, so that one change rewrites only
+/// one slice.
+/// </summary>
 internal static class SlicePacking
 {
-    // As in Kubernetes: small enough to be sent to every node at each change.
+    // As in Kubernetes: small enough to send to every node on each change.
     private const int EndpointsMax = 100;
 
     public static void Settle(Plan plan, World world, Service service, IReadOnlyList<PackedEndpoint> wanted)
@@ -20,7 +22,8 @@ internal static class SlicePacking
         var drafts = Keep(slices, wanted, out var homeless);
         foreach (var group in homeless.GroupBy(endpoint => endpoint.PortsKey)) Place(drafts, new(group));
 
-        // One slice stays when there is no address: clients then know that the service was looked at.
+        // Keep a placeholder slice when there are no endpoints, so that clients can tell that the Service was
+        // reconciled.
         if (drafts.Count == 0) drafts.Add(new(null));
         var isAnyFilled = drafts.Exists(draft => draft.Endpoints.Count > 0);
         using var names = PodNames.For(service.Metadata.Name, service.Metadata.Uid, null)
@@ -50,7 +53,7 @@ internal static class SlicePacking
         foreach (var slice in ManagedSlices(world, service)) plan.Delete(slice);
     }
 
-    // Another controller may give its own slices the service as their owner.
+    // Other controllers may also create slices that the Service owns.
     private static List<EndpointSlice> ManagedSlices(World world, Service service) =>
     [
         .. world.OwnedBy<EndpointSlice>(service).Where(slice => !slice.Metadata.IsBeingDeleted
@@ -58,7 +61,7 @@ internal static class SlicePacking
                 is null or "endpointslice-controller.k8s.io" or "endpointslicemirroring-controller.k8s.io"),
     ];
 
-    // Leaves every address where it is that is still wanted; the others are homeless.
+    // Keeps each endpoint that is still desired in its slice, and returns the rest as unassigned.
     private static List<Draft> Keep(
         List<EndpointSlice> slices, IReadOnlyList<PackedEndpoint> wanted, out List<PackedEndpoint> homeless)
     {
@@ -83,7 +86,7 @@ internal static class SlicePacking
         return drafts;
     }
 
-    // All of them have the same ports. Slices with room come first, then those that have become empty, then new ones.
+    // All endpoints have the same ports. Fill partly used slices first, then emptied ones, then new ones.
     private static void Place(List<Draft> drafts, Queue<PackedEndpoint> homeless)
     {
         var (ports, key) = (homeless.Peek().Ports, homeless.Peek().PortsKey);
@@ -123,7 +126,7 @@ internal static class SlicePacking
         return document;
     }
 
-    // Null: the slice is as it should be.
+    // Returns null if the slice is up to date.
     private static JsonObject? Difference(Service service, EndpointSlice slice, Draft draft)
     {
         var patch = new JsonObject();
@@ -160,8 +163,8 @@ internal static class SlicePacking
         return labels;
     }
 
-    /// <summary>A slice as it will be.</summary>
-    /// <param name="slice">Null: it is made anew.</param>
+    /// <summary>The desired state of a slice.</summary>
+    /// <param name="slice">The existing slice, or null for a new one.</param>
     private sealed class Draft(EndpointSlice? slice)
     {
         public EndpointSlice? Slice => slice;

@@ -6,13 +6,13 @@ using ControlPlane.Api.Kinds.Services;
 
 namespace ControlPlane.Controllers.Services;
 
-/// <summary>The older form of a service's addresses: one Endpoints object of the service's name.</summary>
+/// <summary>Reads and writes the legacy Endpoints object that has the same name as its Service.</summary>
 internal static class WrittenEndpoints
 {
     // As in Kubernetes; clients that need more read EndpointSlices.
     private const int AddressesMax = 1000;
 
-    /// <summary>The addresses that a user wrote.</summary>
+    /// <summary>Returns the addresses of a user-managed Endpoints object.</summary>
     public static IReadOnlyList<PackedEndpoint> Read(Endpoints endpoints) =>
     [
         .. endpoints.Subsets.SelectMany(
@@ -20,7 +20,7 @@ internal static class WrittenEndpoints
             .Concat(subset.NotReadyAddresses.Select(address => ToSlice(subset, address, isReady: false)))),
     ];
 
-    /// <summary>Plans the writes that make the object say what the pods do.</summary>
+    /// <summary>Plans the writes that bring the Endpoints object in line with the backends.</summary>
     public static void Settle(Plan plan, World world, Service service, IReadOnlyList<Backend> backends)
     {
         var wanted = Text(new Endpoints { Subsets = SubsetsOf(service, backends) });
@@ -43,7 +43,7 @@ internal static class WrittenEndpoints
         if (patch.Count > 0) plan.Patch(present, patch);
     }
 
-    // Pods that are being deleted are left out, unless the service publishes pods in any state.
+    // Terminating pods are omitted, unless the Service publishes not-ready addresses.
     private static ImmutableArray<EndpointSubset> SubsetsOf(Service service, IReadOnlyList<Backend> backends) =>
     [
         .. backends

@@ -10,13 +10,15 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Controllers.StatefulSets;
 
-/// <summary>The claims that each pod of a StatefulSet has for itself: <c>TEMPLATE-POD</c>. They stay when the pod is
-/// replaced, and its successor finds its data.</summary>
+/// <summary>
+/// Manages the per-pod claims of a StatefulSet, named <c>TEMPLATE-POD</c>. They outlive the pod, so its replacement
+/// gets the same data.
+/// </summary>
 internal sealed class PodClaims(Plan plan, StatefulSet set, World world)
 {
     private static readonly TimeSpan DeletionLookInterval = TimeSpan.FromSeconds(1);
 
-    /// <summary>Puts a pod's claims into its spec, in place of volumes of the same names.</summary>
+    /// <summary>Adds a pod's claims to its spec, replacing volumes with the same names.</summary>
     public static void AddVolumes(StatefulSet set, string pod, JsonObject spec)
     {
         if (set.Spec.VolumeClaimTemplates.IsEmpty) return;
@@ -39,8 +41,8 @@ internal sealed class PodClaims(Plan plan, StatefulSet set, World world)
         spec["volumes"] = volumes;
     }
 
-    /// <summary>Plans the claims that a pod lacks.</summary>
-    /// <returns>False while a former claim of the same name is being deleted: the pod has to wait.</returns>
+    /// <summary>Plans the creation of a pod's missing claims.</summary>
+    /// <returns>False while an old claim with the same name is terminating, in which case the pod must wait.</returns>
     public bool Ensure(string pod)
     {
         var isReady = true;
@@ -64,9 +66,11 @@ internal sealed class PodClaims(Plan plan, StatefulSet set, World world)
         return isReady;
     }
 
-    /// <summary>Makes the claims of a pod follow the retention policy: what they are to disappear with is their
-    /// owner.</summary>
-    /// <param name="isWanted">False: the set has been scaled down below this pod.</param>
+    /// <summary>
+    /// Sets the owner references of a pod's claims according to the retention policy, so that they are garbage
+    /// collected with the right object.
+    /// </summary>
+    /// <param name="isWanted">False if the set has been scaled down below this pod's ordinal.</param>
     public void SetOwners(Pod pod, bool isWanted)
     {
         foreach (var template in set.Spec.VolumeClaimTemplates)
@@ -91,7 +95,7 @@ internal sealed class PodClaims(Plan plan, StatefulSet set, World world)
         return policy.WhenDeleted == "Delete" ? Reference(set) : null;
     }
 
-    // Not a controller: the claim is nothing that the owner makes again.
+    // Not a controller reference, because the owner does not recreate the claim.
     private static OwnerReference Reference<T>(T owner) where T : class, IResource<T> => new()
     {
         ApiVersion = T.Resource.Kind.ApiVersion,

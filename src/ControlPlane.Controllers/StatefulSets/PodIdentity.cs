@@ -8,31 +8,31 @@ using ControlPlane.Controllers.History;
 
 namespace ControlPlane.Controllers.StatefulSets;
 
-/// <summary>The parts of a pod that stay when it is replaced: its ordinal, name and host name.</summary>
+/// <summary>The stable identity of a StatefulSet pod: its ordinal, name and hostname.</summary>
 internal readonly struct PodIdentity(StatefulSet set)
 {
     private readonly string _prefix = set.Metadata.Name + "-";
 
-    /// <summary>The first ordinal that is wanted.</summary>
+    /// <summary>The first desired ordinal.</summary>
     public long First => set.Spec.Ordinals?.Start ?? 0;
 
-    /// <summary>The first ordinal that is no longer wanted.</summary>
+    /// <summary>The exclusive upper bound of the desired ordinals.</summary>
     public long End => First + (set.Spec.Replicas ?? 1);
 
     public string NameOf(long ordinal) => _prefix + ordinal.ToString(CultureInfo.InvariantCulture);
 
-    /// <summary>The ordinal that a pod has by its name. Null: it cannot be a pod of this set.</summary>
+    /// <summary>Parses the ordinal from a pod's name. Returns null if the name does not belong to this set.</summary>
     public long? OrdinalOf(Pod pod)
     {
         var name = pod.Metadata.Name;
         if (!name.StartsWith(_prefix, StringComparison.Ordinal)) return null;
         var digits = name.AsSpan(_prefix.Length);
-        // "01" is another name than "1".
+        // Reject leading zeros: "01" and "1" are different names.
         if (digits.Length > 1 && digits[0] == '0') return null;
         return uint.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var ordinal) ? ordinal : null;
     }
 
-    /// <summary>The name of the ControllerRevision whose template the pod has, or "".</summary>
+    /// <summary>Returns the name of the pod's ControllerRevision, or an empty string.</summary>
     public static string RevisionOf(Pod pod) => pod.Metadata.Labels?.GetValueOrDefault(TemplateHistory.HashLabel) ?? "";
 
     public JsonObject Make(long ordinal, PodTemplate template, string revision)

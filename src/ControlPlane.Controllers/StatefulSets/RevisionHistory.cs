@@ -6,20 +6,21 @@ using ControlPlane.Controllers.History;
 
 namespace ControlPlane.Controllers.StatefulSets;
 
-/// <summary>The two templates that the pods of a StatefulSet may have, by the names of their
-/// ControllerRevisions.</summary>
+/// <summary>
+/// The current and update revisions of a StatefulSet, identified by the names of their ControllerRevisions.
+/// </summary>
 internal sealed class RevisionHistory
 {
     private readonly PodTemplate _updateTemplate;
     private readonly PodTemplate _currentTemplate;
 
-    /// <summary>Plans that the present template is the newest entry of the history.</summary>
+    /// <summary>Plans the writes that make the set's template the newest revision.</summary>
     public RevisionHistory(Plan plan, World world, StatefulSet set, IReadOnlyList<Pod> pods)
     {
         var used = pods.Select(PodIdentity.RevisionOf).Append(set.Status.CurrentRevision).ToHashSet();
         Update = TemplateHistory.Settle(plan, world, set, set.Spec.Selector, set.Spec.Template,
             revision => used.Contains(revision.Name), set.Spec.RevisionHistoryLimit).Name;
-        // The former revision may have been deleted by hand.
+        // A user may have deleted the current revision.
         var current = world.OwnedBy<ControllerRevision>(set)
             .FirstOrDefault(revision => revision.Metadata.Name == set.Status.CurrentRevision);
         Current = current?.Metadata.Name ?? Update;
@@ -27,12 +28,12 @@ internal sealed class RevisionHistory
         _currentTemplate = current is null || Current == Update ? _updateTemplate : TemplateHistory.TemplateOf(current);
     }
 
-    /// <summary>The revision that all pods had when the last rollout was complete.</summary>
+    /// <summary>The revision of the last completed rollout.</summary>
     public string Current { get; }
 
-    /// <summary>The revision of the present template.</summary>
+    /// <summary>The revision of the set's template.</summary>
     public string Update { get; }
 
-    /// <summary>The template of <see cref="Current"/> or of <see cref="Update"/>.</summary>
+    /// <summary>Returns the template of <see cref="Current"/> or <see cref="Update"/>.</summary>
     public PodTemplate TemplateOf(string revision) => revision == Update ? _updateTemplate : _currentTemplate;
 }

@@ -7,8 +7,9 @@ using ControlPlane.Controllers.Ownership;
 
 namespace ControlPlane.Controllers.StatefulSets;
 
-/// <summary>Keeps one pod for each ordinal of a StatefulSet, never two of one, and moves them to a new template one by
-/// one.</summary>
+/// <summary>
+/// Maintains at most one pod for each ordinal of a StatefulSet, and updates the pods to a new template one at a time.
+/// </summary>
 public sealed class StatefulSetReconciler : IReconciler<StatefulSet>
 {
     public static Interest Interest => Interest.In<StatefulSet>()
@@ -31,7 +32,7 @@ public sealed class StatefulSetReconciler : IReconciler<StatefulSet>
         return plan;
     }
 
-    // A pod without an owner may be one that a set misses.
+    // Returns the StatefulSets that could adopt an orphaned pod.
     private static IEnumerable<ObjectName> Adopters(Pod pod, World world)
     {
         if (pod.Metadata.ControllerRef is not null || pod.Metadata.Labels is null) return [];

@@ -5,7 +5,7 @@ using ControlPlane.Controllers.Pods;
 
 namespace ControlPlane.Controllers.StatefulSets;
 
-/// <summary>One look at a StatefulSet and its pods, and the next steps.</summary>
+/// <summary>One sync of a StatefulSet: examines its pods and plans the next steps.</summary>
 internal sealed class StatefulSetRound
 {
     private readonly Plan _plan;
@@ -15,12 +15,12 @@ internal sealed class StatefulSetRound
     private readonly RevisionHistory _history;
     private readonly PodClaims _claims;
 
-    // By ordinal; those that are too many included.
+    // Pods by ordinal, including surplus ones.
     private readonly SortedDictionary<long, Pod> _pods = [];
     private readonly HashSet<long> _available = [];
     private readonly int _availableCount;
 
-    /// <param name="pods">Each has an ordinal.</param>
+    /// <param name="pods">The set's pods. Each must have an ordinal.</param>
     public StatefulSetRound(
         Plan plan, StatefulSet set, World world, IReadOnlyList<Pod> pods, RevisionHistory history)
     {
@@ -31,7 +31,7 @@ internal sealed class StatefulSetRound
             var ordinal = _identity.OrdinalOf(pod)!.Value;
             _pods[ordinal] = pod;
             if (!Readiness.IsAvailable(pod, set.Spec.MinReadySeconds, world.Now, plan)) continue;
-            // For the status, a pod counts until it is gone.
+            // The status counts a terminating pod until it is removed.
             _availableCount++;
             if (pod.IsAlive) _available.Add(ordinal);
         }
@@ -41,12 +41,13 @@ internal sealed class StatefulSetRound
 
     private bool IsRolling => _set.Spec.UpdateStrategy.Type != "OnDelete";
 
-    // The first ordinal that gets the present template.
+    // The lowest ordinal that is updated to the new template.
     private long UpdateStart => _identity.First + (_set.Spec.UpdateStrategy.RollingUpdate?.Partition ?? 0);
 
-    /// <summary>Plans the next steps: replace what has ended, fill gaps, take away what is too much, and then move on
-    /// to the new template. With the ordered policy, one step at a time, each once all pods before it are
-    /// available.</summary>
+    /// <summary>
+    /// Plans the next steps: replace finished pods, create missing ones, delete surplus ones, and then roll out the new
+    /// template. With OrderedReady, takes one step at a time, each after all lower ordinals are available.
+    /// </summary>
     public void Decide()
     {
         if (!_set.Spec.VolumeClaimTemplates.IsEmpty) KeepClaims();
@@ -85,7 +86,7 @@ internal sealed class StatefulSetRound
         {
             var isWanted = ordinal >= _identity.First && ordinal < _identity.End;
             _claims.SetOwners(pod, isWanted);
-            // A pod that waits for a node may wait for a claim that was deleted.
+            // An unscheduled pod may be blocked by a claim that was deleted.
             if (isWanted && !pod.IsBound && _world.MayCreate) _claims.Ensure(pod.Metadata.Name);
         }
     }
@@ -101,7 +102,8 @@ internal sealed class StatefulSetRound
             }
 
             if (_available.Contains(ordinal)) continue;
-            // A pod that cannot start must not block the template that repairs it. One that has served keeps its turn.
+            // A pod that cannot start must not block the template that fixes it. A pod that has been ready waits for
+            // its turn.
             if (pod.IsFinished || (IsOutdated(ordinal, pod) && Readiness.WasNeverReady(pod))) Delete(pod);
             else if (IsOutdated(ordinal, pod)) ReportBlocked("RolloutBlocked", "the rollout", pod);
             return;
@@ -128,8 +130,8 @@ internal sealed class StatefulSetRound
     private void ReportBlocked(string reason, string action, Pod pod)
     {
         if (pod.IsReady || pod.Metadata.IsBeingDeleted) return;
-        _plan.Event(_set, "Warning", reason, $"{action} waits until Pod {pod.Metadata.Name} is ready; repair or delete"
-            + " the pod");
+        _plan.Event(_set, "Warning", reason,
+            $"{action} is blocked until Pod {pod.Metadata.Name} is ready; fix or delete the pod");
     }
 
     private void DecideAtOnce()
@@ -161,7 +163,8 @@ internal sealed class StatefulSetRound
         RollOut();
     }
 
-    // From the last pod to the first. A pod that was never ready is replaced out of turn: that takes nothing away.
+    // Updates in descending ordinal order. A pod that was never ready is replaced out of order, because that costs no
+    // availability.
     private void RollOut()
     {
         if (!IsRolling) return;
@@ -173,7 +176,8 @@ internal sealed class StatefulSetRound
         {
             var isAvailable = _available.Contains(ordinal);
             var isDue = !pod.IsFinished && IsOutdated(ordinal, pod);
-            // Without maxUnavailable, a pod's turn comes when all higher ones exist, are updated and are available.
+            // Without maxUnavailable, a pod is updated only when all higher ordinals exist, are updated and are
+            // available.
             if (missingMax is not { } most) isBlocked |= ordinal != expected--;
             else if (isDue && isAvailable) isBlocked |= missing++ >= Math.Max(1, most);
             if (isDue && (!isBlocked || Readiness.WasNeverReady(pod))) Delete(pod);
@@ -181,7 +185,7 @@ internal sealed class StatefulSetRound
         }
     }
 
-    // Whether the pod should have another template, by now.
+    // Returns whether the pod has a different revision than its ordinal should have.
     private bool IsOutdated(long ordinal, Pod pod) => IsRolling && PodIdentity.RevisionOf(pod) != RevisionFor(ordinal);
 
     private string RevisionFor(long ordinal) =>
@@ -190,9 +194,10 @@ internal sealed class StatefulSetRound
     private IEnumerable<KeyValuePair<long, Pod>> Wanted() =>
         _pods.Where(pair => pair.Key >= _identity.First && pair.Key < _identity.End);
 
-    // The last first.
+    // In descending ordinal order.
     private IEnumerable<Pod> Surplus() =>
-        _pods.Where(pair => pair.Key < _identity.First || pair.Key >= _identity.End).Reverse().Select(pair => pair.Value);
+        _pods.Where(pair => pair.Key < _identity.First || pair.Key >= _identity.End).Reverse()
+            .Select(pair => pair.Value);
 
     private void Create(long ordinal)
     {
@@ -202,7 +207,8 @@ internal sealed class StatefulSetRound
         {
             _plan.ReconcileAgain(TimeSpan.FromSeconds(5));
             if (other.Metadata.IsBeingDeleted) return;
-            _plan.Event(_set, "Warning", "FailedCreate", $"create Pod {name} in StatefulSet {_set.Metadata.Name} failed:"
+            _plan.Event(_set, "Warning", "FailedCreate",
+                $"create Pod {name} in StatefulSet {_set.Metadata.Name} failed:"
                 + " another pod has this name; delete it, or give it the labels of the selector");
             return;
         }
@@ -210,7 +216,8 @@ internal sealed class StatefulSetRound
         if (!_claims.Ensure(name)) return;
         var revision = RevisionFor(ordinal);
         var document = _identity.Make(ordinal, _history.TemplateOf(revision), revision);
-        _plan.Create(Pod.Resource, document, Plan.Announcement(_set, "Normal", "SuccessfulCreate", Done("create", name)));
+        _plan.Create(Pod.Resource, document,
+            Plan.Announcement(_set, "Normal", "SuccessfulCreate", Done("create", name)));
     }
 
     private void Delete(Pod pod)
