@@ -13,14 +13,18 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Dashboard;
 
-/// <summary>The dashboard as routes of a web server. Every page is an empty frame; what it shows comes over
-/// <c>/live</c>, which answers 401 without a session.</summary>
+/// <summary>
+/// The dashboard's HTTP routes. Every page is an empty shell whose content is streamed from <c>/live</c>, which returns
+/// 401 without a session.
+/// </summary>
 public static class DashboardEndpoints
 {
-    /// <summary>Maps the pages, <c>/live</c>, <c>/log</c>, <c>/do</c>, <c>/login</c>, <c>/logout</c>, the assets
-    /// and <c>/shell</c>, for which the server must accept WebSockets.</summary>
-    /// <param name="login">Knows login links and sessions.</param>
-    /// <param name="stopping">Ends watches and live connections.</param>
+    /// <summary>
+    /// Maps the pages, <c>/live</c>, <c>/log</c>, <c>/do</c>, <c>/login</c>, <c>/logout</c>, the assets and
+    /// <c>/shell</c>, for which the server must accept WebSockets.
+    /// </summary>
+    /// <param name="login">Validates login links and sessions.</param>
+    /// <param name="stopping">Cancels watches and live connections.</param>
     public static IEndpointRouteBuilder MapDashboard(this IEndpointRouteBuilder routes,
         DashboardSources sources, IDashboardLogin login, TimeProvider time, CancellationToken stopping)
     {
@@ -36,7 +40,7 @@ public static class DashboardEndpoints
         stopping.Register(clock.Dispose);
         var history = new ObjectHistory(sources, revisions, time);
         var pages = new PageStream(cluster, revisions, new(sources, history, revisions, time), renderer, time);
-        // It ends with the server. If it fails, the first visitor gets the same error.
+        // Runs until shutdown. A failure can be ignored here, because the first visitor gets the same error.
         _ = pages.WarmUpAsync(PageView.Find("/", sources.Kinds())!, stopping);
         var logs = new WorkloadLog(cluster, sources.Logs, time);
         var actions = new ActionEndpoint(new(cluster, history, sources, time));
@@ -50,8 +54,8 @@ public static class DashboardEndpoints
                 if (PageView.Find(address, sources.Kinds()) is not { } view)
                 {
                     context.Response.StatusCode = StatusCodes.Status404NotFound;
-                    await context.Response.WriteAsync("There is no such page; begin at /. "
-                        + "A time is written as in /?at=2026-12-21T17:05:00Z.");
+                    await context.Response.WriteAsync("Page not found; start at /. "
+                        + "Times use the format /?at=2026-12-21T17:05:00Z.");
                     return;
                 }
 
@@ -108,7 +112,8 @@ public static class DashboardEndpoints
 
         return routes;
 
-        // A stream belongs to the page whose address stands in "at". Null: the page has no such stream.
+        // The "at" parameter holds the address of the stream's page. The callback returns null if the page has no such
+        // stream.
         void MapStream(string path, Func<HttpContext, PageView, Func<bool>, CancellationToken, Task?> send) =>
             routes.MapGet(path, async context =>
             {
@@ -133,12 +138,12 @@ public static class DashboardEndpoints
                 }
                 catch (ApiException refusal)
                 {
-                    // The store has no leader, or has just forgotten that revision; the page asks again.
+                    // The store has no leader or has just compacted that revision. The page retries.
                     if (!context.Response.HasStarted) context.Response.StatusCode = refusal.Status.Code;
                 }
                 catch (OperationCanceledException)
                 {
-                    // The browser has gone, or the server stops.
+                    // The browser disconnected, or the server is shutting down.
                 }
             });
     }

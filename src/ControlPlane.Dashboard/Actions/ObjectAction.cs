@@ -4,22 +4,23 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Actions;
 
-/// <summary>Something that a person can do to an object by a button.</summary>
-/// <param name="Name">Unique among the actions of one object: <c>restart</c>.</param>
-/// <param name="Label">The button's text.</param>
-/// <param name="Command">The same for a shell.</param>
-/// <param name="Change">The write that it makes.</param>
+/// <summary>An action that a user can perform on an object with a button.</summary>
+/// <param name="Name">An ID that is unique among one object's actions, such as <c>restart</c>.</param>
+/// <param name="Label">The button's label.</param>
+/// <param name="Command">The equivalent shell command.</param>
+/// <param name="Change">The write that the action performs.</param>
 internal sealed record ObjectAction(string Name, string Label, string Command, ActionChange Change)
 {
-    /// <summary>Whether it may put right what is wrong, so that it stands beside the trouble on the first
-    /// page.</summary>
+    /// <summary>
+    /// Whether the action may fix a problem, in which case it is offered next to the problem on the overview page.
+    /// </summary>
     public bool IsRemedy { get; init; }
 
-    /// <summary>The number that the action changes, as it is now. Null: it changes none.</summary>
+    /// <summary>The current value of the number that the action edits, or null if it takes no number.</summary>
     public int? Number { get; init; }
 }
 
-/// <summary>A write that a button makes.</summary>
+/// <summary>The write that an action performs.</summary>
 internal abstract record ActionChange;
 
 internal sealed record Patched(ResourceKey Key, PatchKind Kind, JsonNode Patch) : ActionChange;
@@ -28,5 +29,5 @@ internal sealed record Created(ResourceDescriptor Resource, string Namespace, Js
 
 internal sealed record Deleted(ResourceKey Key, string Uid) : ActionChange;
 
-/// <summary>A node is closed for new pods, and those it has go elsewhere.</summary>
+/// <summary>Cordons a node and evicts its pods.</summary>
 internal sealed record Drained(string Node) : ActionChange;

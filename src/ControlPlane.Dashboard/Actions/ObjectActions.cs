@@ -16,12 +16,12 @@ using ControlPlane.Dashboard.Cluster;
 
 namespace ControlPlane.Dashboard.Actions;
 
-/// <summary>The buttons of an object, and what each writes.</summary>
+/// <summary>Builds the actions that are available for an object.</summary>
 internal static class ObjectActions
 {
     private const string Revision = "deployment.kubernetes.io/revision";
 
-    // The Job's own, which a copy gets anew.
+    // Labels that identify one Job. A copy gets its own.
     private static readonly string[] LabelsOfOneJob =
         ["batch.kubernetes.io/controller-uid", "batch.kubernetes.io/job-name", "controller-uid", "job-name"];
 
@@ -37,9 +37,9 @@ internal static class ObjectActions
             [Node.Resource] = it => [Close(it), Drain(it)],
         }.ToFrozenDictionary();
 
-    /// <param name="item">As it is now.</param>
-    /// <param name="cluster">Knows earlier revisions.</param>
-    /// <param name="number">The number that a person typed. Null: none.</param>
+    /// <param name="item">The object's current state.</param>
+    /// <param name="cluster">Used to find earlier revisions.</param>
+    /// <param name="number">The number that the user entered, or null.</param>
     public static ImmutableArray<ObjectAction> Of(
         ResourceObject item, ClusterSnapshot cluster, DateTimeOffset now, int? number = null)
     {
@@ -76,7 +76,7 @@ internal static class ObjectActions
         };
     }
 
-    // The newest revision before the present one, as "kubectl rollout undo" chooses it.
+    // Picks the newest revision before the current one, like "kubectl rollout undo".
     private static ObjectAction? Undo(Target target)
     {
         var now = RevisionOf(target.Document);
@@ -85,7 +85,7 @@ internal static class ObjectActions
             .MaxBy(RevisionOf);
         if (last?.Object("spec", "template")?.DeepClone() is not JsonObject template) return null;
         template.Object("metadata", "labels")?.Remove("pod-template-hash");
-        return new("undo", $"Back to revision {RevisionOf(last)}", target.Command("rollout undo"),
+        return new("undo", $"Roll back to revision {RevisionOf(last)}", target.Command("rollout undo"),
             new Patched(target.Item.Key, PatchKind.Json, new JsonArray(
                 new JsonObject { ["op"] = "replace", ["path"] = "/spec/template", ["value"] = template })))
         {
@@ -107,7 +107,7 @@ internal static class ObjectActions
     {
         var isSuspended = target.Document.Flag("spec", "suspend") == true;
         var patch = target.Spec("suspend", !isSuspended);
-        return new("pause", isSuspended ? "Resume" : "Pause",
+        return new("pause", isSuspended ? "Resume" : "Suspend",
             $"{target.Command("patch")} -p '{patch.Patch.ToJsonString()}'", patch);
     }
 
@@ -131,7 +131,7 @@ internal static class ObjectActions
         };
     }
 
-    // The Job that has ended stays, with its pods and their logs; a copy runs.
+    // Runs a copy, so that the finished Job keeps its pods and logs.
     private static ObjectAction RunAgain(Target target)
     {
         var (labels, spec) = (target.Document.Object("metadata", "labels"), target.Document.ObjectOrNew("spec"));
@@ -153,7 +153,7 @@ internal static class ObjectActions
     private static ObjectAction Close(Target target)
     {
         var isClosed = target.Item.As<Node>().Spec.Unschedulable;
-        return new("close", isClosed ? "Open for new pods" : "Close for new pods",
+        return new("close", isClosed ? "Uncordon" : "Cordon",
             $"kubectl {(isClosed ? "uncordon" : "cordon")} {target.Item.Name}",
             target.Spec("unschedulable", isClosed ? null : true));
     }
@@ -161,10 +161,10 @@ internal static class ObjectActions
     private static ObjectAction Drain(Target target) => new("drain", "Drain",
         $"kubectl drain {target.Item.Name} --ignore-daemonsets --delete-emptydir-data", new Drained(target.Item.Name));
 
-    /// <summary>The object that a button is for, and what is known when it is pressed.</summary>
+    /// <summary>The target of an action, and the state at the time of the click.</summary>
     private sealed record Target(ResourceObject Item, ClusterSnapshot Cluster, DateTimeOffset Now, int? Number)
     {
-        // Names of Jobs become labels, which are no longer than this.
+        // A Job's name is used as a label value, which has this maximum length.
         private const int NameCharsMax = 63;
 
         public JsonObject Document { get; } = Item.ToDocument();

@@ -1,4 +1,4 @@
-// Logs in with the ticket of a login link, then keeps the page as the server renders it.
+// Logs in with the ticket from a login link, then keeps the page in sync with the server's rendering.
 const find = id => document.getElementById(id);
 const setState = text => { find('state').textContent = text; };
 const storage = window.localStorage;
@@ -13,23 +13,23 @@ function showLogin(reason) {
   setState('not logged in');
 }
 
-// A login link has its ticket behind the "#".
+// A login link carries its ticket in the URL fragment.
 async function redeem() {
   const ticket = location.hash.slice(1);
   if (!ticket.includes('.')) return '';
   history.replaceState(null, '', location.pathname + location.search);
-  const answer = await fetch('/login', { method: 'POST', body: ticket });
-  if (answer.ok) {
-    storage.setItem('session', await answer.text());
+  const response = await fetch('/login', { method: 'POST', body: ticket });
+  if (response.ok) {
+    storage.setItem('session', await response.text());
     return '';
   }
-  return 'This link was used already, has expired, or is for another cluster.';
+  return 'This link was already used, has expired, or is for another cluster.';
 }
 
-const ask = (path, signal) => fetch(`${path}?at=${encodeURIComponent(location.pathname + location.search)}`,
+const openStream = (path, signal) => fetch(`${path}?at=${encodeURIComponent(location.pathname + location.search)}`,
   { headers: { Authorization: `Bearer ${storage.getItem('session')}` }, signal });
 
-async function readLines(body, take) {
+async function readLines(body, onLines) {
   const reader = body.pipeThrough(new TextDecoderStream()).getReader();
   let rest = '';
   for (;;) {
@@ -38,9 +38,9 @@ async function readLines(body, take) {
     const lines = (rest + value).split('\n');
     rest = lines.pop();
     try {
-      take(lines.filter(Boolean).map(line => JSON.parse(line)));
-    } catch (mistake) {
-      reportError(mistake);
+      onLines(lines.filter(Boolean).map(line => JSON.parse(line)));
+    } catch (error) {
+      reportError(error);
     }
   }
 }
@@ -54,7 +54,7 @@ function copyAttributes(now, next) {
   }
 }
 
-// Makes one tree like another and keeps its nodes, so that focus, open details and selected text stay.
+// Patches one DOM tree to match another in place, preserving focus, open details and text selection.
 function morph(now, next) {
   if (next.nodeType === Node.ELEMENT_NODE) copyAttributes(now, next);
   const children = [...next.childNodes];
@@ -68,10 +68,10 @@ function morph(now, next) {
   while (now.childNodes.length > children.length) now.lastChild.remove();
 }
 
-// The time that the page shows, as its address says. Null: the present.
+// The time in the page's URL, or null for the live view.
 const shownTime = () => new URLSearchParams(location.search).get('at');
 
-// Changes the address without loading the page again; what it shows then comes over new streams.
+// Changes the URL without a reload and restarts the streams.
 function goTo(name, value) {
   const query = new URLSearchParams(location.search);
   if (value) query.set(name, value);
@@ -96,7 +96,7 @@ function showTime() {
   document.body.classList.toggle('past', ago > 0);
 }
 
-// Each moment is shown before the next is asked for, however long that takes.
+// Playback renders each frame before requesting the next, however long that takes.
 let playing = null;
 let whenShown = () => {};
 function stop() {
@@ -123,11 +123,11 @@ slider.addEventListener('input', () => {
   clearTimeout(moving);
   moving = setTimeout(() => { moving = null; travel(-slider.value); }, 150);
 });
-// Arrow keys move on from the time that is shown, which recedes.
+// Arrow keys step from the displayed time, whose slider position drifts as time passes.
 slider.addEventListener('keydown', () => { if (!moving) showTime(); });
 find('play').addEventListener('click', play);
 
-// The other pages show the same time.
+// Carry the displayed time over to linked pages.
 for (const kind of ['click', 'auxclick']) {
   document.addEventListener(kind, ({ target }) => {
     const link = target.closest?.('a[href^="/"]');
@@ -150,8 +150,8 @@ function showSteps(steps) {
     morph(find(id), next.content);
   }
   if (steps.length > 0) whenShown();
-  takeFound();
-  lightUp();
+  openFirstResult();
+  highlightNodes();
 }
 
 const units = [[86400, 'd'], [3600, 'h'], [60, 'min'], [1, 's']];
@@ -168,35 +168,35 @@ function showAges(root) {
   }
 }
 
-// Keeps one stream open; the server tells what to show. Each stream begins anew.
-async function follow(path, take, begin, onState) {
+// Keeps one stream open, reconnecting as needed. Each new stream starts from empty content.
+async function follow(path, onLines, begin, onState) {
   for (;;) {
     const signal = listening.signal;
     if (path === '/log' && shownTime()) {
-      // The log is of the present.
+      // Logs are available only in the live view.
       find('log').hidden = true;
       await new Promise(resolve => signal.addEventListener('abort', resolve));
       continue;
     }
     try {
-      const answer = await ask(path, signal);
-      if (answer.status === 401) return showLogin('The session of this browser has ended.');
-      if (answer.ok) {
+      const response = await openStream(path, signal);
+      if (response.status === 401) return showLogin('Your session has ended.');
+      if (response.ok) {
         begin();
         onState(shownTime() ? 'past' : 'live');
-        await readLines(answer.body, take);
+        await readLines(response.body, onLines);
       }
     } catch {
-      // The server is away, or the reader typed another filter; the next round asks again.
+      // The server is unreachable, or the user changed the filter. The next iteration reconnects.
     }
     if (signal.aborted) continue;
-    onState('connection lost, trying again');
+    onState('connection lost, reconnecting');
     await new Promise(resolve => setTimeout(resolve, 1000));
   }
 }
 
-const colours = ['#0072b2', '#007a59', '#b3478f', '#a84200', '#7a6a00', '#5b5bd6'];
-const coloured = {};
+const colors = ['#0072b2', '#007a59', '#b3478f', '#a84200', '#7a6a00', '#5b5bd6'];
+const podColors = {};
 const isError = /\b(error|exception|fatal|panic|fail(ed|ure)?)\b/i;
 const LINES_MAX = 5000;
 function showLog(lines) {
@@ -209,7 +209,7 @@ function showLog(lines) {
     if (pod) {
       const name = document.createElement('b');
       name.textContent = `${pod} `;
-      name.style.color = coloured[pod] ??= `light-dark(${colours[Object.keys(coloured).length % colours.length]}, color-mix(in srgb, ${colours[Object.keys(coloured).length % colours.length]} 60%, white))`;
+      name.style.color = podColors[pod] ??= `light-dark(${colors[Object.keys(podColors).length % colors.length]}, color-mix(in srgb, ${colors[Object.keys(podColors).length % colors.length]} 60%, white))`;
       row.append(name);
     }
     row.append(text);
@@ -224,7 +224,7 @@ const isShown = row => (!find('errors').checked || row.dataset.error === 'true')
   && row.textContent.toLowerCase().includes(find('find').value.toLowerCase());
 const filterLog = () => { for (const row of find('lines').children) row.hidden = !isShown(row); };
 
-// The words filter rows and log, and stand in the address. The server also finds objects and actions by them.
+// The search text filters rows and logs and is stored in the URL. The server also matches objects and actions to it.
 let typing;
 let isEntered = false;
 find('find').addEventListener('input', () => {
@@ -235,32 +235,32 @@ find('find').addEventListener('input', () => {
 });
 find('find').addEventListener('keydown', event => {
   if (event.key !== 'Enter') return;
-  // Or the same key would press the button of the dialog that it opens.
+  // Otherwise the same keystroke would also press the button in the dialog that it opens.
   event.preventDefault();
   isEntered = true;
-  takeFound();
+  openFirstResult();
 });
 find('find').addEventListener('blur', () => { isEntered = false; });
-// Enter may come before the server's answer to the last letter.
-function takeFound() {
+// Enter may be pressed before the server has responded to the last keystroke.
+function openFirstResult() {
   const first = find('found').firstElementChild;
   if (!isEntered || first?.dataset.for !== find('find').value.trim()) return;
   isEntered = false;
   first.querySelector('button, a').click();
 }
 
-// The map marks the nodes of the workload under the pointer, or with the focus.
-function lightUp() {
+// Highlights the nodes of the hovered or focused workload on the map.
+function highlightNodes() {
   const cells = document.querySelectorAll('.map .cell');
   const workload = document.querySelector('[data-nodes]:hover') ?? document.querySelector('[data-nodes]:focus-within');
   for (const cell of document.querySelectorAll('.lit')) cell.classList.remove('lit');
   for (const place of workload?.dataset.nodes.split(' ') ?? []) cells[place]?.classList.add('lit');
 }
-for (const kind of ['mouseover', 'mouseleave', 'focusin', 'focusout']) find('map')?.addEventListener(kind, lightUp);
+for (const kind of ['mouseover', 'mouseleave', 'focusin', 'focusout']) find('map')?.addEventListener(kind, highlightNodes);
 find('map')?.addEventListener('click', ({ target }) => { if (target.dataset.by) goTo('by', target.dataset.by); });
 find('errors')?.addEventListener('change', filterLog);
 
-// As in k9s.
+// The same shortcuts as k9s.
 const keys = { s: '[data-shell]', y: '#yaml summary', r: '#verdict [data-do=restart]' };
 function moveFocus(step) {
   const rows = [...document.querySelectorAll('main .card, main tr')].map(row => row.querySelector('a')).filter(Boolean);
@@ -293,64 +293,64 @@ document.addEventListener('click', event => {
   event.target.textContent = 'Copied';
 });
 
-// A button that changes something first shows what it will do, and the same for a shell.
+// Every action first opens a confirmation dialog with its effect and the equivalent shell command.
 const dialog = find('ask');
-let wanted;
+let pending;
 function openDialog({ do: name, of, command, number, revision }, label) {
   const isEdit = name === 'edit';
   const hasPlan = name === 'drain' || name === 'revert';
-  wanted = { name, of, revision: Number(revision ?? 0), isTried: !isEdit && !hasPlan,
+  pending = { name, of, revision: Number(revision ?? 0), isPreviewed: !isEdit && !hasPlan,
     before: find('yaml')?.querySelector('.yaml')?.textContent };
   find('question').textContent = `${label}: ${of.split('/').at(-1)}`;
   find('line').textContent = command;
   find('count').hidden = !number;
   find('number').value = number ?? '';
   find('text').hidden = !isEdit;
-  find('text').value = isEdit ? wanted.before : '';
-  tell('');
+  find('text').value = isEdit ? pending.before : '';
+  showResult('');
   find('go').textContent = isEdit ? 'Check' : label;
   dialog.showModal();
   if (number) find('number').select();
   if (hasPlan) act(true);
 }
 
-function tell(text) {
+function showResult(text) {
   find('told').textContent = text;
   find('told').hidden = !text;
 }
 
 async function act(isTrial) {
-  const now = wanted;
+  const now = pending;
   const { name, of, before, revision } = now;
   find('go').disabled = true;
   try {
-    const answer = await fetch(`/do?at=${encodeURIComponent(of)}`, {
+    const response = await fetch(`/do?at=${encodeURIComponent(of)}`, {
       method: 'POST',
       headers: { Authorization: `Bearer ${storage.getItem('session')}`, 'Content-Type': 'application/json' },
       body: JSON.stringify({ do: name, number: find('count').hidden ? null : find('number').valueAsNumber, isTrial,
         revision, before: name === 'edit' ? before : null, after: name === 'edit' ? find('text').value : null }),
     });
-    if (now !== wanted || !dialog.open) return;
-    if (!answer.ok) return tell(await answer.text() || `The server answered ${answer.status}.`);
-    const { text, isDone } = await answer.json();
-    tell(text);
+    if (now !== pending || !dialog.open) return;
+    if (!response.ok) return showResult(await response.text() || `The server returned ${response.status}.`);
+    const { text, isDone } = await response.json();
+    showResult(text);
     if (isTrial) {
-      now.isTried = true;
+      now.isPreviewed = true;
       if (name === 'edit') find('go').textContent = 'Save';
     } else if (isDone) {
       dialog.close();
       setState(text);
       setTimeout(() => { if (find('state').textContent === text) setState('live'); }, 8000);
     } else {
-      // A drain goes on for as long as somebody looks.
-      setTimeout(() => { if (now === wanted && dialog.open) act(false); }, 2000);
+      // A drain continues for as long as its dialog is open.
+      setTimeout(() => { if (now === pending && dialog.open) act(false); }, 2000);
       return;
     }
   } catch {
-    tell('The server does not answer; try again.');
+    showResult('The server is not responding; try again.');
   } finally {
     find('go').disabled = false;
-    // A button loses the focus while it is disabled.
+    // A button loses focus while it is disabled.
     if (document.activeElement === document.body) find('go').focus();
   }
 }
@@ -361,11 +361,11 @@ document.addEventListener('click', event => {
 });
 dialog.addEventListener('submit', event => {
   event.preventDefault();
-  act(!wanted.isTried);
+  act(!pending.isPreviewed);
 });
 find('leave').addEventListener('click', () => dialog.close());
 find('text').addEventListener('input', () => {
-  wanted.isTried = false;
+  pending.isPreviewed = false;
   find('go').textContent = 'Check';
 });
 find('number').addEventListener('input', () => {
@@ -377,14 +377,14 @@ find('logout').addEventListener('click', async () => {
   storage.removeItem('session');
   location.reload();
 });
-// A login link opened in a page that is already here changes only what stands behind the "#".
+// Opening a login link in an already loaded page changes only the fragment, so force a reload.
 addEventListener('hashchange', () => { if (location.hash.includes('.')) location.reload(); });
 setInterval(() => {
   showAges(document);
   if (!moving && !playing) showTime();
 }, 1000);
 
-const problem = await redeem().catch(() => 'The server does not answer; load the page again.');
+const problem = await redeem().catch(() => 'The server is not responding; reload the page.');
 if (storage.getItem('session')) {
   follow('/live', showSteps, () => { for (const id of Object.keys(texts)) delete texts[id]; }, setState);
   if (find('lines')) follow('/log', showLog, () => find('lines').replaceChildren(), () => {});

@@ -1,4 +1,4 @@
-// A shell in a container, line by line. Each message begins with its channel, as in Kubernetes' v5.channel.k8s.io.
+// A line-oriented shell in a container. Each message starts with a channel byte, as in Kubernetes' v5.channel.k8s.io.
 const [INPUT, STATUS] = [0, 3];
 const CHARACTERS_MAX = 200_000;
 const cursorMoves = /\x1b\[[0-9;?]*[a-zA-Z]|\r/g;
@@ -27,7 +27,7 @@ function open({ shell, container, command }) {
     const text = decoder.decode(bytes.subarray(1), { stream: true });
     show(bytes[0] === STATUS ? JSON.parse(text).message ?? '' : text);
   };
-  socket.onclose = () => show('\nThe shell has ended.');
+  socket.onclose = () => show('\nThe shell has exited.');
   line.textContent = command;
   screen.textContent = '';
   dialog.showModal();

@@ -9,13 +9,13 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Cluster;
 
-/// <summary>The cluster as the dashboard shows it, frozen at one moment.</summary>
+/// <summary>An immutable snapshot of the cluster for the dashboard.</summary>
 public sealed class ClusterSnapshot
 {
-    // A pod of a CronJob has two owners above it, and plug-ins may add some.
+    // Bounds the owner chain. A CronJob's pod has two ancestors, and plug-ins may add more.
     private const int OwnersMax = 10;
 
-    // All but pods, events, nodes and namespaces, which are many and head no workload of others.
+    // Excludes pods, events, nodes and namespaces, which are numerous and do not own workloads.
     private readonly Dictionary<string, ClusterItem> _ownersByUid = [];
     private readonly Dictionary<string, string?> _queueByNamespace = [];
     private readonly ILookup<string?, ClusterItem> _owned;
@@ -25,7 +25,7 @@ public sealed class ClusterSnapshot
     private readonly ConcurrentDictionary<ResourceKey, ClusterItem?> _found = [];
     private readonly ConcurrentDictionary<string, NodeUse> _uses = [];
 
-    /// <param name="items">Objects of all kinds that are followed.</param>
+    /// <param name="items">The objects of all watched kinds.</param>
     public ClusterSnapshot(IEnumerable<ClusterItem> items, DateTimeOffset now)
     {
         Now = now;
@@ -42,7 +42,7 @@ public sealed class ClusterSnapshot
             if (item.Pod is not null) parts.Add(item);
             else if (item.View is Node node) nodes.Add(node);
             else if (item.View is Namespace) _queueByNamespace[item.Key.Name] = QueueLabelOf(item);
-            // A program that writes into the store itself can give two objects one uid.
+            // A client that writes directly to the store can give two objects the same UID.
             else if (_ownersByUid.TryAdd(item.Object.Uid, item) && item.View is not Queue) parts.Add(item);
         }
 
@@ -58,30 +58,30 @@ public sealed class ClusterSnapshot
 
     public DateTimeOffset Now { get; }
 
-    /// <summary>The revision of a snapshot of the past. Null: this is the present.</summary>
+    /// <summary>The revision of a historical snapshot, or null for the live state.</summary>
     public long? Revision { get; init; }
 
     public ImmutableArray<Node> Nodes { get; }
 
-    /// <summary>Pods that wait for a node.</summary>
+    /// <summary>The unscheduled pods.</summary>
     public IEnumerable<Pod> Waiting => ClusterItem.PodsIn(_podsByNode[null]).Where(pod => !pod.IsFinished);
 
-    /// <summary>The newest first.</summary>
+    /// <summary>All events, newest first.</summary>
     public IReadOnlyList<Event> Events => field ??= [.. _events.OrderByDescending(TimeOf)];
 
-    /// <summary>In the order of their namespaces and names.</summary>
+    /// <summary>The workloads, sorted by namespace and name.</summary>
     public ImmutableArray<WorkItem> Workloads { get; }
 
-    /// <summary>Everything that needs a person, the worst first.</summary>
+    /// <summary>The problems that need attention, most severe first.</summary>
     public ImmutableArray<Trouble> Troubles { get; }
 
     public IEnumerable<ClusterItem> Queues => _ownersByUid.Values.Where(item => item.View is Queue)
         .OrderBy(item => item.Metadata.Name, StringComparer.Ordinal);
 
-    /// <summary>All but events.</summary>
+    /// <summary>All objects except events.</summary>
     public IReadOnlyList<ClusterItem> Items { get; }
 
-    /// <summary>The unfinished pods of a node.</summary>
+    /// <summary>Returns the unfinished pods on a node.</summary>
     public IEnumerable<Pod> PodsOn(string node) => _podsByNode[node].Select(item => item.Pod!);
 
     public string QueueOf(Pod pod) => _queueByNamespace.GetValueOrDefault(pod.Metadata.Namespace!) ?? Queue.DefaultName;
@@ -89,17 +89,18 @@ public sealed class ClusterSnapshot
     internal NodeUse UseOf(Node node) =>
         _uses.GetOrAdd(node.Metadata.Name, name => NodeUse.Of(node, _podsByNode[name]));
 
-    /// <summary>The pod itself, or the pods below another object; the newest first.</summary>
+    /// <summary>Returns the pod itself, or the pods that another object owns transitively, newest first.</summary>
     public IEnumerable<Pod> PodsOf(ResourceKey key) => Find(key) is { } item ? ClusterItem.PodsIn(LineOf(item)) : [];
 
     public static DateTimeOffset TimeOf(Event news) =>
         news.LastTimestamp ?? news.EventTime ?? news.Metadata.CreationTimestamp;
 
-    /// <summary>The newest first.</summary>
+    /// <summary>Returns the warning events for an object, newest first.</summary>
     public IEnumerable<Event> WarningsAbout(string uid) => _warnings[uid];
 
-    /// <summary>The workload that an object is or belongs to; null for what runs no pods, and for what is
-    /// gone.</summary>
+    /// <summary>
+    /// Returns the workload that an object is or belongs to. Returns null if the object runs no pods or does not exist.
+    /// </summary>
     public WorkItem? WorkloadOf(ResourceKey key)
     {
         if (Find(key) is not { } item) return null;
@@ -107,7 +108,7 @@ public sealed class ClusterSnapshot
         return Workloads.FirstOrDefault(workload => ReferenceEquals(workload.Item, top));
     }
 
-    /// <summary>The uids of an object and of everything below it.</summary>
+    /// <summary>Returns the UIDs of an object and all its descendants.</summary>
     public IReadOnlySet<string> FamilyOf(ResourceKey key) => Find(key) is not { } item ? new HashSet<string>()
         : LineOf(item).Select(one => one.Object.Uid).ToHashSet(StringComparer.Ordinal);
 
@@ -117,7 +118,7 @@ public sealed class ClusterSnapshot
     private ClusterItem? Find(ResourceKey key) => _found.GetOrAdd(key, _ =>
         Items.FirstOrDefault(item => (item.Pod is not null) == (key.Resource == Pod.Resource) && item.Key == key));
 
-    // Objects of one owner are all at the top, or none of them is.
+    // Objects with the same owner are either all roots or all not.
     private IEnumerable<WorkItem> FindWorkloads() => _owned
         .Where(siblings => ReferenceEquals(TopOf(siblings.First()), siblings.First())).SelectMany(siblings => siblings)
         .OrderBy(item => item.Object.Namespace, StringComparer.Ordinal)
@@ -126,7 +127,7 @@ public sealed class ClusterSnapshot
         .Select(line => new WorkItem(line[0], [.. line.Skip(1).Where(part => part.Pod is null)],
             [.. line.Where(part => part.Pod is not null)]));
 
-    // An object, then everything below it. Users write owners by hand, so an object can stand below itself.
+    // Returns an object followed by its descendants. Users can write owner references, so cycles are possible.
     private List<ClusterItem> LineOf(ClusterItem item)
     {
         List<ClusterItem> line = [item];
@@ -140,8 +141,8 @@ public sealed class ClusterSnapshot
         return line;
     }
 
-    // The way up ends below an object of a kind that users defined: only its parts can tell how they are. An object
-    // whose owners go in a circle stands for itself.
+    // Stops below a custom object, because only its children have a known status. An object in an owner cycle is its
+    // own root.
     private ClusterItem TopOf(ClusterItem item)
     {
         var top = item;

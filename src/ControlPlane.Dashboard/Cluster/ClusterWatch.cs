@@ -6,17 +6,18 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Cluster;
 
-/// <summary>Keeps what the dashboard shows current, over the same watches as everyone else. It begins with the
-/// server: objects that come by a watch are shared with the controllers, and a list would read all of them again.
+/// <summary>
+/// Keeps the dashboard's data current through ordinary watches. Starts with the server, because objects delivered by a
+/// watch share memory with the controllers, whereas a later list would read them all again.
 /// </summary>
 internal sealed class ClusterWatch
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
-    // A snapshot is read by all viewers, and made again after this many times what it took to make.
+    // All viewers share one snapshot. It is rebuilt no sooner than this multiple of its build time.
     private const int RestFactor = 40;
 
-    // When the snapshot of a small cluster takes long, the compiler or a busy machine is the cause.
+    // Caps that delay by cluster size. In a small cluster, a slow build is caused by the JIT or a busy host.
     private const int ObjectsForSecondOfRest = 15_000;
 
     private readonly IResourceClient _client;
@@ -32,7 +33,7 @@ internal sealed class ClusterWatch
     private long _restUntil;
     private long _version;
 
-    /// <param name="kinds">The kinds that are served now.</param>
+    /// <param name="kinds">Returns the kinds that are currently served.</param>
     public ClusterWatch(
         IResourceClient client, Func<ResourceRegistry> kinds, TimeProvider time, CancellationToken stopping)
     {
@@ -40,16 +41,20 @@ internal sealed class ClusterWatch
         _running = Task.Run(FollowKindsAsync);
     }
 
-    /// <summary>Completes when every kind has been listed: a page of half a cluster would say that all is
-    /// well.</summary>
+    /// <summary>
+    /// Completes when every kind has been listed. A page built from partial data would wrongly report a healthy
+    /// cluster.
+    /// </summary>
     public Task WhenListedAsync(CancellationToken cancellationToken) =>
         Task.WhenAny(_running, _listed.Task).Unwrap().WaitAsync(cancellationToken);
 
-    /// <summary>The number of objects that are followed.</summary>
+    /// <summary>The number of watched objects.</summary>
     public int Count => _items.Count;
 
-    /// <summary>The newest state, or one that is a moment older while the cluster changes fast. The same object as long
-    /// as nothing has changed.</summary>
+    /// <summary>
+    /// Returns the latest snapshot, which may lag slightly while the cluster changes quickly. Returns the same instance
+    /// if nothing has changed.
+    /// </summary>
     public ClusterSnapshot Snapshot()
     {
         lock (_making)
@@ -65,14 +70,14 @@ internal sealed class ClusterWatch
         }
     }
 
-    /// <summary>The cluster at an earlier revision.</summary>
-    /// <exception cref="ApiException">410: history no longer reaches so far.</exception>
+    /// <summary>Reads the cluster at an earlier revision.</summary>
+    /// <exception cref="ApiException">410 if the revision has been compacted.</exception>
     public async Task<ClusterSnapshot> ReadAsync(RevisionTime moment, CancellationToken cancellationToken)
     {
         var query = ListQuery.All with { AtRevision = moment.Revision };
         var lists = await Task.WhenAll(FollowedKind.Among(_kinds()).Select(async kind =>
             (Kind: kind, (await _client.ListAsync(kind.Resource, query, cancellationToken)).Items)));
-        // Most of it is as it was, and known.
+        // Most objects are unchanged, so reuse their cached items.
         return new(lists.SelectMany(list => list.Items.Select(item =>
             _items.TryGetValue(item.Key, out var known) && known.Object.ResourceVersion == item.ResourceVersion
                 ? known : list.Kind.Read(item))), moment.Time)
@@ -123,8 +128,7 @@ internal sealed class ClusterWatch
             catch (Exception interruption)
                 when (interruption is ApiException or IOException or HttpRequestException or TimeoutException)
             {
-                // The store is between leaders, or the revision is too old: what is shown stays, and the list is read
-                // again.
+                // A leader election is in progress or the revision has expired. Keep the current data and relist.
                 await WaitAsync();
             }
             catch (OperationCanceledException)
@@ -156,7 +160,7 @@ internal sealed class ClusterWatch
         }
         catch (OperationCanceledException)
         {
-            // The loop sees it.
+            // The caller's loop checks for cancellation.
         }
     }
 }

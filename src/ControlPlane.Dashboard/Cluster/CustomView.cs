@@ -5,8 +5,8 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Dashboard.Cluster;
 
-/// <summary>An object of a kind that users defined, as far as all such kinds are alike.</summary>
-/// <param name="Unready">The message of a condition <c>Ready</c> that is false. Null: there is none.</param>
+/// <summary>The fields that are common to all custom objects.</summary>
+/// <param name="Unready">The message of the <c>Ready</c> condition if it is False, otherwise null.</param>
 internal sealed record CustomView(ResourceObject Item, ObjectMeta Metadata, string? Unready) : IResource
 {
     public static CustomView Of(ResourceObject item)

@@ -14,8 +14,8 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Cluster;
 
-/// <summary>A kind whose objects make up a <see cref="ClusterSnapshot"/>.</summary>
-/// <param name="Read">Adds the typed view.</param>
+/// <summary>A kind whose objects are included in a <see cref="ClusterSnapshot"/>.</summary>
+/// <param name="Read">Wraps an object with its typed view.</param>
 internal sealed record FollowedKind(ResourceDescriptor Resource, Func<ResourceObject, ClusterItem> Read)
 {
     private static readonly ImmutableArray<FollowedKind> BuiltIn =
@@ -24,7 +24,7 @@ internal sealed record FollowedKind(ResourceDescriptor Resource, Func<ResourceOb
         Of<DaemonSet>(), Of<Job>(), Of<CronJob>(), Of<Namespace>(),
     ];
 
-    /// <summary>The built-in kinds that pages are made of, and the first version of each that users defined.</summary>
+    /// <summary>Returns the built-in kinds that the pages use, and the first version of each custom kind.</summary>
     public static IEnumerable<FollowedKind> Among(ResourceRegistry kinds) => BuiltIn.Concat(kinds.All
         .Where(kind => kind.Custom is not null).DistinctBy(kind => kind.QualifiedName)
         .Select(kind => new FollowedKind(kind, item => new(item, CustomView.Of(item)))));

@@ -1,15 +1,16 @@
 namespace ControlPlane.Dashboard.Cluster;
 
-/// <summary>Moves the pods of a node elsewhere.</summary>
+/// <summary>Drains nodes.</summary>
 public interface INodeDrain
 {
-    /// <summary>Says what a drain would do, without doing it.</summary>
+    /// <summary>Describes what a drain would do, without doing it.</summary>
     Task<string> PlanAsync(string node, CancellationToken cancellationToken);
 
-    /// <summary>Closes the node for new pods, and evicts those that may go now. To be repeated until it is
-    /// done.</summary>
+    /// <summary>
+    /// Cordons the node and evicts the pods that can be evicted now. Call repeatedly until the drain is done.
+    /// </summary>
     Task<DrainStep> GoOnAsync(string node, CancellationToken cancellationToken);
 }
 
-/// <param name="Text">Tells a person what was done and what is left.</param>
+/// <param name="Text">A human-readable summary of the progress.</param>
 public sealed record DrainStep(string Text, bool IsDone);

@@ -4,20 +4,20 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Cluster;
 
-/// <summary>The knowledge and the means of the dashboard's own server, beyond the objects of the API.</summary>
+/// <summary>Server data and operations that the dashboard needs beyond the API objects.</summary>
 public interface IServerAccess
 {
-    /// <summary>Servers, certificates and plug-ins, as they are now.</summary>
+    /// <summary>Returns the current status of servers, certificates and plug-ins.</summary>
     Task<IReadOnlyList<StatusTable>> ReadFactsAsync(CancellationToken cancellationToken);
 
-    /// <summary>The caller that changed an object at a revision. Null: not known.</summary>
+    /// <summary>Returns the user who wrote a revision, or null if unknown.</summary>
     string? WriterOf(long revision);
 
-    /// <summary>Runs a program with a terminal in a pod, until it ends or the browser leaves.</summary>
+    /// <summary>Runs a command with a TTY in a pod until it exits or the browser disconnects.</summary>
     Task RunTerminalAsync(ResourceKey pod, string container, ImmutableArray<string> command, WebSocket browser,
         CancellationToken cancellationToken);
 }
 
-/// <param name="Remark">Stands beside the title.</param>
-/// <param name="Rows">A text for each column.</param>
+/// <param name="Remark">Shown next to the title.</param>
+/// <param name="Rows">One string per column in each row.</param>
 public sealed record StatusTable(string Title, string Remark, string[] Columns, IReadOnlyList<string[]> Rows);

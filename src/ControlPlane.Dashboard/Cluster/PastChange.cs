@@ -1,6 +1,6 @@
 namespace ControlPlane.Dashboard.Cluster;
 
-/// <summary>One change of what an object should be. Reports in its status are none.</summary>
-/// <param name="Writer">Null: not known to this server.</param>
-/// <param name="Lines">The lines of YAML that went and came.</param>
+/// <summary>One change to an object's desired state. Status updates are excluded.</summary>
+/// <param name="Writer">The user who made the change, or null if this server does not know.</param>
+/// <param name="Lines">The YAML diff.</param>
 public sealed record PastChange(long Revision, DateTimeOffset Time, string? Writer, string Lines);

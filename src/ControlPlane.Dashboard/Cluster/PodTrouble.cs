@@ -4,22 +4,22 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Dashboard.Cluster;
 
-/// <summary>Why one pod does not do its work.</summary>
-/// <param name="What">What is wrong, after the workload's name.</param>
-/// <param name="Output">The last that the program said.</param>
-/// <param name="Step">What <c>kubectl</c> does with the pod next.</param>
+/// <summary>The reason why a pod is not working.</summary>
+/// <param name="What">The symptom, worded to follow the workload's name.</param>
+/// <param name="Output">The container's last output.</param>
+/// <param name="Step">The <c>kubectl</c> arguments for the next diagnostic step.</param>
 internal sealed record PodTrouble(string What, string Reason, string? Output, string Step, DateTimeOffset Since)
 {
-    /// <param name="warnings">The warnings about the pod, the newest first.</param>
-    /// <returns>Null: the pod works, starts, or has ended well.</returns>
+    /// <param name="warnings">The pod's warning events, newest first.</param>
+    /// <returns>Null if the pod is healthy, is starting or has succeeded.</returns>
     public static PodTrouble? Of(Pod pod, IEnumerable<Event> warnings)
     {
         var name = pod.Metadata.Name;
         var created = pod.Metadata.CreationTimestamp;
         if (pod.Status.Conditions.Find("PodScheduled") is { Status: "False" } unscheduled)
         {
-            return new("waits for a node", unscheduled.Message ?? "The scheduler has not looked yet.", null,
-                $"describe pod {name}", created);
+            return new("cannot be scheduled", unscheduled.Message ?? "The scheduler has not reported a reason yet.",
+                null, $"describe pod {name}", created);
         }
 
         foreach (var status in pod.Status.InitContainerStatuses.Concat(pod.Status.ContainerStatuses))
@@ -58,17 +58,17 @@ internal sealed record PodTrouble(string What, string Reason, string? Output, st
 
         if (reason != "CrashLoopBackOff" || ended is null)
         {
-            return new("does not start", $"{reason}: {waiting.Message}".TrimEnd(' ', ':'), null,
+            return new("cannot start", $"{reason}: {waiting.Message}".TrimEnd(' ', ':'), null,
                 $"describe pod {pod.Metadata.Name}", since);
         }
 
         var times = status.RestartCount == 1 ? "once" : $"{status.RestartCount} times";
         var probe = Find(warnings, "Unhealthy") is { } why ? $" {why}" : "";
-        return new("ends again and again", $"{Ending(ended)} It was started again {times}.{probe}",
+        return new("is crash-looping", $"{Ending(ended)} It has restarted {times}.{probe}",
             LastWords(ended, warnings), $"{logs} --previous", since);
     }
 
-    // The agent's event ends with the last line that the program wrote.
+    // The agent's event ends with the last line of the container's output.
     private static string? LastWords(ContainerStateTerminated ended, IEnumerable<Event> warnings)
     {
         if (!string.IsNullOrWhiteSpace(ended.Message)) return ended.Message;
@@ -81,6 +81,6 @@ internal sealed record PodTrouble(string What, string Reason, string? Output, st
         warnings.FirstOrDefault(warning => warning.Reason == reason)?.Message;
 
     private static string Ending(ContainerStateTerminated ended) => ended.Reason == "OOMKilled"
-        ? "It needed more memory than its limit allows."
-        : $"It ended with exit code {ended.ExitCode}.";
+        ? "It exceeded its memory limit (OOMKilled)."
+        : $"It exited with code {ended.ExitCode}.";
 }

@@ -5,14 +5,14 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Cluster;
 
-/// <summary>A queue with the figures that the scheduler wrote into its status.</summary>
+/// <summary>A queue and the metrics that the scheduler wrote to its status.</summary>
 internal sealed record QueueRow(
     string Name, QueueSpec Spec, double SharePercent, double DuePercent, string Running, string Waiting)
 {
-    // Both figures are rounded to a tenth.
+    // Both percentages are rounded to one decimal place.
     private const double RoundingPercent = 0.15;
 
-    /// <summary>The number of queues above it.</summary>
+    /// <summary>The number of ancestor queues.</summary>
     public int Depth { get; init; }
 
     public bool Borrows => SharePercent > DuePercent + RoundingPercent;
@@ -28,7 +28,7 @@ internal sealed record QueueRow(
             status.At("used", "pods")?.ToString() ?? "0", status.At("waiting", "pods")?.ToString() ?? "0");
     }
 
-    /// <summary>All queues, each followed by those below it. One whose parent is missing stands at the top.</summary>
+    /// <summary>Returns all queues in depth-first order. A queue whose parent is missing is listed as a root.</summary>
     public static List<QueueRow> TreeOf(ClusterSnapshot cluster)
     {
         var all = cluster.Queues.Select(item => Of(item.Object)).ToList();

@@ -1,21 +1,21 @@
 namespace ControlPlane.Dashboard.Cluster;
 
-/// <summary>A table from time to revision, for as long as revisions are kept.</summary>
+/// <summary>Maps times to revisions for as long as the revisions are retained.</summary>
 internal sealed class RevisionTimes
 {
-    /// <summary>The store keeps its history about as long.</summary>
+    /// <summary>Roughly the store's history retention.</summary>
     public static readonly TimeSpan Reach = TimeSpan.FromMinutes(10);
 
     private readonly Lock _changing = new();
     private readonly List<RevisionTime> _rows = [];
 
-    /// <summary>Adds the present.</summary>
+    /// <summary>Records the current revision.</summary>
     /// <param name="oldest">The oldest revision that can still be read.</param>
     public void Add(RevisionTime now, long oldest)
     {
         lock (_changing)
         {
-            // A revision is the newest one until the next comes, so the table grows only with changes.
+            // A revision stays current until the next one, so add a row only when it changes.
             if (_rows.Count == 0 || _rows[^1].Revision < now.Revision) _rows.Add(now);
             var goneCount = 0;
             while (goneCount < _rows.Count - 1
@@ -28,7 +28,7 @@ internal sealed class RevisionTimes
         }
     }
 
-    /// <summary>The second in which a revision was written. Null: it is newer than the table.</summary>
+    /// <summary>Returns the time of a revision to the second, or null if it is newer than the table.</summary>
     public DateTimeOffset? TimeOf(long revision)
     {
         lock (_changing)
@@ -37,8 +37,10 @@ internal sealed class RevisionTimes
         }
     }
 
-    /// <summary>The newest revision at a time, or the oldest that is known when the time is before it.</summary>
-    /// <returns>Null: the table is empty.</returns>
+    /// <summary>
+    /// Returns the revision that was current at a time, or the oldest known revision if the time is earlier.
+    /// </summary>
+    /// <returns>Null if the table is empty.</returns>
     public RevisionTime? Find(DateTimeOffset time)
     {
         lock (_changing)
@@ -50,5 +52,5 @@ internal sealed class RevisionTimes
     }
 }
 
-/// <param name="Time">A time at which <paramref name="Revision"/> was the newest.</param>
+/// <param name="Time">A time at which <paramref name="Revision"/> was current.</param>
 internal readonly record struct RevisionTime(DateTimeOffset Time, long Revision);

@@ -2,13 +2,13 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Cluster;
 
-/// <summary>Something that a person should look at, with its reason and the next step.</summary>
-/// <param name="About">The object that a person would correct: a Deployment, not its pod.</param>
-/// <param name="Rank">What concerns more people comes first.</param>
-/// <param name="What">What is wrong, after the object's name: <c>does not start</c>.</param>
-/// <param name="Reason">Why, in a sentence.</param>
-/// <param name="Output">The last that the program said, if it said anything.</param>
-/// <param name="Command">The next step, as a line for a shell.</param>
+/// <summary>A problem that needs attention, with its cause and the next step.</summary>
+/// <param name="About">The object that a user would fix, such as a Deployment rather than its pod.</param>
+/// <param name="Rank">The severity.</param>
+/// <param name="What">The symptom, worded to follow the object's name, such as <c>cannot start</c>.</param>
+/// <param name="Reason">The cause, in one sentence.</param>
+/// <param name="Output">The container's last output, if any.</param>
+/// <param name="Command">The next step, as a shell command.</param>
 public sealed record Trouble(
     ResourceKey About,
     TroubleRank Rank,
@@ -18,7 +18,7 @@ public sealed record Trouble(
     string Command,
     DateTimeOffset Since);
 
-/// <summary>The worst first.</summary>
+/// <summary>The severity of a problem, most severe first.</summary>
 public enum TroubleRank
 {
     NodeLost,

@@ -9,14 +9,16 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Dashboard.Cluster;
 
-/// <summary>Finds what needs a person: one trouble for each workload and node, so that a thousand pods that fail for
-/// one reason are one card.</summary>
+/// <summary>
+/// Finds the problems that need attention. Reports at most one per workload or node, so that a thousand pods that fail
+/// for the same reason produce one card.
+/// </summary>
 internal static class TroubleSearch
 {
-    // Refusals of pods are told by events only; an older one has probably been overcome.
+    // Rejected pod creates are reported only by events, and older ones have probably been resolved.
     private static readonly TimeSpan RefusalAgeMax = TimeSpan.FromMinutes(20);
 
-    /// <returns>The worst first, then the newest.</returns>
+    /// <returns>The problems, by severity and then newest first.</returns>
     public static ImmutableArray<Trouble> Of(ClusterSnapshot cluster)
     {
         return
@@ -34,12 +36,12 @@ internal static class TroubleSearch
         var podCount = cluster.PodsOn(name).Count();
         var pods = podCount switch
         {
-            0 => "No pod runs there.",
-            1 => "One pod is given to it.",
-            _ => $"{podCount} pods are given to it.",
+            0 => "It has no pods.",
+            1 => "One pod is assigned to it.",
+            _ => $"{podCount} pods are assigned to it.",
         };
         return new(new(Node.Resource, null, name), TroubleRank.NodeLost,
-            ready?.Status == "Unknown" ? "does not answer" : "is not ready", $"{ready?.Message} {pods}".TrimStart(),
+            ready?.Status == "Unknown" ? "is unreachable" : "is not ready", $"{ready?.Message} {pods}".TrimStart(),
             null, $"kubectl describe node {name}", ready?.LastTransitionTime ?? node.Metadata.CreationTimestamp);
     }
 
@@ -48,7 +50,7 @@ internal static class TroubleSearch
         var (view, pods) = (workload.Item.View, ClusterItem.PodsIn(workload.PodItems.Where(pod => pod.IsUnready)));
         if (view is CustomView custom)
         {
-            // Its parts have cards of their own.
+            // Its children get their own cards.
             var step = $"describe {workload.Item.Key.Resource.QualifiedName} {custom.Metadata.Name}";
             return custom.Unready is not { } why ? null : New(
                 workload, TroubleRank.Waiting, "is not ready", why, null, step, custom.Metadata.CreationTimestamp);
@@ -56,7 +58,7 @@ internal static class TroubleSearch
 
         if (view is CronJob)
         {
-            // Only its last run tells how it is now.
+            // Only the latest run reflects the current state.
             var last = workload.Parts.Select(part => part.View).OfType<Job>()
                 .OrderBy(job => job.Metadata.CreationTimestamp)
                 .ThenBy(job => job.Metadata.Name, StringComparer.Ordinal).LastOrDefault();
@@ -68,7 +70,8 @@ internal static class TroubleSearch
         if (view is Job { IsComplete: true }) return null;
         var isFailedJob = view is Job { IsFailed: true };
         var worst = pods
-            // A service replaces a pod that has failed, such as one that was evicted.
+            // A long-running workload replaces failed pods, such as evicted ones, so ignore them once it is at full
+            // strength.
             .Where(pod => !pod.IsFinished || view is Job or Pod || workload.Progress.Done < workload.Progress.Wanted)
             .Select(pod => PodTrouble.Of(pod, cluster.WarningsAbout(pod.Metadata.Uid))).OfType<PodTrouble>()
             .GroupBy(trouble => (trouble.What, trouble.Reason)).MaxBy(group => group.Count())?.MaxBy(one => one.Since);
@@ -80,14 +83,14 @@ internal static class TroubleSearch
     private static Trouble OfFailedJob(WorkItem workload, Job job, PodTrouble? pod)
     {
         var failed = job.Status.Conditions.Find("Failed");
-        var tries = job.Status.Failed == 1 ? "1 try failed." : $"{job.Status.Failed} tries failed.";
+        var tries = job.Status.Failed == 1 ? "1 attempt failed." : $"{job.Status.Failed} attempts failed.";
         return New(workload, TroubleRank.JobFailed, "failed",
             $"{failed?.Message}. {tries} {pod?.Reason}".Trim('.', ' ') + ".", pod?.Output,
             pod?.Step ?? $"describe job {job.Metadata.Name}",
             failed?.LastTransitionTime ?? job.Metadata.CreationTimestamp);
     }
 
-    // Pods that were never made leave no pod to look at: a quota is full, a template is refused.
+    // Reports pods that could not be created, for example because of a quota or a rejected template.
     private static Trouble? OfRefusal(ClusterSnapshot cluster, WorkItem workload)
     {
         var step = $"describe {workload.Item.Key.Resource.Kind.Kind.ToLowerInvariant()} {workload.Item.Metadata.Name}";
@@ -101,7 +104,7 @@ internal static class TroubleSearch
             };
             if (refused is { Status: "True" })
             {
-                return New(workload, RankOf(workload, null), "lacks pods", refused.Message ?? "", null, step,
+                return New(workload, RankOf(workload, null), "cannot create pods", refused.Message ?? "", null, step,
                     refused.LastTransitionTime ?? item.Metadata.CreationTimestamp);
             }
 
@@ -110,7 +113,7 @@ internal static class TroubleSearch
                 && cluster.WarningsAbout(item.Object.Uid).FirstOrDefault() is { Reason: "FailedCreate" } news
                 && cluster.Now - ClusterSnapshot.TimeOf(news) < RefusalAgeMax)
             {
-                return New(workload, RankOf(workload, null), "lacks pods", news.Message ?? "", null, step,
+                return New(workload, RankOf(workload, null), "cannot create pods", news.Message ?? "", null, step,
                     ClusterSnapshot.TimeOf(news));
             }
         }

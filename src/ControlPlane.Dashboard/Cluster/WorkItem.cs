@@ -12,15 +12,15 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Dashboard.Cluster;
 
-/// <summary>Something that a person made and that runs pods: a Deployment, a CronJob, a pod on its own.</summary>
-/// <param name="Parts">What it owns and what that owns, pods left out.</param>
-/// <param name="PodItems">All of its pods, in no order.</param>
+/// <summary>A top-level workload, such as a Deployment, a CronJob or a standalone pod.</summary>
+/// <param name="Parts">Its descendants, excluding pods.</param>
+/// <param name="PodItems">All of its pods, unordered.</param>
 public sealed record WorkItem(ClusterItem Item, ImmutableArray<ClusterItem> Parts, ImmutableArray<ClusterItem> PodItems)
 {
-    /// <summary>All of its pods, the newest first. Sorted only for pages that show them.</summary>
+    /// <summary>All of its pods, newest first. Sorted lazily, because few pages need them.</summary>
     public ImmutableArray<Pod> Pods => field.IsDefault ? field = [.. ClusterItem.PodsIn(PodItems)] : field;
 
-    /// <summary>The part that is done, as a count: 2 of 3 pods are ready. What wants nothing has 0 of 0.</summary>
+    /// <summary>The progress as a count, such as 2 of 3 pods ready. 0 of 0 for kinds without a desired count.</summary>
     public (int Done, int Wanted) Progress => Item.View switch
     {
         Deployment it => (Math.Min(it.Status.ReadyReplicas, it.Status.UpdatedReplicas), it.Replicas),
@@ -33,10 +33,12 @@ public sealed record WorkItem(ClusterItem Item, ImmutableArray<ClusterItem> Part
         _ => (0, 0),
     };
 
-    /// <summary>Whether it is meant to end: a Job is done, a service is ready.</summary>
+    /// <summary>Whether it runs to completion, like a Job, rather than indefinitely.</summary>
     public bool Ends => Item.View is Job or CronJob or Pod { Spec.RestartPolicy: not (null or "Always") };
 
-    /// <summary>The time at which a Job or a rollout ends if it keeps its pace. Null: it cannot be told.</summary>
+    /// <summary>
+    /// Estimates when a Job or rollout will finish at its current rate. Returns null if there is no estimate.
+    /// </summary>
     public DateTimeOffset? ExpectedEnd(DateTimeOffset now)
     {
         var start = Item.View switch
@@ -52,27 +54,27 @@ public sealed record WorkItem(ClusterItem Item, ImmutableArray<ClusterItem> Part
             : Saturating.Add(since, Saturating.Seconds((now - since).TotalSeconds / done * wanted));
     }
 
-    /// <summary>The times at which a CronJob will run, without an end. Empty for other kinds.</summary>
+    /// <summary>Returns a CronJob's future run times as an infinite sequence. Empty for other kinds.</summary>
     public IEnumerable<DateTimeOffset> RunsAfter(DateTimeOffset now) =>
         Item.View is CronJob { Spec.Suspend: not true } cron && TimeZones.TryFind(cron.Spec.TimeZone, out var zone)
             && CronSchedule.TryParse(cron.Spec.Schedule, out var schedule, out _)
             ? CronClock.Of(cron, schedule, zone).After(now) : [];
 
-    /// <summary>Its state in a few words.</summary>
+    /// <summary>A short description of its state.</summary>
     public string State => Item.View switch
     {
-        CronJob { Spec.Suspend: true } => "paused",
+        CronJob { Spec.Suspend: true } => "suspended",
         CronJob it => it.Spec.Schedule,
         Job { IsFailed: true } => "failed",
-        Job { IsComplete: true } => "done",
-        Job { Spec.Suspend: true } => "paused",
-        Job it => $"{it.Status.Active} running, {Progress.Done} of {Progress.Wanted} done",
+        Job { IsComplete: true } => "complete",
+        Job { Spec.Suspend: true } => "suspended",
+        Job it => $"{it.Status.Active} running, {Progress.Done} of {Progress.Wanted} complete",
         Deployment { Spec.Paused: true } => $"paused, {Progress.Done} of {Progress.Wanted} ready",
-        Pod it => it.Metadata.IsBeingDeleted ? "being stopped" : it.Status.Phase?.ToLowerInvariant() ?? "pending",
-        CustomView when Progress.Wanted == 0 => "runs no pods",
+        Pod it => it.Metadata.IsBeingDeleted ? "terminating" : it.Status.Phase?.ToLowerInvariant() ?? "pending",
+        CustomView when Progress.Wanted == 0 => "no pods",
         _ => $"{Progress.Done} of {Progress.Wanted} ready",
     };
 
-    /// <summary>Whether there is nothing more to do or to look at: a Job that has ended, a pod that has.</summary>
+    /// <summary>Whether it is a finished Job or pod.</summary>
     public bool IsOver => Item.View is Job { IsFinished: true } or Pod { IsFinished: true };
 }

@@ -7,14 +7,16 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace ControlPlane.Dashboard.Live;
 
-/// <summary><c>POST /do?at=ADDRESS</c>: a button was pressed on a page. Answers an <see cref="ActionAnswer"/>, or a
-/// refusal in words.</summary>
+/// <summary>
+/// Handles <c>POST /do?at=ADDRESS</c>, which performs an action. Returns an <see cref="ActionAnswer"/> or a plain-text
+/// error.
+/// </summary>
 internal sealed class ActionEndpoint(ActionRunner runner)
 {
-    // An object's YAML twice, before and after an edit; the API takes no larger objects.
+    // Enough for an object's YAML before and after an edit, at the API's maximum object size.
     private const int BytesMax = 8 * 1024 * 1024;
 
-    /// <param name="kinds">Those that are served now.</param>
+    /// <param name="kinds">The kinds that are currently served.</param>
     public async Task ServeAsync(HttpContext context, ResourceRegistry kinds)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } limit)
@@ -31,7 +33,7 @@ internal sealed class ActionEndpoint(ActionRunner runner)
 
             var request = await JsonSerializer.DeserializeAsync(
                 context.Request.Body, LiveJson.Default.ActionRequest, context.RequestAborted)
-                ?? throw ApiErrors.BadRequest("the body must say what to do, such as {\"do\":\"restart\"}");
+                ?? throw ApiErrors.BadRequest("the body must specify an action, such as {\"do\":\"restart\"}");
             var answer = await runner.RunAsync(about, request, context.RequestAborted);
             context.Response.ContentType = "application/json";
             await context.Response.WriteAsync(JsonSerializer.Serialize(answer, LiveJson.Default.ActionAnswer));
@@ -42,7 +44,7 @@ internal sealed class ActionEndpoint(ActionRunner runner)
         }
         catch (JsonException mistake)
         {
-            await RefuseAsync(StatusCodes.Status400BadRequest, $"the body is not what it should be: {mistake.Message}");
+            await RefuseAsync(StatusCodes.Status400BadRequest, $"invalid request body: {mistake.Message}");
         }
 
         Task RefuseAsync(int code, string why)

@@ -9,8 +9,9 @@ using ControlPlane.Dashboard.Cluster;
 
 namespace ControlPlane.Dashboard.Live;
 
-/// <summary>Does what a person asked for by a button. Every refusal is an <see cref="ApiException"/>, whose message the
-/// page shows.</summary>
+/// <summary>
+/// Performs a user's action. Every failure is an <see cref="ApiException"/>, whose message the page displays.
+/// </summary>
 internal sealed class ActionRunner(
     ClusterWatch cluster, ObjectHistory history, DashboardSources sources, TimeProvider time)
 {
@@ -23,7 +24,7 @@ internal sealed class ActionRunner(
         if (request.Do is "edit" or "revert") return await EditAsync(item, request, cancellationToken);
         var action = ObjectActions.Of(item, cluster.Snapshot(), time.GetUtcNow(), request.Number)
             .FirstOrDefault(one => one.Name == request.Do)
-            ?? throw ApiErrors.NotNow($"{about} has changed, and there is no \"{request.Do}\" for it now");
+            ?? throw ApiErrors.NotNow($"{about} has changed, and the action \"{request.Do}\" is not available");
         if (action.Change is Drained drained) return await DrainAsync(drained.Node, request, cancellationToken);
         await (action.Change switch
         {
@@ -32,7 +33,7 @@ internal sealed class ActionRunner(
                 it.Resource, it.Namespace, Bytes(it.Document), Write, cancellationToken),
             Deleted it => sources.Client.DeleteAsync(
                 it.Key, new(DeletePropagation.Background, Uid: it.Uid), cancellationToken),
-            _ => throw new InvalidOperationException($"no way to do {action.Change}"),
+            _ => throw new InvalidOperationException($"unsupported action {action.Change}"),
         });
         return new($"Done: {action.Label}, {about.Name}", IsDone: true);
     }
@@ -45,7 +46,7 @@ internal sealed class ActionRunner(
         return new(step.Text, step.IsDone);
     }
 
-    // Only what the person changed is written, so that what controllers wrote in the meantime stays.
+    // Patch only the fields that the user changed, to preserve concurrent writes by controllers.
     private async Task<ActionAnswer> EditAsync(
         ResourceObject item, ActionRequest request, CancellationToken cancellationToken)
     {
@@ -62,16 +63,16 @@ internal sealed class ActionRunner(
     private static ReadOnlyMemory<byte> Bytes(JsonNode document) => Encoding.UTF8.GetBytes(document.ToJsonString());
 }
 
-/// <param name="Do">The name of an <see cref="ObjectAction"/>, <c>edit</c>, or <c>revert</c>.</param>
-/// <param name="Number">The number that was typed, where one is asked for.</param>
-/// <param name="IsTrial">Only say what would change.</param>
-/// <param name="Before">For an edit: the YAML as the person got it.</param>
-/// <param name="After">For an edit: the YAML as the person left it.</param>
-/// <param name="Revision">For a revert: the change to take back.</param>
+/// <param name="Do">The name of an <see cref="ObjectAction"/>, <c>edit</c> or <c>revert</c>.</param>
+/// <param name="Number">The number that the user entered, if the action takes one.</param>
+/// <param name="IsTrial">Whether this is a dry run.</param>
+/// <param name="Before">For an edit, the original YAML.</param>
+/// <param name="After">For an edit, the modified YAML.</param>
+/// <param name="Revision">For a revert, the revision of the change to undo.</param>
 internal sealed record ActionRequest(
     string Do, int? Number = null, bool IsTrial = false, string? Before = null, string? After = null,
     long Revision = 0);
 
-/// <param name="Text">For the person who pressed the button.</param>
-/// <param name="IsDone">False: more is to be done, so ask again.</param>
+/// <param name="Text">The message for the user.</param>
+/// <param name="IsDone">False if the action is incomplete and the request must be repeated.</param>
 internal sealed record ActionAnswer(string Text, bool IsDone);

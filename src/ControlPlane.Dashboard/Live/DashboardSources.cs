@@ -5,13 +5,13 @@ using ControlPlane.Dashboard.Cluster;
 
 namespace ControlPlane.Dashboard.Live;
 
-/// <summary>The sources of everything that the dashboard shows.</summary>
-/// <param name="Client">Sees what every logged-in browser may see.</param>
-/// <param name="Kinds">The kinds that are served now, those that users defined too.</param>
-/// <param name="ToYaml">Writes a document as people read it.</param>
-/// <param name="FromYaml">Reads what a person wrote; an ApiException says what is wrong with it.</param>
-/// <param name="Drain">Moves pods off a node.</param>
-/// <param name="Revisions">The oldest and the newest revision that lists can be read at.</param>
+/// <summary>The dashboard's dependencies on its server.</summary>
+/// <param name="Client">A client with the access that every logged-in browser has.</param>
+/// <param name="Kinds">Returns the kinds that are currently served, including custom kinds.</param>
+/// <param name="ToYaml">Serializes a document to YAML.</param>
+/// <param name="FromYaml">Parses user-supplied YAML. Throws an ApiException if it is invalid.</param>
+/// <param name="Drain">Drains nodes.</param>
+/// <param name="Revisions">Returns the oldest and newest revisions at which lists can be read.</param>
 public sealed record DashboardSources(
     IResourceClient Client, IPodLogs Logs, Func<ResourceRegistry> Kinds, Func<JsonNode, string> ToYaml,
     Func<string, JsonObject> FromYaml, INodeDrain Drain,

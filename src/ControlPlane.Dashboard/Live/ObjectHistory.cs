@@ -14,13 +14,13 @@ internal sealed class ObjectHistory(DashboardSources sources, RevisionTimes revi
 {
     public const int ChangesMax = 10;
 
-    // A large rollout writes its status hundreds of times between two changes.
+    // A large rollout can update its status hundreds of times between two spec changes.
     private const int VersionsMax = 500;
 
     private static readonly string[] AnnotationsOfControllers =
         ["deployment.kubernetes.io/revision", CronClock.NextRunsAnnotation];
 
-    /// <returns>Null: the object was not there at that revision, or history no longer reaches so far.</returns>
+    /// <returns>Null if the object did not exist at that revision or the revision has been compacted.</returns>
     public async Task<ResourceObject?> ReadAsync(ResourceKey key, long revision, CancellationToken cancellationToken)
     {
         if (revision < Math.Max(1, sources.Revisions().Oldest)) return null;
@@ -28,7 +28,7 @@ internal sealed class ObjectHistory(DashboardSources sources, RevisionTimes revi
         return (await sources.Client.ListAsync(key.Resource, query, cancellationToken)).Items.SingleOrDefault();
     }
 
-    /// <summary>The changes after a revision that led to this version, the newest first.</summary>
+    /// <summary>Returns the changes between a revision and this version of the object, newest first.</summary>
     public async Task<List<PastChange>> ChangesAsync(
         ResourceObject item, long afterRevision, CancellationToken cancellationToken)
     {
@@ -43,7 +43,7 @@ internal sealed class ObjectHistory(DashboardSources sources, RevisionTimes revi
                 var lines = TextChange.Between(
                     sources.ToYaml(Wanted(Readable.Of(before))), sources.ToYaml(Wanted(Readable.Of(item))));
                 changes.Add(new(revision, revisions.TimeOf(revision) ?? time.GetUtcNow(),
-                    sources.Server.WriterOf(revision), lines.Length > 0 ? lines : "Values that are not shown."));
+                    sources.Server.WriterOf(revision), lines.Length > 0 ? lines : "Only hidden values changed."));
             }
 
             item = before;
@@ -52,8 +52,8 @@ internal sealed class ObjectHistory(DashboardSources sources, RevisionTimes revi
         return changes;
     }
 
-    /// <summary>The merge patch that takes back the change at a revision.</summary>
-    /// <exception cref="ApiException">There is no such change of this object.</exception>
+    /// <summary>Returns the merge patch that reverts the change at a revision.</summary>
+    /// <exception cref="ApiException">The object has no such change in the retained history.</exception>
     public async Task<JsonNode> UndoAsync(ResourceObject item, long revision, CancellationToken cancellationToken)
     {
         if (revision <= item.ResourceVersion && await ReadAsync(item.Key, revision, cancellationToken) is { } after
@@ -72,7 +72,7 @@ internal sealed class ObjectHistory(DashboardSources sources, RevisionTimes revi
         metadata.Remove("resourceVersion");
         metadata.Remove("generation");
 
-        // Always there, so that a patch removes single entries and never the whole map.
+        // Ensure that the map exists, so that a patch removes individual entries and never the whole map.
         metadata.ObjectOrNew("labels");
         foreach (var name in AnnotationsOfControllers) metadata.ObjectOrNew("annotations").Remove(name);
         return document;

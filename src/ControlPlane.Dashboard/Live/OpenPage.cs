@@ -4,11 +4,11 @@ using ControlPlane.Dashboard.Pages;
 
 namespace ControlPlane.Dashboard.Live;
 
-/// <summary>An address that browsers have open. It is read and rendered once for all of them.</summary>
+/// <summary>A page that browsers have open. It is read and rendered once for all of its viewers.</summary>
 internal sealed class OpenPage(
     PageView first, Func<ClusterSnapshot> cluster, PageReader reader, PageRenderer renderer, TimeProvider time)
 {
-    // Many viewers ask at different moments.
+    // Viewers poll at different times, so reuse a rendering for this long.
     private static readonly TimeSpan Rest = TimeSpan.FromMilliseconds(400);
 
     private readonly SemaphoreSlim _turn = new(1, 1);
@@ -20,10 +20,10 @@ internal sealed class OpenPage(
 
     public ImmutableArray<PageSection> Sections { get; } = [.. PageView.Above, .. first.Sections];
 
-    /// <summary>Counted by <see cref="PageStream"/>, under its lock.</summary>
+    /// <summary>Maintained by <see cref="PageStream"/> under its lock.</summary>
     public int ViewerCount { get; set; }
 
-    /// <returns>The lines of HTML of each section; the same arrays for as long as nothing has changed.</returns>
+    /// <returns>The HTML lines of each section. The same arrays are returned until something changes.</returns>
     public async Task<IReadOnlyList<string[]>> RenderAsync(CancellationToken cancellationToken)
     {
         await _turn.WaitAsync(cancellationToken);
@@ -48,7 +48,7 @@ internal sealed class OpenPage(
     {
         if (_view.About is { } about)
         {
-            // The past stays as it was read, also when the store forgets it.
+            // A historical page keeps its data even after the store compacts the revision.
             return revision is not null && _shown is not null
                 ? _view : await reader.ReadObjectAsync(_view, about, revision, cancellationToken);
         }

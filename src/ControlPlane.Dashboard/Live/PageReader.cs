@@ -8,13 +8,13 @@ using ControlPlane.Dashboard.Pages;
 
 namespace ControlPlane.Dashboard.Live;
 
-/// <summary>Reads what a page shows beyond the <see cref="ClusterSnapshot"/>.</summary>
+/// <summary>Reads the data that a page needs in addition to the <see cref="ClusterSnapshot"/>.</summary>
 internal sealed class PageReader(
     DashboardSources sources, ObjectHistory history, RevisionTimes revisions, TimeProvider time)
 {
     private const int ShareCount = 30;
 
-    /// <summary>The time after which a page is read anew, although the snapshot is the same.</summary>
+    /// <summary>Returns the interval after which a page is re-read even if the snapshot is unchanged.</summary>
     public static TimeSpan LifetimeOf(PageView view) =>
         view.Tab == "Cluster" ? TimeSpan.FromSeconds(2) : TimeSpan.FromSeconds(15);
 
@@ -26,8 +26,8 @@ internal sealed class PageReader(
         _ => view,
     };
 
-    /// <param name="revision">Null: the present.</param>
-    /// <returns>The same view when the object has not changed.</returns>
+    /// <param name="revision">The revision to read at, or null for the latest.</param>
+    /// <returns>The same view if the object has not changed.</returns>
     public async Task<PageView> ReadObjectAsync(
         PageView view, ResourceKey about, long? revision, CancellationToken cancellationToken)
     {

@@ -5,23 +5,24 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.Dashboard.Live;
 
-/// <summary>Sends the sections of one page to one browser, and then what changes in them.</summary>
+/// <summary>Streams the sections of one page to one browser, followed by incremental updates.</summary>
 internal sealed class PageStream(
     ClusterWatch cluster, RevisionTimes revisions, PageReader reader, PageRenderer renderer, TimeProvider time)
 {
-    // A busy cluster changes a thousand times a second; a reader sees twice.
+    // A busy cluster changes a thousand times a second. Two updates a second are enough for a viewer.
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500);
 
-    // The longest that a page stays silent, so that a dead connection is noticed.
+    // The keep-alive interval, so that a dead connection is detected.
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(10);
 
-    // The page of a smaller cluster is quick even while its code is being compiled.
+    // Below this size, a page renders quickly even before its code is JIT-compiled.
     private const int WarmUpObjectCount = 10_000;
 
     private readonly Dictionary<string, OpenPage> _openByAddress = [];
 
-    /// <summary>Renders a page once when the cluster has become large, so that its first visitor does not wait for the
-    /// compiler too.</summary>
+    /// <summary>
+    /// Renders a page once when the cluster becomes large, so that the first visitor does not also wait for the JIT.
+    /// </summary>
     public async Task WarmUpAsync(PageView view, CancellationToken cancellationToken)
     {
         while (cluster.Count < WarmUpObjectCount) await Task.Delay(Interval, time, cancellationToken);

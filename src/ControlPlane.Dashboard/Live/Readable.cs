@@ -5,11 +5,12 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Live;
 
-/// <summary>An object as a page may show it.</summary>
+/// <summary>Prepares objects for display.</summary>
 internal static class Readable
 {
-    /// <summary>Without what only programs read, and without the values of a Secret: others see a screen
-    /// too.</summary>
+    /// <summary>
+    /// Returns the document without machine-only fields. Secret values are redacted, because others may see the screen.
+    /// </summary>
     public static JsonObject Of(ResourceObject item)
     {
         var document = item.ToDocument();

@@ -5,25 +5,27 @@ using System.Text.Json.Serialization;
 
 namespace ControlPlane.Dashboard.Live;
 
-/// <summary>A section as a browser has it, so that only the lines that changed are sent.</summary>
+/// <summary>Tracks a section's content in one browser, so that only changed lines are sent.</summary>
 internal sealed class SectionText(string id)
 {
-    // Only JSON.parse reads it; with every < and " as six characters, a page would be twice as long.
+    // The output is read only by JSON.parse. Escaping every < and " as six characters would double its size.
     private static readonly LiveJson Json =
         new(new(LiveJson.Default.Options) { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
 
     private string[] _lines = [];
 
-    /// <summary>The steps from what was sent last to a new text, each a line of JSON. The browser takes them in
-    /// order.</summary>
-    /// <returns>Empty: nothing has changed.</returns>
+    /// <summary>
+    /// Returns the edits from the last sent content to the new content, as JSON lines that the browser applies in
+    /// order.
+    /// </summary>
+    /// <returns>An empty string if nothing has changed.</returns>
     public string StepsTo(string[] lines)
     {
         var old = _lines;
         _lines = lines;
         if (old.SequenceEqual(lines)) return "";
 
-        // After a difference, both texts meet again at a line that the old one has only once.
+        // After a difference, resynchronize at a line that is unique in the old content.
         var places = new Dictionary<string, int>(old.Length);
         foreach (var (place, line) in old.Index())
         {
@@ -46,12 +48,12 @@ internal sealed class SectionText(string id)
     }
 }
 
-/// <param name="Start">The first line that changes.</param>
-/// <param name="Removed">How many lines go.</param>
-/// <param name="Lines">Those that come in their place.</param>
+/// <param name="Start">The index of the first changed line.</param>
+/// <param name="Removed">The number of lines to remove.</param>
+/// <param name="Lines">The lines to insert in their place.</param>
 internal sealed record SectionStep(string Id, int Start, int Removed, string[] Lines);
 
-/// <param name="Pod">Whose line it is. Null: a word of the dashboard itself.</param>
+/// <param name="Pod">The pod that wrote the line, or null for a message from the dashboard.</param>
 internal sealed record LogLine(string? Pod, string Text);
 
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]

@@ -9,8 +9,10 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.Dashboard.Live;
 
-/// <summary><c>/shell?at=POD&amp;container=NAME</c>: a WebSocket to a shell in a container. A browser cannot give it
-/// headers of its own, so it names its session as a second protocol.</summary>
+/// <summary>
+/// Handles <c>/shell?at=POD&amp;container=NAME</c>, a WebSocket to a shell in a container. Browsers cannot set headers
+/// on a WebSocket, so the session is passed as a second subprotocol.
+/// </summary>
 internal sealed class ShellEndpoint(
     DashboardSources sources, IDashboardLogin login, TimeProvider time, CancellationToken stopping)
 {
@@ -40,7 +42,7 @@ internal sealed class ShellEndpoint(
         }
         catch (Exception end) when (end is OperationCanceledException or WebSocketException)
         {
-            // The browser has gone or logged out, or the server stops.
+            // The browser disconnected or logged out, or the server is shutting down.
         }
     }
 
@@ -54,7 +56,7 @@ internal sealed class ShellEndpoint(
                 throw ApiErrors.BadRequest("\"at\" must be the address of a pod, such as /o/core/pods/shop/web-0");
             }
 
-            // The page shows lines, and moves no cursor.
+            // The page is line-oriented and does not support cursor movement.
             await sources.Server.RunTerminalAsync(
                 pod, container, ["sh", "-c", "TERM=dumb exec sh"], browser, cancellationToken);
         }

@@ -2,16 +2,19 @@ using System.Text;
 
 namespace ControlPlane.Dashboard.Live;
 
-/// <summary>The difference between two texts, line by line, as <c>diff -u</c> shows it.</summary>
+/// <summary>A line-based diff in the style of <c>diff -u</c>.</summary>
 internal static class TextChange
 {
-    // Unchanged lines around a change, so that a reader knows where it is.
+    // The number of context lines around each change.
     private const int LinesAround = 2;
 
-    // Texts that differ in more lines than this are shown as one replaced block.
+    // A changed region with more lines than this is shown as one replaced block.
     private const int LinesComparedMax = 2000;
 
-    /// <returns>Empty: the texts are equal. Else each line after a mark: <c>-</c> goes, <c>+</c> comes.</returns>
+    /// <returns>
+    /// An empty string if the inputs are equal. Otherwise the lines, prefixed with <c>-</c> if removed and <c>+</c> if
+    /// added.
+    /// </returns>
     public static string Between(string before, string after)
     {
         var (old, now) = (before.Split('\n'), after.Split('\n'));
@@ -25,7 +28,7 @@ internal static class TextChange
         return Text(steps);
     }
 
-    // The longest common subsequence stays.
+    // Keeps the longest common subsequence.
     private static List<(char Mark, string Line)> Steps(string[] old, string[] now)
     {
         if (old.Length > LinesComparedMax || now.Length > LinesComparedMax)
@@ -64,7 +67,7 @@ internal static class TextChange
         return steps;
     }
 
-    // Unchanged lines far from any change are left out.
+    // Elides unchanged lines outside the context of any change.
     private static string Text(List<(char Mark, string Line)> steps)
     {
         var text = new StringBuilder();

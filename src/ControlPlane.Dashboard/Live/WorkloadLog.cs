@@ -9,18 +9,20 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.Dashboard.Live;
 
-/// <summary>Sends one browser the logs of all pods of a workload as one: earlier runs first, then what comes, also from
-/// pods that are made later.</summary>
+/// <summary>
+/// Streams the merged logs of a workload's pods to one browser: previous runs first, then new output, including that of
+/// pods created later.
+/// </summary>
 internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvider time)
 {
-    // The newest pods; more would be more lines than a person reads.
+    // Only the newest pods. More would produce more output than anyone can read.
     private const int PodsMax = 20;
     private const long TailLines = 200;
     private const int WaitingLinesMax = 1000;
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
 
-    /// <param name="about">A pod, or anything that owns pods.</param>
+    /// <param name="about">A pod, or any object that owns pods.</param>
     public async Task SendAsync(
         HttpContext context, ResourceKey about, Func<bool> isLoggedIn, CancellationToken cancellationToken)
     {
@@ -88,20 +90,20 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
             if (withPrevious)
             {
                 await CopyAsync(query with { Previous = true });
-                await lines.WriteAsync(new(name, "— started again —"), cancellationToken);
+                await lines.WriteAsync(new(name, "— restarted —"), cancellationToken);
             }
 
             await CopyAsync(query with { Follow = true });
         }
         catch (Exception refusal) when (refusal is ApiException or IOException)
         {
-            // A pod that was deleted a moment ago is no news.
+            // Do not report a pod that was just deleted.
             if (refusal is ApiException { IsNotFound: true }) return;
             lines.TryWrite(new(null, $"{name}: {refusal.Message}"));
         }
         catch (OperationCanceledException)
         {
-            // The browser has gone, or the server stops.
+            // The browser disconnected, or the server is shutting down.
         }
 
         async Task WriteAsync(IEnumerable<string> texts)

@@ -1,17 +1,23 @@
 namespace ControlPlane.Dashboard.Login;
 
-/// <summary>Knows who may see the dashboard. A login link is <c>https://host/#ticket</c>: a browser sends the fragment
-/// of an address to no server, so it stands in no log. The page sends the ticket once to <c>POST /login</c>, gets a
-/// session for it, and shows the session with every request.</summary>
-/// <remarks>The page keeps its session in the browser's storage for this host and port. A cookie would also go to other
-/// ports of the host, where programs of other users may listen.</remarks>
+/// <summary>
+/// Authenticates dashboard users. A login link is <c>https://host/#ticket</c>. Browsers never send the URL fragment, so
+/// the ticket does not appear in any log. The page exchanges it once at <c>POST /login</c> for a session token, which
+/// it sends with every request.
+/// </summary>
+/// <remarks>
+/// The page stores the token in local storage, which is scoped to the host and port. A cookie would also be sent to
+/// other ports of the host, where other users' processes may be listening.
+/// </remarks>
 public interface IDashboardLogin
 {
-    /// <summary>A session for a link's ticket. Null: the ticket was used, has expired, or is not of this
-    /// cluster.</summary>
+    /// <summary>
+    /// Exchanges a ticket for a session. Returns null if the ticket was already used, has expired or is for another
+    /// cluster.
+    /// </summary>
     string? Redeem(string ticket);
 
-    /// <summary>Whether a session is good now.</summary>
+    /// <summary>Returns whether a session is currently valid.</summary>
     bool IsSession(string session);
 
     /// <summary>Logs out.</summary>

@@ -5,7 +5,7 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Dashboard.Pages;
 
-/// <summary>Turns components into HTML.</summary>
+/// <summary>Renders components to HTML.</summary>
 internal sealed class PageRenderer(IServiceProvider services, ILoggerFactory logging)
 {
     public Task<string> RenderAsync(PageView view) => RenderAsync(typeof(Shell), new() { ["View"] = view });

@@ -8,56 +8,58 @@ using Microsoft.AspNetCore.WebUtilities;
 
 namespace ControlPlane.Dashboard.Pages;
 
-/// <summary>One address of the dashboard: which sections it has and what they show.</summary>
-/// <param name="Address">Path and query.</param>
-/// <param name="Tab">The tab that is marked.</param>
-/// <param name="Filter">What the reader typed; empty: everything.</param>
-/// <param name="About">The object of an object's page.</param>
+/// <summary>One dashboard URL: its sections and their data.</summary>
+/// <param name="Address">The path and query.</param>
+/// <param name="Tab">The active tab.</param>
+/// <param name="Filter">The search text. Empty matches everything.</param>
+/// <param name="About">The object that a detail page shows.</param>
 public sealed record PageView(
     string Address, string Tab, ImmutableArray<PageSection> Sections, string Filter, ResourceKey? About = null)
 {
-    /// <summary>The tabs, by their addresses.</summary>
+    /// <summary>The tabs and their paths.</summary>
     public static readonly ImmutableArray<(string Path, string Tab)> Tabs =
-        [("/", "Now"), ("/work", "Work"), ("/nodes", "Nodes"), ("/queues", "Queues"), ("/cluster", "Cluster")];
+    [
+        ("/", "Overview"), ("/work", "Workloads"), ("/nodes", "Nodes"), ("/queues", "Queues"),
+        ("/cluster", "Cluster"),
+    ];
 
-    /// <summary>Stand above every page: the time that it shows, and what the reader's words have found.</summary>
+    /// <summary>The sections at the top of every page: the displayed time and the search results.</summary>
     public static readonly ImmutableArray<PageSection> Above =
-        [new("moment", typeof(TimeShown)), new("found", typeof(Found))];
+        [new("moment", typeof(DisplayedTime)), new("found", typeof(SearchResults))];
 
-    /// <summary>The meanings that the colours of the map can have; the first is the usual one.</summary>
-    public static readonly ImmutableArray<string> Colourings = ["asked", "used", "queue", "zone"];
+    /// <summary>The color modes of the node map. The first is the default.</summary>
+    public static readonly ImmutableArray<string> Colourings = ["requested", "used", "queue", "zone"];
 
     public string ColourBy { get; init; } = Colourings[0];
 
-    /// <summary>The CPU that nodes use, by their names, when the map shows that.</summary>
+    /// <summary>CPU usage by node name, if the map is colored by usage.</summary>
     public IReadOnlyDictionary<string, Quantity>? UsedCpu { get; init; }
 
-    /// <summary>On the page of queues: the share of each in percent, over the last minutes.</summary>
+    /// <summary>On the queues page, each queue's share in percent over the last few minutes.</summary>
     public ILookup<string, double>? Shares { get; init; }
 
     public IReadOnlyList<StatusTable> Facts { get; init; } = [];
 
-    /// <summary>The last changes of <see cref="Item"/>, the newest first.</summary>
+    /// <summary>The recent changes of <see cref="Item"/>, newest first.</summary>
     public IReadOnlyList<PastChange> Changes { get; init; } = [];
 
-    /// <summary>The <see cref="Yaml"/> that the page showed before. Null: it has not changed.</summary>
+    /// <summary>The <see cref="Yaml"/> that the page showed previously, or null if it has not changed.</summary>
     public string? EarlierYaml { get; init; }
 
-    /// <summary>The time that the page shows. Null: the present.</summary>
+    /// <summary>The time that the page shows, or null for the live state.</summary>
     public DateTimeOffset? At { get; init; }
 
-    /// <summary>The object of an object's page as it is at that time. Null: it is gone, or this is
-    /// another page.</summary>
+    /// <summary>The object of a detail page at that time. Null if it does not exist, and on other pages.</summary>
     public ResourceObject? Item { get; init; }
 
-    /// <summary><see cref="Item"/> as people read it.</summary>
+    /// <summary><see cref="Item"/> as YAML.</summary>
     public string? Yaml { get; init; }
 
     public string Title => About is { } key ? key.Name : Tab;
 
-    /// <param name="address">Path and query.</param>
-    /// <param name="kinds">Those that are served now.</param>
-    /// <returns>Null: there is no such page.</returns>
+    /// <param name="address">The path and query.</param>
+    /// <param name="kinds">The kinds that are currently served.</param>
+    /// <returns>Null if there is no such page.</returns>
     public static PageView? Find(string address, ResourceRegistry kinds)
     {
         var query = address.IndexOf('?');
@@ -67,14 +69,15 @@ public sealed record PageView(
         DateTimeOffset? at = null;
         if (values.TryGetValue("at", out var time))
         {
-            // A page that showed the present instead would mislead.
+            // Falling back to the live state would be misleading.
             if (!Timestamps.TryParse(time.ToString(), out var parsed)) return null;
             at = parsed;
         }
 
         if (ObjectAddresses.Find(path, kinds) is { } key)
         {
-            return new(address, "Work", [new("verdict", typeof(Verdict)), new("parts", typeof(Parts), IsAside: true),
+            return new(address, "Workloads",
+                [new("verdict", typeof(ObjectSummary)), new("parts", typeof(OwnedObjects), IsAside: true),
                 new("changes", typeof(ObjectChanges)), new("events", typeof(ObjectEvents)),
                 new("yaml", typeof(ObjectYaml))], filter, key)
             {
@@ -86,14 +89,14 @@ public sealed record PageView(
         {
             "/" =>
             [
-                new("troubles", typeof(NeedsYou)), new("happening", typeof(Happening)),
+                new("troubles", typeof(ProblemList)), new("happening", typeof(InProgress)),
                 new("map", typeof(NodeMap), IsAside: true), new("shares", typeof(QueueTable), IsAside: true),
                 new("schedules", typeof(Schedules), IsAside: true),
             ],
-            "/work" => [new("work", typeof(WorkTable))],
+            "/work" => [new("work", typeof(WorkloadTable))],
             "/nodes" => [new("map", typeof(NodeMap)), new("nodes", typeof(NodeTable))],
-            "/queues" => [new("shares", typeof(QueueTable)), new("waiting", typeof(WaitingPods))],
-            "/cluster" => [new("facts", typeof(Facts)), new("events", typeof(EventTable))],
+            "/queues" => [new("shares", typeof(QueueTable)), new("waiting", typeof(PendingPods))],
+            "/cluster" => [new("facts", typeof(ServerStatus)), new("events", typeof(EventTable))],
             _ => [],
         };
         return sections.IsEmpty ? null : new(address, Tabs.First(tab => tab.Path == path).Tab, sections, filter)
@@ -103,7 +106,7 @@ public sealed record PageView(
         };
     }
 
-    /// <summary>Whether a row with these texts is shown: each word of the filter occurs in one of them.</summary>
+    /// <summary>Returns whether a row matches the filter: each word must occur in one of the given strings.</summary>
     public bool Shows(params ReadOnlySpan<string?> texts)
     {
         if (Filter.Length == 0) return true;
@@ -118,8 +121,8 @@ public sealed record PageView(
     }
 }
 
-/// <summary>A part of a page that is sent again when it changes.</summary>
-/// <param name="Id">Its id in the page.</param>
-/// <param name="Component">Renders it.</param>
-/// <param name="IsAside">It stands beside the others where the screen is wide enough.</param>
+/// <summary>A part of a page that is updated independently.</summary>
+/// <param name="Id">The element ID.</param>
+/// <param name="Component">The component that renders it.</param>
+/// <param name="IsAside">Whether it is shown in the side column on wide screens.</param>
 public sealed record PageSection(string Id, Type Component, bool IsAside = false);

@@ -3,11 +3,10 @@ using Microsoft.AspNetCore.Components;
 
 namespace ControlPlane.Dashboard.Pages;
 
-/// <summary>A part of a page: what it knows of the cluster and of the reader's wish.</summary>
+/// <summary>The base class of page sections. Provides the cluster snapshot and the requested view.</summary>
 public abstract class SectionBase : ComponentBase
 {
-    /// <summary>More rows than this are counted, not shown: a reader has no use for ten thousand, and a page must stay
-    /// light.</summary>
+    /// <summary>Rows beyond this number are counted but not rendered, to keep pages small and readable.</summary>
     protected const int RowsMax = 200;
 
     [Parameter, EditorRequired] public ClusterSnapshot Cluster { get; set; } = null!;

@@ -4,6 +4,8 @@ namespace ControlPlane.Dashboard.Pieces;
 
 internal static class Markup
 {
-    /// <summary>Ends a row. Razor writes none between the turns of a loop, and changes are sent line by line.</summary>
+    /// <summary>
+    /// Terminates a row. Razor emits no newline between loop iterations, and updates are diffed by line.
+    /// </summary>
     public static readonly MarkupString NewLine = new("\n");
 }

@@ -2,7 +2,10 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Dashboard.Pieces;
 
-/// <summary>Every object has an address: <c>/o/apps/deployments/shop/web</c>, <c>/o/core/nodes/worker-1</c>.</summary>
+/// <summary>
+/// Converts between objects and their URLs, such as <c>/o/apps/deployments/shop/web</c> and
+/// <c>/o/core/nodes/worker-1</c>.
+/// </summary>
 internal static class ObjectAddresses
 {
     public const string Object = "/o/";
@@ -15,8 +18,8 @@ internal static class ObjectAddresses
         return $"{Object}{group}/{key.Resource.Plural}/{place}";
     }
 
-    /// <param name="kinds">Those that are served now.</param>
-    /// <returns>Null: no such kind, or not the address of an object.</returns>
+    /// <param name="kinds">The kinds that are currently served.</param>
+    /// <returns>Null if the kind is unknown or the path is not an object URL.</returns>
     public static ResourceKey? Find(string path, ResourceRegistry kinds)
     {
         if (!path.StartsWith(Object, StringComparison.Ordinal)) return null;
