@@ -1,5 +1,7 @@
 namespace ControlPlane;
 
-/// <summary>Ends a command with exit code 1 and this sentence on standard error: what was wrong and what to
-/// do.</summary>
+/// <summary>
+/// Fails a command with exit code 1. The message is written to standard error and should give the cause and the next
+/// step.
+/// </summary>
 internal sealed class CommandException(string message) : Exception(message);

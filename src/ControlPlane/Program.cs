@@ -3,7 +3,7 @@ using ControlPlane.Commands;
 using ControlPlane.Hosting;
 using ControlPlane.Terminals;
 
-// One more than processors, so that a long list does not hold up the ticks of the log. Each further one costs switches.
+// One more thread than cores, so that a long list request does not delay Raft ticks. More would add context switches.
 ThreadPool.SetMinThreads(Environment.ProcessorCount + 1, 1);
 HttpClient.DefaultProxy = new EnvironmentProxy(Environment.GetEnvironmentVariable);
 var terminal = Terminal.OfProcess();

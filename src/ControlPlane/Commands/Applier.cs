@@ -10,35 +10,42 @@ using ControlPlane.Client.Yaml;
 
 namespace ControlPlane.Commands;
 
-/// <summary>The outcome for one object.</summary>
-/// <param name="Object">As it is stored now.</param>
+/// <summary>The result of applying one object.</summary>
+/// <param name="Object">The object as now stored.</param>
 /// <param name="Outcome"><c>created</c>, <c>configured</c> or <c>unchanged</c>.</param>
 internal sealed record Applied(ResourceObject Object, string Outcome)
 {
-    /// <summary><c>job.batch/pi created</c>.</summary>
+    /// <summary>Formats the result as <c>job.batch/pi created</c>.</summary>
     public override string ToString() => $"{ObjectLabel.Of(Object)} {Outcome}";
 }
 
-/// <summary>Makes the cluster hold what files say: creates what is missing and changes, by the difference to the last
-/// apply, what is there.</summary>
+/// <summary>
+/// Implements client-side apply: creates missing objects and patches existing ones with a three-way merge against the
+/// last applied configuration.
+/// </summary>
 internal sealed partial class Applier(
     IResourceClient client, ResourceDiscovery discovery, string @namespace, bool isDryRun = false)
 {
-    // Each round a status update may slip between the read and the write; five in a row mean that another program
-    // writes the same object.
+    // A status update can race with any one attempt. Five conflicts in a row mean that another client is writing the
+    // object.
     private const int ConflictsMax = 5;
 
-    // The name kubectl uses, so that both tools are one manager of the fields.
+    // The same field manager as kubectl, so that the two tools share field ownership.
     private static readonly WriteQuery Write = new("kubectl-client-side-apply");
 
-    // An export has these. They describe the object that it was taken from, perhaps in another cluster.
+    // Server-populated fields in exported manifests. They describe the source object, possibly in another cluster.
     private static readonly ImmutableArray<string> ServerFields =
         ["resourceVersion", "uid", "creationTimestamp", "generation", "managedFields", "selfLink"];
 
-    /// <summary>The namespace was given on the command line: a file that names another one is refused.</summary>
+    /// <summary>
+    /// Whether the namespace was given on the command line, in which case manifests with another namespace are
+    /// rejected.
+    /// </summary>
     public bool IsNamespaceFixed { get; init; }
 
-    /// <exception cref="ApiException">The server refused; the message names file and line.</exception>
+    /// <exception cref="ApiException">
+    /// The server rejected the object. The message includes the file and line.
+    /// </exception>
     public async Task<Applied> ApplyAsync(ManifestItem manifest, CancellationToken cancellationToken)
     {
         var resource = await ResourceOf(manifest, cancellationToken);
@@ -47,7 +54,7 @@ internal sealed partial class Applier(
         if (manifest.Name.Length == 0)
         {
             var hint = body["metadata"]?["generateName"] is null
-                ? "add metadata.name" : "apply needs a fixed name: replace generateName by name";
+                ? "add metadata.name" : "apply needs a fixed name: replace generateName with name";
             throw Refuse(manifest, "metadata", "metadata.name is missing", hint);
         }
 
@@ -91,19 +98,19 @@ internal sealed partial class Applier(
                     WithoutServerFields(LastApplied.Of(document)), annotated, document, key.Resource);
                 var patch = ThreeWayMerge.Difference(document, wanted);
                 if (patch.Count == 0) return new(current, "unchanged");
-                // Lists travel whole, so the patch holds only for the state it was made from.
+                // A merge patch replaces whole lists, so it is only valid for the version that it was computed from.
                 if (patch["metadata"] is not JsonObject metadata) patch["metadata"] = metadata = [];
                 metadata["resourceVersion"] = current.ResourceVersion.ToString();
                 var patched = await client.PatchAsync(key,
                     null, PatchKind.Merge, Manifests.Bytes(patch), Write with { DryRun = isDryRun }, cancellationToken);
-                // Fields that are only ever written (a Secret's stringData) look like a change here; the server saw
-                // that they are none.
+                // Write-only fields (a Secret's stringData) always look changed here, so rely on the server's
+                // resourceVersion.
                 return new(patched, !isDryRun
                     && patched.ResourceVersion == current.ResourceVersion ? "unchanged" : "configured");
             }
             catch (ApiException raced) when ((raced.IsConflict || raced.IsAlreadyExists) && conflicts < ConflictsMax)
             {
-                // Changed or created since it was read: read again.
+                // The object was modified or created since the read. Retry.
                 continue;
             }
         }
@@ -120,29 +127,30 @@ internal sealed partial class Applier(
         if (sameKind is not null)
         {
             throw Refuse(manifest, "apiVersion", $"no kind {kind.Kind} in {kind.ApiVersion}",
-                $"write apiVersion: {sameKind.Kind.ApiVersion} and kind: {sameKind.Kind.Kind}");
+                $"use apiVersion: {sameKind.Kind.ApiVersion} and kind: {sameKind.Kind.Kind}");
         }
 
         if (ResourceFacts.Has(kind))
         {
             throw Refuse(manifest, "kind", $"this version of the server does not serve {kind.Kind} yet",
-                "see what it serves with: kubectl api-resources");
+                "list the served kinds with: kubectl api-resources");
         }
 
         var hint = UsageErrors.DidYouMean(kind.Kind, served.Select(one => one.Kind.Kind).Distinct());
-        throw Refuse(manifest, "kind", $"the server does not know the kind \"{kind.Kind}\" in \"{kind.ApiVersion}\"",
+        throw Refuse(manifest, "kind",
+            $"the server does not recognize the kind \"{kind.Kind}\" in \"{kind.ApiVersion}\"",
             hint.Length > 0 ? hint[2..] : "correct the kind, or create its CustomResourceDefinition first");
     }
 
-    /// <summary>The object's namespace; null for kinds without namespaces.</summary>
+    /// <summary>Returns the object's namespace, or null for cluster-scoped kinds.</summary>
     public string? NamespaceFor(ManifestItem manifest, ResourceDescriptor resource)
     {
         if (!resource.IsNamespaced) return null;
         if (manifest.Namespace.Length == 0) return @namespace;
         if (IsNamespaceFixed && manifest.Namespace != @namespace)
         {
-            throw Refuse(manifest, "metadata.namespace", $"the file says namespace \"{manifest.Namespace}\", "
-                + $"the command line \"{@namespace}\"", "make them the same, or leave one out");
+            throw Refuse(manifest, "metadata.namespace", $"the file specifies namespace \"{manifest.Namespace}\", "
+                + $"the command line \"{@namespace}\"", "make them match, or omit one");
         }
 
         return manifest.Namespace;
@@ -154,7 +162,7 @@ internal sealed partial class Applier(
         return document;
     }
 
-    // In a file, null means "absent". The server would store it as "" in a map of strings.
+    // In a manifest, null means absent. The server would store it as "" in a string map.
     private static JsonNode? WithoutNulls(JsonNode? node) => node switch
     {
         JsonObject fields => new JsonObject(fields.Where(field => field.Value is not null)
@@ -167,8 +175,9 @@ internal sealed partial class Applier(
         new(manifest.Document.File,
             manifest.Document.Locate(field)?.Line ?? manifest.Document.Line, 0, problem, remedy);
 
-    /// <summary>The line of the field that was refused, when the server names one; else where the object
-    /// starts.</summary>
+    /// <summary>
+    /// Returns the location of the rejected field if the server names one, otherwise that of the object.
+    /// </summary>
     private static string PlaceOf(ManifestItem manifest, ApiStatus status)
     {
         foreach (var cause in status.Details?.Causes ?? [])
@@ -176,7 +185,7 @@ internal sealed partial class Applier(
             if (manifest.Document.Locate(cause.Field) is { } place) return $"{manifest.Document.File}:{place.Line}";
         }
 
-        // A misspelt or mistyped field is named in the message only: unknown field "spec.x"; into field spec.x of type
+        // Unknown or mistyped fields appear only in the message: unknown field "spec.x", or into field spec.x of type
         // int32.
         return NamedField().Match(status.Message) is { Success: true } match
             && manifest.Document.Locate(match.Groups[1].Value) is { } found

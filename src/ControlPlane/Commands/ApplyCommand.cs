@@ -12,29 +12,29 @@ internal static class ApplyCommand
     {
         var files = new Option<string[]>("--filename", "-f")
         {
-            Description = "File, folder, or - for standard input; may be repeated",
+            Description = "File, directory, or - for standard input; can be repeated",
             HelpName = "FILE|DIR|-",
             AllowMultipleArgumentsPerToken = false,
             DefaultValueFactory = _ => [],
         };
         var plain = new Argument<string[]>("files")
         {
-            Description = "The same without -f",
+            Description = "Files or directories, as with -f",
             HelpName = "FILE|DIR",
             Arity = ArgumentArity.ZeroOrMore,
         };
         var dryRun = new Option<bool>("--dry-run")
         {
-            Description = "Let the server check everything and store nothing",
+            Description = "Validate on the server without persisting anything",
         };
         var follow = new Option<bool>("--follow")
         {
-            Description = "Stay and show what the applied objects do, until every Job is complete or failed",
+            Description = "Stream the progress of the applied objects until every Job has completed or failed",
         };
         var command =
-            new TaughtCommand("apply", "Creates or changes objects so that the cluster holds what the files say.", """
+            new TaughtCommand("apply", "Create or update objects from manifest files.", """
             controlplane apply pi.yaml                    # one file
-            controlplane apply -f manifests/              # every .yaml, .yml and .json in a folder
+            controlplane apply -f manifests/              # every .yaml, .yml and .json in a directory
             controlplane apply -f pi.yaml --follow        # and watch the job run
             cat pi.yaml | controlplane apply -n demo -f -
             """)
@@ -44,11 +44,11 @@ internal static class ApplyCommand
         var options = ClusterOptions.AddTo(command);
         command.SetAction(async (parsed, cancellationToken) =>
         {
-            // The files come first: what is wrong with them can be said without a server.
+            // Read the files first, so that their errors are reported even without a server.
             string[] paths = [.. parsed.GetValue(files)!, .. parsed.GetValue(plain)!];
             if (paths.Length == 0)
             {
-                throw new UsageException("say what to apply: a file, a folder, or - for standard input");
+                throw new UsageException("nothing to apply: specify a file, a directory, or - for standard input");
             }
 
             var manifests = await Manifests.ReadAsync(paths, terminal.In, cancellationToken);
@@ -63,7 +63,7 @@ internal static class ApplyCommand
         return command;
     }
 
-    /// <summary>The order in which to apply: what others refer to comes first, and the rest keeps its order.</summary>
+    /// <summary>Sorts manifests so that dependencies come first. The sort is stable.</summary>
     public static IEnumerable<ManifestItem> Ordered(IEnumerable<ManifestItem> manifests) =>
         manifests.OrderBy(manifest => manifest.Kind.Kind switch
         {
@@ -76,7 +76,7 @@ internal static class ApplyCommand
             _ => 5,
         });
 
-    /// <summary>Applies all, prints a line each; one refusal does not keep the others back.</summary>
+    /// <summary>Applies all manifests and prints one line for each. A failure does not stop the others.</summary>
     public static async Task<(IReadOnlyList<Applied> Applied, int Failures)> RunAsync(
         Cluster cluster, IReadOnlyList<ManifestItem> manifests,
             bool isDryRun, Terminal terminal, CancellationToken cancellationToken)

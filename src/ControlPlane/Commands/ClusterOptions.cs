@@ -6,23 +6,23 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 
-/// <summary>The options that say which cluster and which namespace; the same on every command.</summary>
+/// <summary>The options that select the cluster and namespace, shared by all client commands.</summary>
 internal sealed class ClusterOptions
 {
     private readonly Option<string?> _kubeconfig = new("--kubeconfig")
     {
-        Description = "File that says how to reach the cluster (default: $KUBECONFIG, then .controlplane/kubeconfig "
-            + "here or above, then ~/.kube/config)",
+        Description = "Path to the kubeconfig file (default: $KUBECONFIG, then .controlplane/kubeconfig "
+            + "in this directory or a parent, then ~/.kube/config)",
         HelpName = "FILE",
     };
     private readonly Option<string?> _context = new("--context")
     {
-        Description = "Context of the kubeconfig to use",
+        Description = "Kubeconfig context to use",
         HelpName = "NAME",
     };
     private readonly Option<string?> _namespace = new("--namespace", "-n")
     {
-        Description = "Namespace (default: the context's, else \"default\")",
+        Description = "Namespace (default: the context's namespace, or \"default\")",
         HelpName = "NS",
     };
 
@@ -36,8 +36,8 @@ internal sealed class ClusterOptions
         return options;
     }
 
-    /// <summary>The cluster a command line means.</summary>
-    /// <exception cref="KubeConfigException">No or no usable kubeconfig.</exception>
+    /// <summary>Connects to the cluster that the command line selects.</summary>
+    /// <exception cref="KubeConfigException">The kubeconfig is missing or unusable.</exception>
     public Cluster Connect(ParseResult parsed, Terminal terminal)
     {
         var file = KubeConfig.Load(parsed.GetValue(_kubeconfig));
@@ -47,11 +47,12 @@ internal sealed class ClusterOptions
     }
 }
 
-/// <summary>A cluster as commands use it.</summary>
+/// <summary>A command's connection to a cluster.</summary>
 internal sealed class Cluster : IDisposable
 {
-    /// <param name="contextOf">Finds the context of a server, for a hint to kubectl's users; null: there is
-    /// none.</param>
+    /// <param name="contextOf">
+    /// Returns the kubeconfig context of a server, for a hint to kubectl users. Optional.
+    /// </param>
     public Cluster(ClientConfig config, string? @namespace, Terminal terminal, Func<Uri, string?>? contextOf = null)
     {
         var hinted = config.Servers[0];
@@ -66,7 +67,7 @@ internal sealed class Cluster : IDisposable
                 var server = Connection!.CurrentServer;
                 if (server == hinted || contextOf?.Invoke(server) is not { } context) return;
                 hinted = server;
-                terminal.Error.WriteLine("kubectl stays with the server of its context; to move it too: kubectl "
+                terminal.Error.WriteLine("kubectl does not fail over; to switch it too, run: kubectl "
                     + $"config use-context {context}");
             },
             OnWarning = Warnings.Print,
@@ -84,7 +85,7 @@ internal sealed class Cluster : IDisposable
 
     public PodLogs Logs { get; }
 
-    /// <summary>Prints what the server warns of.</summary>
+    /// <summary>Prints the server's warnings.</summary>
     public WarningPrinter Warnings { get; }
 
     /// <summary>The namespace in effect.</summary>
@@ -93,8 +94,8 @@ internal sealed class Cluster : IDisposable
     /// <summary>Whether <c>-n</c> was given.</summary>
     public bool HasExplicitNamespace { get; }
 
-    /// <summary>The resource a user typed.</summary>
-    /// <exception cref="CommandException">No such resource; says what may have been meant.</exception>
+    /// <summary>Resolves a resource name typed by the user.</summary>
+    /// <exception cref="CommandException">There is no such resource. The message suggests similar names.</exception>
     public async Task<ResourceDescriptor> ResourceAsync(string typed, CancellationToken cancellationToken) =>
         await Discovery.FindByUserInputAsync(typed, cancellationToken)
         ?? throw new CommandException("the server doesn't have a resource "

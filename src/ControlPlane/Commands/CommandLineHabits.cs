@@ -2,8 +2,10 @@ using System.CommandLine;
 
 namespace ControlPlane.Commands;
 
-/// <summary>Accepts what people type from habit: <c>help get</c>, the options of kubectl before the command, and
-/// kubectl's own commands. Pure.</summary>
+/// <summary>
+/// Handles common kubectl habits: <c>help get</c>, global options before the command, and commands that only kubectl
+/// has. Pure.
+/// </summary>
 internal static class CommandLineHabits
 {
     private static readonly string[] ClusterOptionNames = ["--kubeconfig", "--context", "--namespace", "-n"];
@@ -17,7 +19,7 @@ internal static class CommandLineHabits
         "uncordon", "wait",
     };
 
-    /// <summary>The same command line in the order that the parser knows.</summary>
+    /// <summary>Reorders the arguments into the form that the parser expects.</summary>
     public static IReadOnlyList<string> Apply(IReadOnlyList<string> arguments)
     {
         if (arguments is ["help", ..]) return [.. arguments.Skip(1), "--help"];
@@ -28,14 +30,14 @@ internal static class CommandLineHabits
         }
 
         if (count == 0 || count >= arguments.Count) return arguments;
-        // Behind everything, but before "--", after which nothing is an option.
+        // Move the options to the end, but before "--", which ends option parsing.
         var rest = arguments.Skip(count).ToList();
         var end = rest.IndexOf("--");
         rest.InsertRange(end < 0 ? rest.Count : end, arguments.Take(count));
         return rest;
     }
 
-    /// <summary>A hint, when the command is one of kubectl's and not ours.</summary>
+    /// <summary>Returns a hint if the command exists only in kubectl, otherwise null.</summary>
     public static string? KubectlCommand(RootCommand root, IReadOnlyList<string> arguments)
     {
         if (arguments.Count == 0 || !KubectlCommands.Contains(arguments[0])
@@ -44,7 +46,7 @@ internal static class CommandLineHabits
             return null;
         }
 
-        return $"controlplane has no command \"{arguments[0]}\". kubectl has, and works with this cluster: kubectl "
+        return $"controlplane has no command \"{arguments[0]}\". Use kubectl, which works with this cluster: kubectl "
             + $"{string.Join(' ', arguments)}";
     }
 }

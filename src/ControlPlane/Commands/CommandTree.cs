@@ -8,20 +8,21 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 
-/// <summary>The command line: the commands that talk to a server, and room for those that are one.</summary>
+/// <summary>Builds and runs the command tree.</summary>
 internal static class CommandTree
 {
-    /// <summary>All commands that talk to a server. The hosting commands (<c>dev</c>, <c>server</c>, <c>agent</c>,
-    /// <c>init</c>) are added by <paramref name="more"/> and come first in the help.</summary>
+    /// <summary>
+    /// Creates the root command with all client commands. The hosting commands (<c>dev</c>, <c>server</c>,
+    /// <c>agent</c>, <c>init</c>) are passed in <paramref name="more"/> and are listed first in the help.
+    /// </summary>
     public static RootCommand Create(Terminal? terminal = null, params ReadOnlySpan<Command> more)
     {
         terminal ??= Terminal.OfProcess();
         var root = new RootCommand("""
-            Turns a pool of machines into one computer: hand it YAML, it finds room, starts the work and keeps it
-            running.
+            A Kubernetes-compatible cluster manager in one binary: it schedules your workloads and keeps them running.
 
             Start here:
-              controlplane dev --demo     # a whole cluster in one process, with a first job on it
+              controlplane dev --demo     # a whole cluster in one process, running a demo Job
             """);
         foreach (var command in more) root.Add(command);
         root.Add(ApplyCommand.Create(terminal));
@@ -48,8 +49,10 @@ internal static class CommandTree
         return root;
     }
 
-    /// <summary>Parses and runs. Errors become one sentence on standard error and an exit code; Ctrl-C cancels, a
-    /// second one ends the process at once.</summary>
+    /// <summary>
+    /// Parses and runs a command line. Errors become a message on standard error and an exit code. Ctrl-C cancels the
+    /// command, and a second Ctrl-C exits immediately.
+    /// </summary>
     public static async Task<int> RunAsync(RootCommand root, IReadOnlyList<string> arguments, Terminal? terminal = null)
     {
         terminal ??= Terminal.OfProcess();
@@ -75,7 +78,7 @@ internal static class CommandTree
         var configuration = new InvocationConfiguration
         {
             EnableDefaultExceptionHandler = false,
-            // The signals are handled here, because the hosting commands need the second Ctrl-C.
+            // Handle signals here, because the hosting commands need the second Ctrl-C.
             ProcessTerminationTimeout = null,
             Output = terminal.Out,
             Error = terminal.Error,
@@ -109,7 +112,7 @@ internal static class CommandTree
     private static void Interrupt(PosixSignalContext context, CancellationTokenSource interruption)
     {
         if (interruption.IsCancellationRequested) Environment.Exit(ExitCode.Interrupted);
-        // The process goes on so that the command can tidy up.
+        // Keep the process alive so that the command can clean up.
         context.Cancel = true;
         interruption.Cancel();
     }

@@ -3,8 +3,10 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 
-/// <summary><c>controlplane completion</c>: what a shell needs to complete commands and options. The program itself
-/// answers with its suggestions.</summary>
+/// <summary>
+/// <c>controlplane completion</c>: prints a shell completion script. The script calls back into this binary for
+/// suggestions.
+/// </summary>
 internal static class CompletionCommand
 {
     private const string Bash = """
@@ -33,7 +35,7 @@ internal static class CompletionCommand
     {
         var shell = new Argument<string>("shell") { Description = "bash, zsh or fish", HelpName = "SHELL" };
         shell.AcceptOnlyFromAmong("bash", "zsh", "fish");
-        var command = new TaughtCommand("completion", "Print the completions of a shell.", """
+        var command = new TaughtCommand("completion", "Print a shell completion script.", """
             source <(controlplane completion bash)        # in ~/.bashrc
             source <(controlplane completion zsh)         # in ~/.zshrc
             controlplane completion fish | source         # in ~/.config/fish/config.fish

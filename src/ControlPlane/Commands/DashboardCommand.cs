@@ -10,9 +10,9 @@ internal static class DashboardCommand
 {
     public static Command Create(Terminal terminal)
     {
-        var open = new Option<bool>("--open") { Description = "Open the link in this machine's browser, too." };
+        var open = new Option<bool>("--open") { Description = "Also open the link in the default browser" };
         var command = new TaughtCommand(
-            "dashboard", "Print a link that logs a browser into the dashboard. It works once, within an hour.", """
+            "dashboard", "Print a single-use login link for the dashboard. It expires after an hour.", """
             controlplane dashboard
             controlplane dashboard --open
             """) { open };
@@ -26,14 +26,14 @@ internal static class DashboardCommand
             if (answer["link"]?.ToString() is not { } text)
             {
                 throw new CommandException(
-                    $"{server.Authority} serves no dashboard; start the server with --dashboard-listen HOST:PORT");
+                    $"{server.Authority} has no dashboard; start the server with --dashboard-listen HOST:PORT");
             }
 
             var link = new Uri(text);
             terminal.Out.WriteLine(text);
             if (link.IsLoopback && !server.IsLoopback)
             {
-                terminal.Error.WriteLine($"This dashboard listens on {server.Host} itself only. First forward "
+                terminal.Error.WriteLine($"The dashboard on {server.Host} listens on loopback only. First forward "
                     + $"its port: ssh -L {link.Port}:127.0.0.1:{link.Port} {server.Host}");
             }
 
@@ -51,7 +51,7 @@ internal static class DashboardCommand
         }
         catch (Win32Exception missing)
         {
-            throw new CommandException($"no browser could be opened ({missing.Message}); open the link yourself");
+            throw new CommandException($"cannot open a browser ({missing.Message}); open the link manually");
         }
     }
 }

@@ -19,18 +19,18 @@ internal static class DeleteCommand
         };
         var files = new Option<string[]>("--filename", "-f")
         {
-            Description = "Delete the objects that these files name",
+            Description = "Delete the objects defined in these files",
             HelpName = "FILE|DIR|-",
         };
         var labels = new Option<string?>("--selector", "-l")
         {
-            Description = "All objects of RESOURCE with these labels",
+            Description = "Delete all objects of RESOURCE that match this label selector",
             HelpName = "LABELS",
         };
-        var all = new Option<bool>("--all") { Description = "All objects of RESOURCE in the namespace" };
+        var all = new Option<bool>("--all") { Description = "Delete all objects of RESOURCE in the namespace" };
         var cascade = new Option<string>("--cascade")
         {
-            Description = "What becomes of owned objects: background (deleted afterwards), foreground (deleted "
+            Description = "Policy for dependents: background (deleted afterward), foreground (deleted "
                 + "first) or orphan (kept)",
             HelpName = "HOW",
             DefaultValueFactory = _ => "background",
@@ -38,16 +38,16 @@ internal static class DeleteCommand
         cascade.AcceptOnlyFromAmong("background", "foreground", "orphan");
         var grace = new Option<long?>("--grace-period")
         {
-            Description = "Seconds until containers are killed; 0: at once (default: the pod's own)",
+            Description = "Seconds before containers are killed; 0 kills immediately (default: the pod's setting)",
             HelpName = "SECONDS",
         };
         var wait = new Option<bool>("--wait")
         {
-            Description = "Return when the objects are gone (default)",
+            Description = "Wait until the objects are deleted (default)",
             DefaultValueFactory = _ => true,
         };
-        var ignore = new Option<bool>("--ignore-not-found") { Description = "What is already gone is no error" };
-        var command = new TaughtCommand("delete", "Deletes objects.", """
+        var ignore = new Option<bool>("--ignore-not-found") { Description = "Treat missing objects as deleted" };
+        var command = new TaughtCommand("delete", "Delete objects.", """
             controlplane delete job/pi
             controlplane delete pods --selector app=web
             controlplane delete -f pi.yaml --wait=false
@@ -60,14 +60,14 @@ internal static class DeleteCommand
         {
             if (parsed.GetValue(grace) is < 0 and var seconds)
             {
-                throw new UsageException($"--grace-period: {seconds} seconds cannot be; give 0 or more");
+                throw new UsageException($"--grace-period: {seconds} is invalid; must be 0 or more");
             }
 
             var paths = parsed.GetValue(files) ?? [];
             var arguments = parsed.GetValue(what) ?? [];
             if (paths.Length > 0 == arguments.Length > 0)
             {
-                throw new UsageException("say what to delete: either RESOURCE NAME or -f FILE");
+                throw new UsageException("specify what to delete: either RESOURCE NAME or -f FILE");
             }
 
             using var cluster = options.Connect(parsed, terminal);
@@ -113,7 +113,7 @@ internal static class DeleteCommand
         {
             foreach (var (key, uid) in going)
             {
-                await SlowWork.ShowAsync(terminal, $"waiting until {ObjectLabel.Of(key.Resource, key.Name)} is gone",
+                await SlowWork.ShowAsync(terminal, $"waiting until {ObjectLabel.Of(key.Resource, key.Name)} is deleted",
                     WaitAsync(cluster, key, uid, cancellationToken));
             }
         }
@@ -121,7 +121,9 @@ internal static class DeleteCommand
         return failures > 0 ? ExitCode.Failed : ExitCode.Done;
     }
 
-    /// <summary>Completes when the object with this uid is gone; a namesake made since is another object.</summary>
+    /// <summary>
+    /// Waits until the object with this UID is deleted. An object recreated under the same name does not count.
+    /// </summary>
     private static async Task<bool> WaitAsync(
         Cluster cluster, ResourceKey key, string uid, CancellationToken cancellationToken)
     {
@@ -140,7 +142,7 @@ internal static class DeleteCommand
             }
             catch (ApiException expired) when (expired.Status.Code == 410)
             {
-                // Too much happened in between: look again.
+                // The revision has been compacted. List again.
                 continue;
             }
         }
@@ -178,12 +180,12 @@ internal static class DeleteCommand
             var @namespace = resource.IsNamespaced ? cluster.Namespace : null;
             if (names.Count > 0 && (labels is not null || all))
             {
-                throw new UsageException("a name and a selection cannot both be given; leave one out");
+                throw new UsageException("cannot specify both a name and a selector; omit one");
             }
 
             if (names.Count == 0 && labels is null && !all)
             {
-                throw new UsageException($"say which {resource.Plural}: a name, -l LABELS or --all");
+                throw new UsageException($"specify which {resource.Plural}: a name, -l LABELS or --all");
             }
 
             targets.AddRange(names.Select(name => new ResourceKey(resource, @namespace, name)));

@@ -22,11 +22,11 @@ internal static class DescribeCommand
         };
         var labels = new Option<string?>("--selector", "-l")
         {
-            Description = "Only objects with these labels",
+            Description = "Filter by label selector",
             HelpName = "LABELS",
         };
         var command = new TaughtCommand(
-            "describe", "Shows an object for people: what it should be, what it is, and what happened to it.", """
+            "describe", "Show the spec, status and events of objects.", """
             controlplane describe job/pi
             controlplane describe nodes
             controlplane describe pods -l job-name=pi
@@ -79,7 +79,7 @@ internal static class DescribeCommand
         return command;
     }
 
-    // What a reader looks for first.
+    // Returns a short status summary for the top of the output.
     private static async Task<string?> StateOf(
         Cluster cluster, ResourceObject item, CancellationToken cancellationToken)
     {
@@ -100,7 +100,7 @@ internal static class DescribeCommand
     {
         var fields = $"involvedObject.name={item.Name},"
             + $"involvedObject.kind={item.Resource.Kind.Kind},involvedObject.uid={item.Uid}";
-        // Events of cluster-scoped objects lie in the default namespace.
+        // Events for cluster-scoped objects are stored in the default namespace.
         var list = await cluster.Client.ListAsync(
             Event.Resource, new(item.Namespace ?? "default", FieldSelector: fields), cancellationToken);
         return [.. list.Items.Select(found => found.As<Event>())];

@@ -7,19 +7,20 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 
-/// <summary>An object in words: names first, then every field of spec and status under a readable title, tables for
-/// conditions, and the events last. One form for every kind, so that a kind of a plug-in reads like ours.
-/// Pure.</summary>
+/// <summary>
+/// Formats an object for <c>describe</c>: metadata, then every spec and status field under a readable title, then
+/// conditions and events. The same layout is used for every kind, so custom kinds look like built-in ones. Pure.
+/// </summary>
 internal static class Description
 {
     private const int ValueColumn = 24;
 
-    // Said elsewhere, or of no use to people.
+    // Fields that are shown elsewhere or are not useful to users.
     private static readonly HashSet<string> Hidden =
         ["managedFields", "uid", "resourceVersion", "generation", "selfLink", "generateName",
             "name", "namespace", "labels", "annotations", "creationTimestamp", "ownerReferences", "conditions"];
 
-    // Defaults of Kubernetes: they stand in every pod and say nothing about this one. Null: whatever the value.
+    // Kubernetes defaults, which appear in every pod and are omitted. A null value matches any value.
     private static readonly Dictionary<string, string?> Defaults = new(StringComparer.Ordinal)
     {
         ["batch.kubernetes.io/controller-uid"] = null,
@@ -42,9 +43,9 @@ internal static class Description
         ["terminationMessagePolicy"] = "File",
     };
 
-    /// <param name="state">How the object is doing, in a sentence; null: its conditions tell.</param>
-    /// <param name="events">In any order.</param>
-    /// <param name="now">For ages.</param>
+    /// <param name="state">A short status summary, or null to show only the conditions.</param>
+    /// <param name="events">The object's events, in any order.</param>
+    /// <param name="now">The reference time for ages.</param>
     public static string Of(JsonObject document, string? state, IReadOnlyList<Event> events, DateTimeOffset now)
     {
         var text = new StringBuilder();
@@ -66,7 +67,7 @@ internal static class Description
         }
 
         foreach (var (key, value) in metadata.Where(field => !Hidden.Contains(field.Key))) Field(text, 0, key, value);
-        // Not data: there, every name is the user's.
+        // Only in spec and status. The keys under data are user-defined.
         if (document["spec"] is JsonObject spec) LeaveOutTheUsual(spec);
         if (document["status"] is JsonObject reported) LeaveOutTheUsual(reported);
         if (document["kind"]?.ToString() == "Secret") HideValues(document["data"] as JsonObject);
@@ -86,7 +87,7 @@ internal static class Description
         return PrintableText.Of(text.ToString());
     }
 
-    // Of a Secret it is shown how much there is, not what.
+    // Shows only the size of each Secret value.
     private static void HideValues(JsonObject? data)
     {
         if (data is null) return;
@@ -156,7 +157,7 @@ internal static class Description
     private static bool IsUsual(string key, JsonNode? value) => value switch
     {
         null or JsonObject { Count: 0 } or JsonArray { Count: 0 } => true,
-        // Every pod tolerates a node that is away for a while.
+        // Every pod has the default tolerations for not-ready and unreachable nodes.
         JsonArray tolerations when key == "tolerations" => tolerations.All(
             one => one?["key"]?.ToString() is "node.kubernetes.io/not-ready" or "node.kubernetes.io/unreachable"),
         JsonValue => Defaults.TryGetValue(key, out var usual) && (usual is null || usual == value.ToString()),
@@ -171,7 +172,7 @@ internal static class Description
             return;
         }
 
-        // A list of named things reads by their names.
+        // Use an item's name as its heading.
         var name = fields["name"]?.ToString();
         text.Append(' ', indent).Append(name is null ? "-" : $"{name}:").Append('\n');
         foreach (var (key, value) in fields.Where(field => field.Key != "name")) Field(text, indent + 2, key, value);
@@ -251,15 +252,17 @@ internal static class Description
     private static string Since(string? time, DateTimeOffset now) =>
         Timestamps.TryParse(time, out var at) ? Durations.Age(now - at) : "";
 
-    /// <summary><c>backoffLimit</c> → <c>Backoff Limit</c>; keys that are not field names (labels, file names) stay as
-    /// they are.</summary>
+    /// <summary>
+    /// Converts <c>backoffLimit</c> to <c>Backoff Limit</c>. Keys that are not field names (labels, file names) are
+    /// left unchanged.
+    /// </summary>
     internal static string Title(string key)
     {
         if (key.Length == 0 || !key.All(char.IsAsciiLetterOrDigit) || char.IsUpper(key[0])) return key;
         var title = new StringBuilder();
         for (var i = 0; i < key.Length; i++)
         {
-            // An abbreviation is one word, its plural s included: clusterIPs.
+            // Treat an acronym and its plural s as one word, as in clusterIPs.
             var endsAbbreviation = i + 1 < key.Length
                 && char.IsLower(key[i + 1]) && !(key[i + 1] == 's' && i + 2 == key.Length);
             var startsWord = i > 0 && char.IsUpper(key[i]) && (!char.IsUpper(key[i - 1]) || endsAbbreviation);

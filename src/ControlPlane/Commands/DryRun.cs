@@ -10,9 +10,11 @@ using ControlPlane.ApiServer.Clients;
 
 namespace ControlPlane.Commands;
 
-/// <summary>Applies manifests without storing them, so that later ones see the earlier ones.</summary>
-/// <remarks>The server's dry run forgets each object. So once a manifest adds or changes something that admission
-/// reads, such as a Namespace or a PriorityClass, new objects are admitted in this process, against a copy.</remarks>
+/// <summary>Applies manifests without persisting them, such that later ones see the earlier ones.</summary>
+/// <remarks>
+/// A server-side dry run retains nothing. So once a manifest adds or changes an object that admission reads, such as a
+/// Namespace or PriorityClass, new objects are admitted in this process against a copy.
+/// </remarks>
 internal sealed class DryRun(Cluster cluster) : IAsyncDisposable
 {
     private static readonly ImmutableArray<string> ReadByAdmission =
@@ -24,8 +26,9 @@ internal sealed class DryRun(Cluster cluster) : IAsyncDisposable
     private readonly HashSet<(string Group, string Kind)> _definedKinds = [];
     private ScratchApi? _copy;
 
-    /// <summary>The object as it would be stored. Null for a custom object whose definition or namespace does not
-    /// exist yet.</summary>
+    /// <summary>
+    /// Returns the object as it would be stored, or null for a custom object whose CRD or namespace does not exist yet.
+    /// </summary>
     public async Task<ResourceObject?> ApplyAsync(ManifestItem manifest, CancellationToken cancellationToken)
     {
         if (_definedKinds.Contains((manifest.Kind.Group, manifest.Kind.Kind))) return null;
@@ -50,11 +53,11 @@ internal sealed class DryRun(Cluster cluster) : IAsyncDisposable
         return applied;
     }
 
-    /// <summary>A pod as it would be stored: with its priority and the defaults of its namespace.</summary>
+    /// <summary>Returns a pod as it would be stored, with its priority and its namespace's defaults.</summary>
     public async Task<ResourceObject> CreatePodAsync(
         string? @namespace, JsonObject pod, CancellationToken cancellationToken)
     {
-        // The server has warned of the same in the template.
+        // The server has already sent the same warnings for the template.
         cluster.Warnings.IsMuted = true;
         var admitted = await (_copy?.Client ?? cluster.Client).CreateAsync(Pod.Resource, @namespace,
             Manifests.Bytes(pod), WriteQuery.Default with { DryRun = true }, cancellationToken);

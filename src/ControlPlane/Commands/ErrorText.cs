@@ -2,19 +2,21 @@ using ControlPlane.Api.Errors;
 
 namespace ControlPlane.Commands;
 
-/// <summary>A server's refusal as a person reads it.</summary>
+/// <summary>Formats API errors for users.</summary>
 internal static class ErrorText
 {
-    /// <summary><c>Error from server (NotFound): …</c>, as kubectl words it, with what to do where the server does not
-    /// say.</summary>
+    /// <summary>
+    /// Formats a status as <c>Error from server (NotFound): …</c>, like kubectl, and adds a next step if the server
+    /// gives none.
+    /// </summary>
     public static string Of(ApiStatus status)
     {
         var remedy = status.Reason switch
         {
-            "Unauthorized" => "; the kubeconfig's certificate or token is not accepted here: use the one that "
+            "Unauthorized" => "; the kubeconfig's certificate or token was not accepted: use the one that "
                 + "`controlplane dev` or `init` wrote for this cluster",
             "ServiceUnavailable" => "; the servers have no leader or are starting: try again in a moment",
-            "Timeout" => "; whether the change was made is not known: look before you repeat it",
+            "Timeout" => "; the change may or may not have been applied: check before retrying",
             _ => "",
         };
         return status.Reason.Length == 0 ? $"Error from server: {status.Message}{remedy}"

@@ -14,18 +14,18 @@ internal static class ExplainPendingCommand
     {
         var names = new Argument<string[]>("pod")
         {
-            Description = "Only these pods",
+            Description = "Pods to explain (default: all)",
             HelpName = "POD",
             Arity = ArgumentArity.ZeroOrMore,
         };
-        var allNamespaces = new Option<bool>("--all-namespaces", "-A") { Description = "In all namespaces" };
+        var allNamespaces = new Option<bool>("--all-namespaces", "-A") { Description = "Include all namespaces" };
         var labels = new Option<string?>("--selector", "-l")
         {
-            Description = "Only pods with these labels",
+            Description = "Filter by label selector",
             HelpName = "LABELS",
         };
         var command = new TaughtCommand("explain-pending",
-            "Says why pods have no node yet, and the smallest change that would let them run.", """
+            "Explain why pods are unscheduled, and suggest the smallest change that would let them run.", """
             controlplane explain-pending
             controlplane explain-pending web-0
             controlplane explain-pending -A -l app=web
@@ -45,7 +45,7 @@ internal static class ExplainPendingCommand
             var wanted = parsed.GetValue(names) ?? [];
             if (wanted.FirstOrDefault(name => pods.All(pod => pod.Metadata.Name != name)) is { } missing)
             {
-                throw new CommandException($"there is no pod \"{missing}\" "
+                throw new CommandException($"pod \"{missing}\" not found "
                     + (isEverywhere ? "in any namespace" : $"in namespace {cluster.Namespace}"));
             }
 
@@ -56,7 +56,7 @@ internal static class ExplainPendingCommand
             var unbound = await IfAllowedAsync(
                 cluster.Client.ListAsync(Pod.Resource, new(FieldSelector: "spec.nodeName="), cancellationToken));
             var others = unbound?.Items.ExceptBy(pods.Select(pod => pod.Metadata.Uid), item => item.Uid);
-            var scope = wanted.Length > 0 || query.LabelSelector is not null ? "that was asked for"
+            var scope = wanted.Length > 0 || query.LabelSelector is not null ? "that was selected"
                 : isEverywhere ? "that was listed" : $"in namespace {cluster.Namespace}";
             terminal.Out.Write(
                 text + PendingText.Summary(text.Length > 0, others?.Select(item => item.As<Pod>()), scope));
@@ -65,7 +65,7 @@ internal static class ExplainPendingCommand
         return command;
     }
 
-    // The explanation for one namespace does not depend on the right to read the others.
+    // Explaining one namespace must not require permission to read the others.
     private static async Task<T?> IfAllowedAsync<T>(Task<T> reading) where T : class
     {
         try

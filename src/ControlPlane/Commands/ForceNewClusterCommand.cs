@@ -5,35 +5,37 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 
-/// <summary><c>controlplane member force-new-cluster</c>: the way back when most of the servers are lost for
-/// good.</summary>
+/// <summary>
+/// <c>controlplane member force-new-cluster</c>: disaster recovery after the permanent loss of quorum.
+/// </summary>
 internal static class ForceNewClusterCommand
 {
     public static Command Create(Terminal terminal)
     {
         var data = new Option<string>("--data")
         {
-            Description = "Data folder of a server that survived and is stopped",
+            Description = "Data directory of a surviving server, which must be stopped",
             HelpName = "DIR",
             Required = true,
         };
         var name = new Option<string>("--name")
         {
-            Description = "That server's name",
+            Description = "Name of that server",
             HelpName = "NAME",
             Required = true,
         };
         var address = new Option<string?>("--peer-address")
         {
-            Description = "Where later servers will reach it (default: as the old group knew it)",
+            Description = "Peer address that it advertises to new members (default: its previous address)",
             HelpName = "HOST:PORT",
         };
         var accept = new Option<bool>("--yes-i-accept-data-loss")
         {
-            Description = "Writes that only the lost servers had are gone; required",
+            Description = "Confirm that writes stored only on the lost servers will be discarded (required)",
         };
-        var command = new TaughtCommand("force-new-cluster", "LAST RESORT: makes a cluster of one from a stopped "
-            + "server's data, when a majority is lost for good. Writes may be lost.", """
+        var command = new TaughtCommand("force-new-cluster",
+            "LAST RESORT: create a single-member cluster from a stopped "
+            + "server's data after a permanent loss of quorum. Writes may be lost.", """
             controlplane member force-new-cluster --data s1 --name s1 --yes-i-accept-data-loss
             """)
         {
@@ -44,10 +46,10 @@ internal static class ForceNewClusterCommand
             if (!parsed.GetValue(accept))
             {
                 throw new UsageException(
-                    "this makes a new cluster from one server's data: what only the lost servers had is gone "
-                        + "for ever, and if they live after all there are two clusters. " +
-                    "Only when a majority cannot come back, and on the survivor with the highest log index. "
-                        + "If that is so, add --yes-i-accept-data-loss");
+                    "this creates a new cluster from one server's data: writes stored only on the lost servers are "
+                        + "discarded, and if those servers return there will be two clusters. " +
+                    "Use it only if quorum cannot be restored, and on the survivor with the highest log index. "
+                        + "To proceed, add --yes-i-accept-data-loss");
             }
 
             try
@@ -70,17 +72,17 @@ internal static class ForceNewClusterCommand
         var output = terminal.Out;
         output.WriteLine($"NEW CLUSTER {made.ClusterId} of one member: {name}, id {made.Member}, {made.PeerAddress}");
         output.WriteLine($"  kept: the whole log up to index {made.Index} (term {made.Term}), revision "
-            + $"{made.Revision}, {made.KeyCount} keys; also what it did not know to be committed");
+            + $"{made.Revision}, {made.KeyCount} keys; including entries not known to be committed");
         output.WriteLine($"  LOST: every write that a majority without {name} acknowledged after index {made.Index}");
         if (made.Others.Count > 0)
         {
-            output.WriteLine("  not members any "
-                + $"more: {string.Join(", ", made.Others.Select(member => $"{member.Name}={member.Address}"))}");
-            output.WriteLine("    Never start them on their old data: to them the old cluster lives on. Empty "
-                + "their folders and add them with `controlplane member add`.");
+            output.WriteLine("  removed "
+                + $"members: {string.Join(", ", made.Others.Select(member => $"{member.Name}={member.Address}"))}");
+            output.WriteLine("    Never start them with their old data: they would revive the old cluster. Empty "
+                + "their data directories and add them with `controlplane member add`.");
         }
 
-        output.WriteLine($"  the old data is in {made.KeptDirectory}; delete it when all is well");
+        output.WriteLine($"  the old data is in {made.KeptDirectory}; delete it once the cluster is healthy");
         output.WriteLine($"Start it with: controlplane server --name {name} --data {data} --listen HOST:PORT "
             + $"--peer-listen {made.PeerAddress}");
     }

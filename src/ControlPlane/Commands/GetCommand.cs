@@ -15,7 +15,7 @@ namespace ControlPlane.Commands;
 /// <summary><c>controlplane get</c>.</summary>
 internal static class GetCommand
 {
-    /// <summary>Asks for the rows the server lays out.</summary>
+    /// <summary>The Accept header that requests server-side table formatting.</summary>
     public const string TableAccept = "application/json;as=Table;v=v1;g=meta.k8s.io,"
         + "application/json;as=Table;v=v1beta1;g=meta.k8s.io,application/json";
 
@@ -30,33 +30,33 @@ internal static class GetCommand
     {
         var what = new Argument<string[]>("what")
         {
-            Description = "RESOURCE [NAME...], RESOURCE/NAME... or RESOURCE,RESOURCE; \"all\" for the usual ones",
+            Description = "RESOURCE [NAME...], RESOURCE/NAME... or RESOURCE,RESOURCE; \"all\" for common kinds",
             HelpName = "RES [NAME]",
             Arity = ArgumentArity.OneOrMore,
         };
-        var allNamespaces = new Option<bool>("--all-namespaces", "-A") { Description = "From all namespaces" };
+        var allNamespaces = new Option<bool>("--all-namespaces", "-A") { Description = "List across all namespaces" };
         var labels = new Option<string?>("--selector", "-l")
         {
-            Description = "Only objects with these labels: a=b, a!=b, a in (b,c), a, !a",
+            Description = "Filter by label selector: a=b, a!=b, a in (b,c), a, !a",
             HelpName = "LABELS",
         };
         var fields = new Option<string?>("--field-selector")
         {
-            Description = "Only objects with these fields, such as status.phase=Running",
+            Description = "Filter by field selector, such as status.phase=Running",
             HelpName = "FIELDS",
         };
         var output = new Option<string?>("--output", "-o")
         {
-            Description = "wide, yaml, json or name (default: a table)",
-            HelpName = "FORM",
+            Description = "Output format: wide, yaml, json or name (default: a table)",
+            HelpName = "FORMAT",
         };
         output.AcceptOnlyFromAmong("wide", "yaml", "json", "name");
-        var watch = new Option<bool>("--watch", "-w") { Description = "Then print every change, until Ctrl-C" };
-        var command = new TaughtCommand("get", "Shows objects.", """
+        var watch = new Option<bool>("--watch", "-w") { Description = "After listing, watch for changes" };
+        var command = new TaughtCommand("get", "List or show objects.", """
             controlplane get pods                         # a table
             controlplane get jobs,pods -A -o wide         # several kinds, all namespaces, all columns
             controlplane get job/pi -o yaml               # everything about one object
-            controlplane get pods -l job-name=pi -w       # and what happens to them
+            controlplane get pods -l job-name=pi -w       # then watch for changes
             """)
         {
             what, allNamespaces, labels, fields, output, watch,
@@ -66,19 +66,20 @@ internal static class GetCommand
         {
             using var cluster = options.Connect(parsed, terminal);
             var arguments = await SlowWork.ShowAsync(terminal,
-                "asking the server", ResourceArguments.ParseAsync(parsed.GetValue(what)!, cluster, cancellationToken));
+                "contacting the server",
+                ResourceArguments.ParseAsync(parsed.GetValue(what)!, cluster, cancellationToken));
             var form = parsed.GetValue(output) ?? "";
             var query = new ListQuery(parsed.GetValue(allNamespaces)
                 ? null : cluster.Namespace, parsed.GetValue(labels), parsed.GetValue(fields));
             if (arguments.Any(argument => argument.Names.Count > 0)
                 && (query.LabelSelector ?? query.FieldSelector) is not null)
             {
-                throw new UsageException("a name and a selector cannot both be given; leave one out");
+                throw new UsageException("cannot specify both a name and a selector; omit one");
             }
 
             if (arguments.Any(argument => argument.Names.Count > 0) && parsed.GetValue(allNamespaces))
             {
-                throw new UsageException("a name needs one namespace; leave -A out");
+                throw new UsageException("cannot get an object by name across all namespaces; omit -A");
             }
 
             if (!parsed.GetValue(watch))
@@ -90,7 +91,7 @@ internal static class GetCommand
 
             if (arguments.Count != 1 || arguments[0].Names.Count > 1)
             {
-                throw new UsageException("-w watches one kind, or one object");
+                throw new UsageException("-w supports only one kind or one object");
             }
 
             return await GetWatch.RunAsync(cluster, arguments[0], query, form, terminal, cancellationToken);
@@ -98,7 +99,7 @@ internal static class GetCommand
         return command;
     }
 
-    /// <summary>The path of a list, or of one object.</summary>
+    /// <summary>Returns the URL path of a list or of one object.</summary>
     public static string PathOf(ResourceDescriptor resource, ListQuery query, string? @namespace, string? name) =>
         name is null
         ? resource.Path(query.Namespace)
@@ -159,7 +160,7 @@ internal static class GetCommand
         return failures > 0 ? ExitCode.Failed : ExitCode.Done;
     }
 
-    // The newest last, where the eye is. A list comes in the order of its names, which say nothing of an event.
+    // Sorts events newest last. Lists are returned in name order, which is meaningless for events.
     private static JsonArray SortedByTime(JsonArray rows)
     {
         static string TimeOf(JsonNode? row)
@@ -228,7 +229,7 @@ internal static class GetCommand
         else terminal.Out.WriteLine(Sorted(document)!.ToJsonString(Indented));
     }
 
-    // Who wrote which field fills pages and is rarely what one looks for; kubectl leaves it out as well.
+    // Omits managedFields, which is verbose and rarely useful, as kubectl does.
     private static JsonObject Tidy(JsonObject document)
     {
         (document["metadata"] as JsonObject)?.Remove("managedFields");

@@ -8,11 +8,12 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 
-/// <summary>The live half of <c>get -w</c> and of <c>watch</c>: what is there, then every change, across lost
-/// connections and changes of leader.</summary>
+/// <summary>
+/// The list-and-watch loop of <c>get -w</c> and <c>watch</c>. Survives lost connections and leader changes.
+/// </summary>
 internal static class GetWatch
 {
-    /// <summary><c>get -w</c>.</summary>
+    /// <summary>Runs <c>get -w</c>.</summary>
     public static async Task<int> RunAsync(Cluster cluster,
         ResourceArgument argument, ListQuery query, string form, Terminal terminal, CancellationToken cancellationToken)
     {
@@ -32,7 +33,7 @@ internal static class GetWatch
         return ExitCode.Done;
     }
 
-    /// <summary>Selects one object where a name was given.</summary>
+    /// <summary>Restricts the query to one object if a name was given.</summary>
     public static ListQuery Narrow(Cluster cluster, ResourceArgument argument, ListQuery query) =>
         argument.Names.Count == 0
         ? query
@@ -42,8 +43,8 @@ internal static class GetWatch
             FieldSelector = $"metadata.name={argument.Names[0]}",
         };
 
-    /// <summary>Rows as the server lays them out, for the list and then for each event.</summary>
-    /// <param name="print">Given <c>LIST</c> or the event's type, and a Table.</param>
+    /// <summary>Streams server-formatted tables for the list and then for each event.</summary>
+    /// <param name="print">Called with <c>LIST</c> or the event type, and a Table.</param>
     public static Task TablesAsync(Cluster cluster, ResourceDescriptor resource,
         ListQuery query, Action<string, JsonObject> print, Terminal terminal, CancellationToken cancellationToken) =>
         FollowAsync(terminal, async revision =>
@@ -70,7 +71,7 @@ internal static class GetWatch
             }
         }, cancellationToken);
 
-    /// <summary>Whole objects, for the list and then for each event.</summary>
+    /// <summary>Streams whole objects for the list and then for each event.</summary>
     public static Task ObjectsAsync(Cluster cluster, ResourceDescriptor resource, ListQuery query,
         Action<WatchEventType, ResourceObject> print, Terminal terminal, CancellationToken cancellationToken) =>
         FollowAsync(terminal, async revision =>
@@ -88,8 +89,10 @@ internal static class GetWatch
             }
         }, cancellationToken);
 
-    /// <summary>Lists once, then watches from where it stood; goes on after a cut, and lists again when the revision
-    /// was forgotten.</summary>
+    /// <summary>
+    /// Lists and then watches from the list's revision. Resumes after a disconnect, and relists if the revision has
+    /// been compacted.
+    /// </summary>
     private static async Task FollowAsync(Terminal terminal,
         Func<long?, Task<long?>> list, Func<long, Action<long>, Task> watch, CancellationToken cancellationToken)
     {
@@ -115,11 +118,11 @@ internal static class GetWatch
             catch (Exception lost) when (hasListed
                 && lost is IOException or HttpRequestException or ApiException { Status.Code: 503 or 504 })
             {
-                // The first failure to connect is an answer; later ones are an interruption of something that worked.
-                terminal.Error.WriteLine($"{lost.Message}; trying again");
+                // A connection failure before the first list is fatal. Later ones are retried.
+                terminal.Error.WriteLine($"{lost.Message}; retrying");
             }
 
-            // A stream also ends well, when the server closes old ones: then the pause is short.
+            // The server also closes long-lived watches normally. The backoff is short in that case.
             await Task.Delay(Backoff.Connections.After(++failures, Random.Shared.NextDouble()), cancellationToken);
         }
     }

@@ -6,14 +6,15 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Commands;
 
-/// <summary>The annotation in which apply remembers the user's file. Byte for byte what kubectl writes, so that one
-/// tool's apply is "unchanged" to the other: keys sorted, HTML characters escaped, an empty annotations object, a
-/// newline at the end.</summary>
+/// <summary>
+/// The last-applied-configuration annotation. Matches kubectl byte for byte, so that an apply by one tool is
+/// "unchanged" for the other: sorted keys, escaped HTML characters, an empty annotations object and a trailing newline.
+/// </summary>
 internal static class LastApplied
 {
     public const string Annotation = "kubectl.kubernetes.io/last-applied-configuration";
 
-    /// <summary>The user's object with the annotation in it; the argument is left alone.</summary>
+    /// <summary>Returns a copy of the manifest with the annotation added.</summary>
     public static JsonObject Annotate(JsonObject manifest)
     {
         var annotated = (JsonObject)manifest.DeepClone();
@@ -25,7 +26,7 @@ internal static class LastApplied
         return annotated;
     }
 
-    /// <summary>The file as it was applied last, or null when the object was made another way.</summary>
+    /// <summary>Returns the last applied manifest, or null if the object was not created by apply.</summary>
     public static JsonObject? Of(JsonObject current)
     {
         if (current["metadata"]?["annotations"]?[Annotation] is not JsonValue value
@@ -34,11 +35,11 @@ internal static class LastApplied
             return null;
         }
 
-        // A user edited the annotation by hand: without it nothing is removed, which is the safe side.
+        // If a user has corrupted the annotation, return null. No fields are then removed, which is the safe choice.
         return EmbeddedJson.Read(value.GetValue<string>()) as JsonObject;
     }
 
-    /// <summary>JSON as Go's encoder writes it.</summary>
+    /// <summary>Serializes JSON exactly like Go's encoder.</summary>
     internal static string Write(JsonNode? node)
     {
         var text = new StringBuilder();
@@ -95,8 +96,8 @@ internal static class LastApplied
         var size = Math.Abs(number);
         var text = number.ToString("R", CultureInfo.InvariantCulture);
         if (!text.Contains('E')) return text;
-        // Both write the fewest digits that read back the same, but Go turns to exponents later, and writes e-7 where
-        // .NET writes E-07.
+        // Both write the shortest round-trip digits, but Go switches to exponents later, and writes e-7 where .NET
+        // writes E-07.
         return size is >= 1e-6 and < 1e21
             ? number.ToString("0.##############################", CultureInfo.InvariantCulture)
             : text.Replace("E-0", "e-", StringComparison.Ordinal).Replace('E', 'e');

@@ -13,7 +13,7 @@ namespace ControlPlane.Commands;
 /// <summary><c>controlplane logs</c>.</summary>
 internal static class LogsCommand
 {
-    // A job that was just created needs a moment until its pod runs; with -f that is waited for.
+    // With -f, the time to wait for the pod of a newly created Job to start.
     private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(60);
 
     public static Command Create(Terminal terminal)
@@ -25,21 +25,21 @@ internal static class LogsCommand
         };
         var container = new Option<string?>("--container", "-c")
         {
-            Description = "Container, when the pod has several",
+            Description = "Container name, if the pod has several",
             HelpName = "NAME",
         };
-        var follow = new Option<bool>("--follow", "-f") { Description = "Stay and print what is written later" };
-        var tail = new Option<long?>("--tail") { Description = "Only the last lines", HelpName = "N" };
+        var follow = new Option<bool>("--follow", "-f") { Description = "Stream new output" };
+        var tail = new Option<long?>("--tail") { Description = "Show only the last N lines", HelpName = "N" };
         var since = new Option<string?>("--since")
         {
-            Description = "Only what is younger, such as 30s or 5m",
+            Description = "Show only lines newer than a duration, such as 30s or 5m",
             HelpName = "TIME",
         };
-        var previous = new Option<bool>("--previous", "-p") { Description = "Of the container's former run" };
-        var timestamps = new Option<bool>("--timestamps") { Description = "With the time of every line" };
-        var command = new TaughtCommand("logs", "Prints what a container wrote.", """
+        var previous = new Option<bool>("--previous", "-p") { Description = "Show the previous container's logs" };
+        var timestamps = new Option<bool>("--timestamps") { Description = "Prefix each line with a timestamp" };
+        var command = new TaughtCommand("logs", "Print the logs of a container.", """
             controlplane logs job/pi
-            controlplane logs -f pi-x7k2f                 # stay until the container ends
+            controlplane logs -f pi-x7k2f                 # stream until the container exits
             controlplane logs web-0 -c sidecar --tail 20 --timestamps
             """)
         {
@@ -50,7 +50,7 @@ internal static class LogsCommand
         {
             if (parsed.GetValue(tail) is < 0 and not -1)
             {
-                throw new UsageException($"--tail: {parsed.GetValue(tail)} lines cannot be; give 0 or more");
+                throw new UsageException($"--tail: {parsed.GetValue(tail)} is invalid; must be 0 or more");
             }
 
             var query = new LogQuery(
@@ -64,7 +64,7 @@ internal static class LogsCommand
             var pod = await PodOf(cluster, parsed.GetValue(what)!, cancellationToken);
             await using var log = await SlowWork.ShowAsync(
                 terminal, $"opening the log of {pod}", OpenAsync(cluster, pod, query, terminal, cancellationToken));
-            // Bytes as they come: a log need not be text, and half a line is worth seeing at once.
+            // Flush output as it arrives, including partial lines. A log need not be line-oriented text.
             using var reader = new StreamReader(log);
             var buffer = new char[8192];
             while (await reader.ReadAsync(buffer, cancellationToken) is > 0 and var count)
@@ -109,9 +109,9 @@ internal static class LogsCommand
     private static async Task<IReadOnlyList<ResourceObject>> PodsOf(
         Cluster cluster, ResourceObject owner, CancellationToken cancellationToken)
     {
-        // What the owner selects its pods by is in its own spec, whatever the kind.
+        // Every workload kind has its pod selector in spec.selector.
         var labels = owner.ToDocument()["spec"]?["selector"]?["matchLabels"] as JsonObject
-            ?? throw new CommandException($"{ObjectLabel.Of(owner)} does not select pods; give a pod's name instead");
+            ?? throw new CommandException($"{ObjectLabel.Of(owner)} does not select pods; specify a pod name instead");
         var selector = string.Join(',', labels.Select(label => $"{label.Key}={label.Value}"));
         return (await cluster.Client.ListAsync(
             Pod.Resource, new(cluster.Namespace, selector), cancellationToken)).Items;

@@ -7,9 +7,9 @@ using ControlPlane.Client.Yaml;
 
 namespace ControlPlane.Commands;
 
-/// <summary>One object of the user's files.</summary>
-/// <param name="Body">As the user wrote it.</param>
-/// <param name="Document">Where it came from.</param>
+/// <summary>One object from the user's manifest files.</summary>
+/// <param name="Body">The object as written.</param>
+/// <param name="Document">The source document.</param>
 internal sealed record ManifestItem(JsonObject Body, ManifestDocument Document)
 {
     public GroupVersionKind Kind => GroupVersionKind.From(Body.Text("apiVersion"), Body.Text("kind"));
@@ -18,19 +18,21 @@ internal sealed record ManifestItem(JsonObject Body, ManifestDocument Document)
 
     public string Namespace => Body.Text("metadata", "namespace");
 
-    /// <summary><c>pi.yaml:3</c>, for errors.</summary>
+    /// <summary>The location for error messages, such as <c>pi.yaml:3</c>.</summary>
     public string Place => $"{Document.File}:{Document.Line}";
 }
 
-/// <summary>Reads the files and folders of <c>-f</c>.</summary>
+/// <summary>Reads the files and directories given with <c>-f</c>.</summary>
 internal static class Manifests
 {
     private static readonly string[] Extensions = [".yaml", ".yml", ".json"];
 
-    /// <summary>All objects, files in name order, lists flattened.</summary>
-    /// <param name="paths">Files, folders (not their subfolders), or <c>-</c> for <paramref name="input"/>.</param>
-    /// <exception cref="ManifestException">A file is broken, or an object lacks what every object needs.</exception>
-    /// <exception cref="CommandException">A path does not exist, or there is nothing in it.</exception>
+    /// <summary>Reads all objects, with files in name order and lists flattened.</summary>
+    /// <param name="paths">
+    /// Files, directories (not searched recursively), or <c>-</c> for <paramref name="input"/>.
+    /// </param>
+    /// <exception cref="ManifestException">A file is malformed, or an object lacks a required field.</exception>
+    /// <exception cref="CommandException">A path does not exist or contains no objects.</exception>
     public static async Task<IReadOnlyList<ManifestItem>> ReadAsync(
         IEnumerable<string> paths, TextReader input, CancellationToken cancellationToken)
     {
@@ -52,13 +54,13 @@ internal static class Manifests
         if (manifests.Count == 0)
         {
             throw new CommandException(
-                $"no objects in {string.Join(", ", paths)}: the files are empty or hold only comments");
+                $"no objects in {string.Join(", ", paths)}: the files are empty or contain only comments");
         }
 
         return manifests;
     }
 
-    /// <summary>The quick-start manifests of the repository, which lie inside this program.</summary>
+    /// <summary>Returns the quick-start manifests that are embedded in the binary.</summary>
     public static IReadOnlyList<ManifestItem> Demo()
     {
         using var stream = typeof(Manifests).Assembly.GetManifestResourceStream("demo.yaml")!;
@@ -68,7 +70,7 @@ internal static class Manifests
         return manifests;
     }
 
-    // The raw bytes where there are any, so that standard input may have any encoding that a file may have.
+    // Prefer the raw bytes, so that standard input supports the same encodings as files.
     private static async Task<byte[]> BytesOfAsync(TextReader input, CancellationToken cancellationToken)
     {
         if (input is not StreamReader reader)
@@ -120,7 +122,7 @@ internal static class Manifests
                         0, "an item of the list is not an object", "each item begins with apiVersion: and kind:");
                 }
 
-                // The API leaves kind and version out of the items of a typed list.
+                // The API omits kind and apiVersion from the items of a typed list.
                 if (body.Text("kind") is not "List" and var list)
                 {
                     inner.DefaultText("apiVersion", body.Text("apiVersion"));
@@ -154,9 +156,10 @@ internal static class Manifests
         }
 
         throw new ManifestException(document.File,
-            document.Locate(field)?.Line ?? document.Line, 0, $"{field} is missing or not text", $"add it, {example}");
+            document.Locate(field)?.Line ?? document.Line, 0, $"{field} is missing or not a string",
+            $"add it, {example}");
     }
 
-    /// <summary>A document's compact bytes.</summary>
+    /// <summary>Serializes a document to compact UTF-8 JSON.</summary>
     public static ReadOnlyMemory<byte> Bytes(JsonNode document) => Encoding.UTF8.GetBytes(document.ToJsonString());
 }

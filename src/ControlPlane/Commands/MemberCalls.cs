@@ -5,25 +5,25 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 
-/// <summary>Requests about the members of the store.</summary>
+/// <summary>Calls the cluster membership API.</summary>
 internal static class MemberCalls
 {
     public const string Root = "/controlplane/v1/";
 
     private static readonly TimeSpan PromotePause = TimeSpan.FromMilliseconds(500);
 
-    /// <exception cref="ApiException">The server refused.</exception>
+    /// <exception cref="ApiException">The server rejected the request.</exception>
     public static async Task<JsonObject> SendAsync(Cluster cluster,
         Terminal terminal, HttpMethod method, string path, JsonObject? body, CancellationToken cancellationToken)
     {
         ReadOnlyMemory<byte>? bytes = body is null ? null : Encoding.UTF8.GetBytes(body.ToJsonString());
-        var answer = await SlowWork.ShowAsync(terminal, "asking the servers",
+        var answer = await SlowWork.ShowAsync(terminal, "contacting the servers",
             cluster.Connection.FetchAsync(method, Root + path, bytes, cancellationToken: cancellationToken));
         return JsonNode.Parse(answer) as JsonObject ?? throw new CommandException(
-            "the server's answer is not what this program expects; are both of one version?");
+            "unexpected response from the server; check that the client and server versions match");
     }
 
-    /// <summary>Promotes, and asks again while the learner is not ready and there is patience left.</summary>
+    /// <summary>Promotes a learner, retrying until it has caught up or the timeout expires.</summary>
     public static async Task<JsonObject> PromoteAsync(
         Cluster cluster, Terminal terminal, string who, TimeSpan patience, CancellationToken cancellationToken)
     {

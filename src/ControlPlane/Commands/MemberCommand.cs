@@ -5,10 +5,10 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 
-/// <summary><c>controlplane member</c>: the servers that keep the store.</summary>
+/// <summary><c>controlplane member</c>: manages the members of the Raft cluster.</summary>
 internal static class MemberCommand
 {
-    public static Command Create(Terminal terminal) => new("member", "Looks after the servers that keep the store.")
+    public static Command Create(Terminal terminal) => new("member", "Manage the servers that replicate the store.")
     {
         List(terminal), Add(terminal),
             Promote(terminal), Remove(terminal), Update(terminal), ForceNewClusterCommand.Create(terminal),
@@ -18,12 +18,12 @@ internal static class MemberCommand
     {
         var output = new Option<string?>("--output", "-o")
         {
-            Description = "json (default: a table)",
-            HelpName = "FORM",
+            Description = "Output format: json (default: a table)",
+            HelpName = "FORMAT",
         };
         output.AcceptOnlyFromAmong("json");
         var list = new TaughtCommand(
-            "list", "Shows the servers that keep the store, which one leads, and which cannot be reached.", """
+            "list", "List the members, including the leader and any that are unreachable.", """
             controlplane member list
             controlplane member list -o json
             """)
@@ -45,15 +45,15 @@ internal static class MemberCommand
 
     private static TaughtCommand Add(Terminal terminal)
     {
-        var name = new Argument<string>("NAME") { Description = "The new server's name, such as s4" };
+        var name = new Argument<string>("NAME") { Description = "Name of the new server, such as s4" };
         var address = new Option<string>("--peer-address")
         {
-            Description = "Where the other servers will reach it",
+            Description = "Address at which the other servers will reach it",
             HelpName = "HOST:PORT",
             Required = true,
         };
         var add = new TaughtCommand("add",
-            "Adds a server that only follows; prints the command that starts it. Promote it when it has caught up.", """
+            "Add a server as a learner and print the command that starts it. Promote it once it has caught up.", """
             controlplane member add s4 --peer-address 10.0.0.4:7000
             """)
         {
@@ -72,7 +72,7 @@ internal static class MemberCommand
                 .Where(member => $"{member["id"]}" != $"{added["id"]}" && $"{member["role"]}" != "learner")
                 .Select(member => $"{member["name"]}={member["peerAddress"]}");
             terminal.Out.WriteLine($"member {added["name"]} added as a learner, id {added["id"]}");
-            terminal.Out.WriteLine("Start it on a copy of the folder that `controlplane init` made, with:");
+            terminal.Out.WriteLine("Start it on a copy of the directory created by `controlplane init`, with:");
             terminal.Out.WriteLine($"  controlplane server --name {added["name"]} --data DIR --listen HOST:PORT "
                 + $"--peer-listen {added["peerAddress"]} --join {string.Join(',', others)}");
             terminal.Out.WriteLine($"and when it has caught up: controlplane member promote {added["name"]}");
@@ -85,21 +85,21 @@ internal static class MemberCommand
     {
         var wait = new Option<double>("--wait")
         {
-            Description = "Seconds to wait for it to catch up (default: refuse at once)",
+            Description = "Seconds to wait for it to catch up (default: fail immediately)",
             HelpName = "SECONDS",
         };
-        return Change(terminal, "promote", "Makes a learner a voter, once it has caught up.",
+        return Change(terminal, "promote", "Promote a learner to a voter once it has caught up.",
             "controlplane member promote s4\ncontrolplane member promote s4 --wait 60",
             [wait], async (cluster, parsed, who, cancellationToken) =>
             {
                 var promoted = await MemberCalls.PromoteAsync(cluster, terminal, who,
                     Saturating.Seconds(parsed.GetValue(wait)), cancellationToken);
-                return $"member {promoted["name"]} votes";
+                return $"member {promoted["name"]} promoted to voter";
             });
     }
 
     private static TaughtCommand Remove(Terminal terminal) => Change(
-        terminal, "remove", "Removes a server for ever: its id is never used again, and its data cannot come back.",
+        terminal, "remove", "Remove a server permanently. Its ID is never reused, and it cannot rejoin with its data.",
             "controlplane member remove s2",
         [], async (cluster, _, who, cancellationToken) =>
         {
@@ -112,18 +112,18 @@ internal static class MemberCommand
     {
         var address = new Option<string>("--peer-address")
         {
-            Description = "Where the other servers reach it now",
+            Description = "New address at which the other servers reach it",
             HelpName = "HOST:PORT",
             Required = true,
         };
-        return Change(terminal, "update", "Tells the servers where one of them listens now.",
+        return Change(terminal, "update", "Update the peer address of a member.",
             "controlplane member update s2 --peer-address 10.0.0.9:7000",
             [address], async (cluster, parsed, who, cancellationToken) =>
             {
                 var body = new JsonObject { ["peerAddress"] = parsed.GetValue(address) };
                 var updated = await MemberCalls.SendAsync(
                     cluster, terminal, HttpMethod.Put, $"members/{Uri.EscapeDataString(who)}", body, cancellationToken);
-                return $"member {updated["name"]} is reached at {updated["peerAddress"]}";
+                return $"member {updated["name"]} now has peer address {updated["peerAddress"]}";
             });
     }
 
@@ -133,7 +133,7 @@ internal static class MemberCommand
     {
         var who = new Argument<string>("MEMBER")
         {
-            Description = "Name or id, as `controlplane member list` shows them",
+            Description = "Name or ID, as shown by `controlplane member list`",
         };
         var command = new TaughtCommand(verb, description, examples) { who };
         foreach (var option in more) command.Add(option);

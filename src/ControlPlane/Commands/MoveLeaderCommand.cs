@@ -11,11 +11,11 @@ internal static class MoveLeaderCommand
     {
         var target = new Argument<string?>("MEMBER")
         {
-            Description = "Name or id of the next leader (default: the follower with the longest log)",
+            Description = "Name or ID of the new leader (default: the most up-to-date follower)",
             Arity = ArgumentArity.ZeroOrOne,
         };
         var command = new TaughtCommand(
-            "move-leader", "Hands leadership of the store to another server, as before taking one down.", """
+            "move-leader", "Transfer leadership to another server, for example before maintenance.", """
             controlplane move-leader
             controlplane move-leader s2
             """)
@@ -30,7 +30,7 @@ internal static class MoveLeaderCommand
             if (parsed.GetValue(target) is { } wanted) body["target"] = wanted;
             var leader =
                 await MemberCalls.SendAsync(cluster, terminal, HttpMethod.Post, "move-leader", body, cancellationToken);
-            terminal.Out.WriteLine($"{leader["name"]} leads");
+            terminal.Out.WriteLine($"{leader["name"]} is now the leader");
             return ExitCode.Done;
         });
         return command;

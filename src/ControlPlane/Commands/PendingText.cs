@@ -7,16 +7,15 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 
-/// <summary>The text of <c>controlplane explain-pending</c>. Pure.</summary>
+/// <summary>Formats the output of <c>controlplane explain-pending</c>. Pure.</summary>
 internal static class PendingText
 {
     private const int NamesMax = 3;
 
-    /// <summary>Pods of one owner that wait for the same reason are told together, those that wait longest
-    /// first.</summary>
-    /// <param name="hasNamespace">The pods are of several namespaces.</param>
-    /// <param name="cluster">The scheduler's objects, for advice on gangs. Null: none is given.</param>
-    /// <returns>Empty if no pod waits.</returns>
+    /// <summary>Groups pending pods by owner and reason, longest pending first.</summary>
+    /// <param name="hasNamespace">Whether the pods are from several namespaces.</param>
+    /// <param name="cluster">The scheduler's input objects, for advice on gangs. Null omits the advice.</param>
+    /// <returns>An empty string if no pod is pending.</returns>
     public static string Of(IEnumerable<Pod> pods, bool hasNamespace, DateTimeOffset now,
         IReadOnlyCollection<ResourceObject>? cluster = null)
     {
@@ -35,8 +34,8 @@ internal static class PendingText
                 .Order(StringComparer.Ordinal).ToList();
             var age = Durations.Age(now - group.Min(pod => pod.Metadata.CreationTimestamp));
             text.AppendLine(names.Count == 1
-                ? $"{names[0]} has waited for {age}:"
-                : $"{names.Count} pods of {group.Key.Owner} have waited for up to {age} "
+                ? $"{names[0]} has been pending for {age}:"
+                : $"{names.Count} pods of {group.Key.Owner} have been pending for up to {age} "
                     + $"({string.Join(", ", names.Take(NamesMax))}{(names.Count > NamesMax ? ", ..." : "")}):");
             text.Append("  ").AppendLine(PrintableText.Of(group.Key.Reason));
             // The reason names the gang, so it identifies the gang's pods within a namespace.
@@ -49,28 +48,32 @@ internal static class PendingText
         return text.ToString();
     }
 
-    /// <summary>The last line: about the waiting pods that were not asked for, or that there are none at all.</summary>
-    /// <param name="others">Pods that are not shown. Null: the user may not list them.</param>
-    /// <param name="scope">The pods that were asked for, such as <c>in namespace default</c>.</param>
+    /// <summary>
+    /// Returns the last line, which mentions pending pods outside the selection or states that there are none.
+    /// </summary>
+    /// <param name="others">The pods that are not shown, or null if the user may not list them.</param>
+    /// <param name="scope">A description of the selection, such as <c>in namespace default</c>.</param>
     public static string Summary(bool hasShown, IEnumerable<Pod>? others, string scope)
     {
         var waiting = others?.Where(IsWaiting).ToList();
-        var shown = hasShown ? "" : $"No pod {scope} waits for a node.\n";
+        var shown = hasShown ? "" : $"No pod {scope} is unscheduled.\n";
         if (waiting is null) return shown;
-        if (waiting.Count == 0) return hasShown ? "" : "Every pod has a node.\n";
+        if (waiting.Count == 0) return hasShown ? "" : "All pods are scheduled.\n";
         var namespaces = waiting.Select(pod => pod.Metadata.Namespace).Distinct()
             .Order(StringComparer.Ordinal).ToList();
-        return $"{shown}{(waiting.Count == 1 ? "1 other pod waits" : $"{waiting.Count} other pods wait")} in "
+        return $"{shown}{(waiting.Count == 1 ? "1 other pod is" : $"{waiting.Count} other pods are")} pending in "
             + $"{string.Join(", ", namespaces.Take(NamesMax))}{(namespaces.Count > NamesMax ? ", ..." : "")}; "
             + "see: controlplane explain-pending -A\n";
     }
 
-    /// <summary>Whether <see cref="Of"/> has advice for the pod if it gets the cluster.</summary>
+    /// <summary>
+    /// Returns whether <see cref="Of"/> can give gang advice for the pod if it is passed the cluster's objects.
+    /// </summary>
     public static bool WaitsForGang(Pod pod) => IsWaiting(pod) && GangAdvice.AppliesTo(ReasonOf(pod));
 
     private static bool IsWaiting(Pod pod) => !pod.IsBound && !pod.IsFinished;
 
-    // Pods without an owner have nothing in common.
+    // Pods without an owner are not grouped.
     private static string OwnerOf(Pod pod) =>
         pod.Metadata.ControllerRef is { } owner
             ? $"{owner.Kind} {owner.Name}" : $"pod {pod.Metadata.Name}";
@@ -80,7 +83,7 @@ internal static class PendingText
         if (!pod.Spec.SchedulingGates.IsEmpty)
         {
             var gates = string.Join(", ", pod.Spec.SchedulingGates.Select(gate => gate.Name));
-            return $"It is held back until its scheduling gates are removed: {gates}.";
+            return $"It is blocked until its scheduling gates are removed: {gates}.";
         }
 
         if (pod.Status.Conditions.Find("PodScheduled") is { Status: "False", Message: { Length: > 0 } message })
@@ -89,7 +92,7 @@ internal static class PendingText
         }
 
         return pod.Spec.SchedulerName is { Length: > 0 } scheduler and not "default-scheduler"
-            ? $"It waits for the scheduler \"{scheduler}\", which is not part of this server."
-            : "The scheduler has not looked at it yet.";
+            ? $"It uses the scheduler \"{scheduler}\", which is not part of this server."
+            : "The scheduler has not processed it yet.";
     }
 }

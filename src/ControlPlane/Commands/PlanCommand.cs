@@ -20,14 +20,18 @@ internal static class PlanCommand
     {
         var files = new Option<string[]>("--filename", "-f")
         {
-            Description = "File or folder with objects; - for standard input",
+            Description = "Manifest file or directory, or - for standard input",
             HelpName = "FILE|DIR",
             Required = true,
         };
-        var output = new Option<string?>("--output", "-o") { Description = "json (default: text)", HelpName = "FORM" };
+        var output = new Option<string?>("--output", "-o")
+        {
+            Description = "Output format: json (default: text)",
+            HelpName = "FORMAT",
+        };
         output.AcceptOnlyFromAmong("json");
         var command = new TaughtCommand("plan",
-            "Says where the pods of a manifest would run, which would be stopped for them, and which would wait.", """
+            "Show where a manifest's pods would run, which pods they would preempt, and which would stay pending.", """
             controlplane plan -f web.yaml
             controlplane plan -f manifests/ -o json
             """)
@@ -40,7 +44,7 @@ internal static class PlanCommand
             var manifests = await Manifests.ReadAsync(parsed.GetValue(files)!, terminal.In, cancellationToken);
             using var cluster = options.Connect(parsed, terminal);
             var plans = await SlowWork.ShowAsync(
-                terminal, "asking the scheduler", PlanAsync(cluster, manifests, cancellationToken));
+                terminal, "running the scheduler", PlanAsync(cluster, manifests, cancellationToken));
             terminal.Out.Write(parsed.GetValue(output) == "json"
                 ? PlanText.ToJson(plans).ToJsonString(new() { WriteIndented = true }) + "\n"
                 : PlanText.Of(plans));
@@ -57,9 +61,9 @@ internal static class PlanCommand
         var objects = new List<ResourceObject>();
         foreach (var manifest in ApplyCommand.Ordered(manifests))
         {
-            // Admission fills in what the file leaves out.
+            // Admission fills in the defaults.
             if (await dryRun.ApplyAsync(manifest, cancellationToken) is not { } applied) continue;
-            // Of two manifests for one object, the later counts.
+            // If two manifests define the same object, the later one wins.
             objects.RemoveAll(item => item.Key == applied.Key);
             objects.Add(applied);
             if (applied.Resource == Pod.Resource || !PlacementPlanner.Kinds.Contains(applied.Resource)) continue;
@@ -77,8 +81,8 @@ internal static class PlanCommand
             var running = there.FindAll(item => item.Resource.Kind == Pod.Resource.Kind && IsOf(item, applied));
             var stays = await HasSameTemplateAsync(cluster.Client, applied, cancellationToken);
             var present = PresentPods.Of(applied, stays ? running : [], pods);
-            // Pods of another template are replaced: they leave their room to the new ones. Those that wait are asked
-            // for like those that are missing.
+            // Pods with an outdated template are replaced and free their resources. Pending pods are planned like
+            // missing ones.
             there.RemoveAll(stays
                 ? pod => present.Waiting.Contains(pod) || present.Surplus.Contains(pod)
                 : running.Contains);
@@ -129,13 +133,13 @@ internal static class PlanCommand
         }
     }
 
-    /// <summary>Pods as the server would take them: with priority, and with the defaults of their namespace.</summary>
+    /// <summary>Returns the pods after admission, with their priority and their namespace's defaults.</summary>
     private static async Task<IEnumerable<ResourceObject>> AdmitAsync(DryRun dryRun, ResourceObject workload,
         ImmutableArray<JsonObject> pods, CancellationToken cancellationToken)
     {
         if (pods.IsEmpty) return [];
         var isPod = workload.Resource.Kind == Pod.Resource.Kind;
-        // They are alike but for the node that some are made for.
+        // The pods are identical except for node affinity, so admit only the first.
         var admitted = isPod ? workload : await dryRun.CreatePodAsync(workload.Namespace, pods[0], cancellationToken);
         return pods.Select(pod =>
         {

@@ -5,12 +5,12 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 
-/// <summary>The scheduler's answers for the pods of one object.</summary>
+/// <summary>The predicted placements of one object's pods.</summary>
 /// <param name="Label">The object, such as <c>deployment.apps/web</c>.</param>
-/// <param name="StayingCount">Pods that are there already and stay.</param>
+/// <param name="StayingCount">The number of existing pods that are kept.</param>
 internal sealed record ObjectPlan(string Label, int StayingCount, IReadOnlyList<PlannedPod> Pods);
 
-/// <summary>The output of <c>controlplane plan</c>. Pure.</summary>
+/// <summary>Formats the output of <c>controlplane plan</c>. Pure.</summary>
 internal static class PlanText
 {
     private const int NamesMax = 3;
@@ -21,7 +21,7 @@ internal static class PlanText
         foreach (var plan in plans)
         {
             text.Append(plan.Label).AppendLine(":");
-            if (plan.StayingCount > 0) text.AppendLine($"  {Count(plan.StayingCount)} there already");
+            if (plan.StayingCount > 0) text.AppendLine($"  {Count(plan.StayingCount)} already scheduled");
             if (plan.Pods.Count == 0 && plan.StayingCount == 0) text.AppendLine("  no pods");
             foreach (var group in plan.Pods.GroupBy(pod => (pod.NodeName, pod.Reason)))
             {
@@ -29,11 +29,11 @@ internal static class PlanText
                 var listed = $"{string.Join(", ", names.Take(NamesMax))}{(names.Count > NamesMax ? ", ..." : "")}";
                 text.AppendLine(group.Key.NodeName is { } node
                     ? $"  {Count(names.Count)} would run on {node} ({listed})"
-                    : $"  {Count(names.Count)} would wait ({listed}):");
+                    : $"  {Count(names.Count)} would be pending ({listed}):");
                 if (group.Key.NodeName is null) text.Append("    ").AppendLine(PrintableText.Of(group.Key.Reason));
                 foreach (var victim in group.SelectMany(pod => pod.Victims))
                 {
-                    text.AppendLine($"    after {victim.Namespace}/{victim.Name} has been stopped");
+                    text.AppendLine($"    after preempting {victim.Namespace}/{victim.Name}");
                 }
             }
         }

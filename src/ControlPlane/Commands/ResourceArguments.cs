@@ -3,15 +3,15 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 
-/// <summary>Reads the arguments <c>RES [NAME…]</c>, <c>RES/NAME…</c> and <c>RES,RES</c>.</summary>
+/// <summary>One parsed argument of the form <c>RES [NAME…]</c>, <c>RES/NAME…</c> or <c>RES,RES</c>.</summary>
 /// <param name="Resource">The kind.</param>
-/// <param name="Names">Empty: all of them.</param>
+/// <param name="Names">The object names. Empty means all objects.</param>
 internal sealed record ResourceArgument(ResourceDescriptor Resource, IReadOnlyList<string> Names);
 
-/// <summary>Reads the arguments that name resources and objects.</summary>
+/// <summary>Parses the arguments that name resources and objects.</summary>
 internal static class ResourceArguments
 {
-    /// <exception cref="UsageException">Forms are mixed, or there is none.</exception>
+    /// <exception cref="UsageException">There are no arguments, or they mix forms.</exception>
     /// <exception cref="CommandException">The server has no such resource.</exception>
     public static async Task<IReadOnlyList<ResourceArgument>> ParseAsync(
         IReadOnlyList<string> arguments, Cluster cluster, CancellationToken cancellationToken)
@@ -19,7 +19,7 @@ internal static class ResourceArguments
         if (arguments.Count == 0)
         {
             throw new UsageException(
-                "say what: a resource such as pods, jobs or nodes, and perhaps a name, for example: job/pi");
+                "specify a resource such as pods, jobs or nodes, and optionally a name, for example: job/pi");
         }
 
         var found = new List<ResourceArgument>();
@@ -41,7 +41,7 @@ internal static class ResourceArguments
         var names = arguments.Skip(1).ToList();
         if (names.FirstOrDefault(name => name.Contains('/')) is { } mixed)
         {
-            throw new UsageException($"\"{mixed}\": write either RESOURCE NAME... or RESOURCE/NAME..., not both");
+            throw new UsageException($"\"{mixed}\": use either RESOURCE NAME... or RESOURCE/NAME..., not both");
         }
 
         foreach (var type in arguments[0].Split(',', StringSplitOptions.RemoveEmptyEntries))

@@ -10,54 +10,54 @@ internal static class SimulateCommand
 {
     private const string Both = "static|shared";
 
-    // More pods than this would only wait.
+    // Beyond this load, additional pods would only stay pending.
     private const int LoadMax = 200;
 
     public static Command Create(Terminal terminal)
     {
         var nodes = new Option<string>("--nodes")
         {
-            Description = "Nodes: sn, cpu_milli, memory_mib, gpu, model",
+            Description = "Node list with columns sn, cpu_milli, memory_mib, gpu, model",
             HelpName = "CSV",
             Required = true,
         };
         var pods = new Option<string>("--trace")
         {
-            Description = "Pods: name, cpu_milli, memory_mib, num_gpu, gpu_milli, gpu_spec, qos",
+            Description = "Pod list with columns name, cpu_milli, memory_mib, num_gpu, gpu_milli, gpu_spec, qos",
             HelpName = "CSV",
             Required = true,
         };
         var seeds = new Option<string>("--seeds")
         {
-            Description = "Orders in which the pods arrive",
+            Description = "Random seeds for the pod arrival order",
             HelpName = "FIRST-LAST",
             DefaultValueFactory = _ => "42-51",
         };
         var team = new Option<string?>("--team-column")
         {
-            Description = "Column of the trace that says whose pod it is (default: qos, if there is one)",
+            Description = "Trace column that identifies a pod's team (default: qos, if present)",
             HelpName = "NAME",
         };
         var policy = new Option<string>("--policy")
         {
-            Description = "Rule by which nodes are chosen: prices (the scheduler's own) or best-fit",
+            Description = "Placement policy: prices (as the scheduler uses) or best-fit",
             HelpName = "NAME",
             DefaultValueFactory = _ => "prices",
         };
         policy.AcceptOnlyFromAmong("prices", "best-fit");
         var window = new Option<int>("--window")
         {
-            Description = "Pods that fit badly beside others wait until so many do (default: 0, no pod waits)",
+            Description = "Defer up to this many pods that pack badly (default: 0, no pod is deferred)",
             HelpName = "PODS",
         };
         var load = new Option<int?>("--load")
         {
-            Description = "Instead: pods come and go, so many that they would hold this part of the nodes",
+            Description = "Simulate pod churn instead, with this offered load as a percentage of capacity",
             HelpName = "PERCENT",
         };
         var compare = new Option<string?>("--compare")
         {
-            Description = "Instead: the nodes that the pods need with a pool for each team (static), with one for all "
+            Description = "Instead, compute the nodes needed with one pool per team (static), one pool for all "
                 + "(shared), or both",
             HelpName = "static|shared",
             Arity = ArgumentArity.ZeroOrOne,
@@ -65,13 +65,17 @@ internal static class SimulateCommand
         compare.AcceptOnlyFromAmong(Both, "static", "shared");
         var picture = new Option<string?>("--svg")
         {
-            Description = "With --compare: draws the pools over time",
+            Description = "With --compare, write a chart of pool usage over time",
             HelpName = "FILE",
         };
-        var output = new Option<string?>("--output", "-o") { Description = "json (default: text)", HelpName = "FORM" };
+        var output = new Option<string?>("--output", "-o")
+        {
+            Description = "Output format: json (default: text)",
+            HelpName = "FORMAT",
+        };
         output.AcceptOnlyFromAmong("json");
         var command = new TaughtCommand("simulate",
-            "Fills the nodes of a recorded cluster with its pods, by the scheduler of this program.", """
+            "Replay a cluster trace through the scheduler and report how well it packs the nodes.", """
             controlplane simulate --nodes nodes.csv --trace pods.csv
             controlplane simulate --nodes nodes.csv --trace pods.csv --load 95
             controlplane simulate --nodes nodes.csv --trace pods.csv --compare --svg pools.svg
@@ -90,22 +94,22 @@ internal static class SimulateCommand
                 return ExitCode.Done;
             }
 
-            if (parsed.GetValue(picture) is not null) throw new UsageException("--svg: only --compare draws a picture");
+            if (parsed.GetValue(picture) is not null) throw new UsageException("--svg requires --compare");
             var name = parsed.GetValue(policy)!;
             var rule = name == "prices" ? PackingRule.Prices : PackingRule.BestFit;
             var windowMax = parsed.GetValue(window);
-            if (windowMax < 0) throw new UsageException($"--window: {windowMax} pods cannot wait; give 0 or more");
+            if (windowMax < 0) throw new UsageException($"--window: {windowMax} is invalid; must be 0 or more");
             var range = SeedRange.Parse(parsed.GetValue(seeds)!);
             var loadPercent = parsed.GetValue(load);
             if (loadPercent is < 1 or > LoadMax)
             {
-                throw new UsageException($"--load: {loadPercent} is not a number of percent from 1 to {LoadMax}");
+                throw new UsageException($"--load: {loadPercent} is not a percentage from 1 to {LoadMax}");
             }
 
             var trace = Trace.Read(parsed.GetValue(nodes)!, parsed.GetValue(pods)!, parsed.GetValue(team));
             if (loadPercent is { } percent)
             {
-                if (windowMax > 0) throw new UsageException("--window: pods that come and go do not wait (--load)");
+                if (windowMax > 0) throw new UsageException("--window cannot be combined with --load");
                 var churn = new ChurnReport(trace, name, percent, range,
                     [.. range.Select(seed => ChurnGame.Play(trace, rule, seed, percent / 100.0))]);
                 Print(terminal, isJson ? churn.ToJson() : null, churn);
@@ -129,12 +133,12 @@ internal static class SimulateCommand
         var nodes = Trace.Read(nodesPath, podsPath, teamColumn).Nodes;
         var hasGpus = nodes.Any(node => node.GpuCount > 0);
         var runs = Trace.ReadRuns(podsPath, teamColumn);
-        // Pods that need nothing that is counted would only hide the others.
+        // Ignore pods that request none of the measured resource, which would only obscure the others.
         runs.RemoveAll(run => (hasGpus ? run.Pod.GpuMilli : run.Pod.CpuMilli) == 0);
         if (runs.Count == 0)
         {
             var what = hasGpus ? "GPUs" : "CPU";
-            throw new CommandException($"{podsPath}: no pod has a deletion_time and asks for {what}");
+            throw new CommandException($"{podsPath}: no pod has a deletion_time and requests {what}");
         }
 
         var teams = runs.Select(run => run.Pod.Team).Distinct().Order(StringComparer.Ordinal).ToList();
@@ -148,8 +152,8 @@ internal static class SimulateCommand
         else new TableText(terminal.Out).Print(report.ToRows());
         if (picturePath is null) return;
         var panels = new List<PoolPanel>();
-        if (separate.Count > 0) panels.Add(new("A pool for each team", separate));
-        if (shared is not null) panels.Add(new("One pool for all", [shared]));
+        if (separate.Count > 0) panels.Add(new("One pool per team", separate));
+        if (shared is not null) panels.Add(new("One shared pool", [shared]));
         File.WriteAllText(picturePath, PoolPicture.Draw(panels, unit));
     }
 }

@@ -2,13 +2,15 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 
-/// <summary>Says what is going on when something takes longer than a second, on standard error.</summary>
+/// <summary>Shows progress on standard error for operations that take longer than a second.</summary>
 internal static class SlowWork
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
 
-    /// <summary>Waits for the work; after a second a line appears, on a terminal with the seconds counting, and goes
-    /// when the work is done.</summary>
+    /// <summary>
+    /// Awaits the work. After a second, prints a progress line. On a terminal, the line shows the elapsed time and is
+    /// erased when the work completes.
+    /// </summary>
     public static async Task<T> ShowAsync<T>(Terminal terminal, string what, Task<T> work, TimeProvider? time = null)
     {
         time ??= TimeProvider.System;

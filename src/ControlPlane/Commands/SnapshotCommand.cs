@@ -7,13 +7,13 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 
-/// <summary><c>controlplane snapshot</c>: the whole store as one file, and back.</summary>
+/// <summary><c>controlplane snapshot</c>: backs up the store to a file and restores it.</summary>
 internal static class SnapshotCommand
 {
-    // A store has a few dozen kinds; the rest is summed up.
+    // A store has a few dozen kinds. Any further prefixes are summed into one row.
     private const int PrefixesShownMax = 40;
 
-    public static Command Create(Terminal terminal) => new("snapshot", "Saves, looks at and restores the whole store.")
+    public static Command Create(Terminal terminal) => new("snapshot", "Save, inspect and restore store snapshots.")
     {
         Save(terminal), Inspect(terminal), Restore(terminal),
     };
@@ -22,10 +22,10 @@ internal static class SnapshotCommand
     {
         var file = new Argument<string>("FILE")
         {
-            Description = "Where to write it; replaced when it exists, as a whole",
+            Description = "Output file; an existing file is replaced atomically",
         };
         var save = new TaughtCommand(
-            "save", "Writes the store, as new as every write acknowledged before, to a file and checks it.", """
+            "save", "Save a snapshot that includes every acknowledged write, and verify it.", """
             controlplane snapshot save backup.snap
             """)
         {
@@ -49,12 +49,16 @@ internal static class SnapshotCommand
     {
         var file = new Argument<string>("FILE")
         {
-            Description = "As `snapshot save` wrote it, or from a member's data folder",
+            Description = "File from `snapshot save` or from a member's data directory",
         };
-        var output = new Option<string?>("--output", "-o") { Description = "json (default: text)", HelpName = "FORM" };
+        var output = new Option<string?>("--output", "-o")
+        {
+            Description = "Output format: json (default: text)",
+            HelpName = "FORMAT",
+        };
         output.AcceptOnlyFromAmong("json");
         var inspect = new TaughtCommand(
-            "inspect", "Reads a snapshot file whole, checks it, and says what is in it. Needs no server.", """
+            "inspect", "Verify a snapshot file and summarize its contents. Does not need a server.", """
             controlplane snapshot inspect backup.snap
             controlplane snapshot inspect backup.snap -o json
             """)
@@ -76,34 +80,34 @@ internal static class SnapshotCommand
 
     private static TaughtCommand Restore(Terminal terminal)
     {
-        var file = new Argument<string>("FILE") { Description = "As `snapshot save` wrote it" };
+        var file = new Argument<string>("FILE") { Description = "File from `snapshot save`" };
         var data = new Option<string>("--data")
         {
-            Description = "The new server's data folder; its store must be empty",
+            Description = "Data directory of the new server; its store must be empty",
             HelpName = "DIR",
             Required = true,
         };
         var name = new Option<string>("--name")
         {
-            Description = "The new server's name in --initial-cluster",
+            Description = "Name of the new server in --initial-cluster",
             HelpName = "NAME",
             Required = true,
         };
         var cluster = new Option<string>("--initial-cluster")
         {
-            Description = "Every server of the new cluster, the same for all of them",
+            Description = "All servers of the new cluster; must be identical on each",
             HelpName = "NAME=HOST:PORT,…",
             Required = true,
         };
         var token = new Option<string>("--cluster-token")
         {
-            Description = "Any text; tells two clusters apart that are restored from one file with the same names",
+            Description = "Any string; distinguishes clusters restored from the same file with the same names",
             HelpName = "TEXT",
             DefaultValueFactory = _ => "",
         };
-        var dryRun = new Option<bool>("--dry-run") { Description = "Check everything, write nothing" };
-        var restore = new TaughtCommand("restore", "Makes a new cluster's server from a snapshot, on any machine; "
-            + "once for each server, with the same file.", """
+        var dryRun = new Option<bool>("--dry-run") { Description = "Validate without writing anything" };
+        var restore = new TaughtCommand("restore", "Initialize a server of a new cluster from a snapshot, on any host. "
+            + "Run it once per server, with the same file.", """
             controlplane snapshot restore backup.snap --data s1 --name s1 --initial-cluster s1=10.0.0.1:7000 --dry-run
             controlplane snapshot restore backup.snap --data s1 --name s1 \
               --initial-cluster s1=10.0.0.1:7000,s2=10.0.0.2:7000,s3=10.0.0.3:7000
@@ -130,17 +134,17 @@ internal static class SnapshotCommand
                 $"becomes member {parsed.GetValue(name)}, id {plan.Member}, of the new cluster {plan.ClusterId}: "
                 + $"{string.Join(", ", members.Select(member => $"{member.Name}={member.Address}"))}");
             terminal.Out.WriteLine(
-                $"goes on at revision {Text(plan.Revision)}, so that clients of the old cluster notice and list again");
+                $"resumes at revision {Text(plan.Revision)}, which forces clients of the old cluster to relist");
             if (parsed.GetValue(dryRun))
             {
-                terminal.Out.WriteLine($"dry run: nothing was written; {store} is free");
+                terminal.Out.WriteLine($"dry run: nothing was written; {store} is empty");
                 return ExitCode.Done;
             }
 
             plan.CarryOut(store);
             terminal.Out.WriteLine(
                 $"restored to {store}; start it with `controlplane server --name {parsed.GetValue(name)} --data "
-                + $"{parsed.GetValue(data)} …` when every server of the list has been restored");
+                + $"{parsed.GetValue(data)} …` once every listed server has been restored");
             return ExitCode.Done;
         });
         return restore;
@@ -189,7 +193,7 @@ internal static class SnapshotCommand
     private static void Print(SnapshotReport report, Terminal terminal)
     {
         new TableText(terminal.Out).Print([
-            ["cluster", report.ClusterId?.ToString() ?? "not named (a member's own snapshot)"],
+            ["cluster", report.ClusterId?.ToString() ?? "unknown (a member's local snapshot)"],
             ["members", string.Join(", ", report.Members.Select(member => $"{member.Name}={member.Address}"))],
             ["version floor", Text(report.VersionFloor)],
             ["log index", $"{Text(report.Index)}, term {Text(report.Term)}"],

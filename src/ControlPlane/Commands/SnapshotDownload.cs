@@ -3,12 +3,14 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 
-/// <summary>Fetches a snapshot into a file: beside its place, checked, synced, and then renamed, so that the file is
-/// whole or was never there.</summary>
+/// <summary>
+/// Downloads a snapshot atomically: writes a temporary file, fsyncs and verifies it, and then renames it into place.
+/// </summary>
 internal static class SnapshotDownload
 {
-    /// <exception cref="CommandException">It did not arrive whole, or cannot be written; what was there before is
-    /// untouched.</exception>
+    /// <exception cref="CommandException">
+    /// The download is incomplete or cannot be written. An existing file is left untouched.
+    /// </exception>
     public static async Task<SnapshotReport> SaveAsync(
         Cluster cluster, Terminal terminal, string path, CancellationToken cancellationToken)
     {
@@ -21,7 +23,7 @@ internal static class SnapshotDownload
         }
         catch (InvalidDataException cut)
         {
-            throw new CommandException($"what the server sent is not whole; try again: {cut.Message}");
+            throw new CommandException($"the downloaded snapshot is incomplete; try again: {cut.Message}");
         }
         catch (UnauthorizedAccessException refused)
         {
@@ -39,7 +41,7 @@ internal static class SnapshotDownload
 
     private static async Task<long> FetchAsync(Cluster cluster, string path, CancellationToken cancellationToken)
     {
-        // Secrets are in it: for its owner's eyes only, from the first byte on.
+        // The snapshot contains Secrets, so create the file with mode 0600.
         await using var file = new FileStream(path, new FileStreamOptions
         {
             Mode = FileMode.Create,

@@ -4,8 +4,10 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 
-/// <summary>Prints the server's tables as kubectl does: upper-case headings, three spaces between columns, no trailing
-/// blanks. Remembers the widths, so that rows that come later line up as well as they can.</summary>
+/// <summary>
+/// Prints server-side tables like kubectl: uppercase headers, three spaces between columns and no trailing whitespace.
+/// Retains column widths, so that later rows align where possible.
+/// </summary>
 internal sealed class TableText(
     TextWriter output, bool isWide = false, bool hasNamespace = false, string namePrefix = "")
 {
@@ -13,10 +15,10 @@ internal sealed class TableText(
     private List<(int Index, string Name)> _columns = [];
     private bool _hasHeadings;
 
-    /// <summary>Prints all rows of a Table document, headings first if they were not printed yet.</summary>
+    /// <summary>Prints the rows of a Table document, preceded by the headers on the first call.</summary>
     public void Print(JsonObject table)
     {
-        // Of several pages and of a watch only the first table carries columns.
+        // With pagination or a watch, only the first table has column definitions.
         if (table["columnDefinitions"] is JsonArray { Count: > 0 } definitions)
         {
             _columns = [.. definitions.Select((definition, i) => (definition: (JsonObject)definition!, i))
@@ -36,7 +38,7 @@ internal sealed class TableText(
         Print(rows);
     }
 
-    /// <summary>Prints rows of our own.</summary>
+    /// <summary>Prints client-side rows.</summary>
     public void Print(IReadOnlyList<IReadOnlyList<string>> rows)
     {
         foreach (var row in rows)

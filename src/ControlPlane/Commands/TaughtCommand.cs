@@ -4,14 +4,14 @@ using System.CommandLine.Invocation;
 
 namespace ControlPlane.Commands;
 
-/// <summary>A command whose help ends with examples to copy.</summary>
+/// <summary>A command whose help ends with examples.</summary>
 internal class TaughtCommand(string name, string description, string examples) : Command(name, description)
 {
-    /// <summary>Lines as a user would type them, comments with <c>#</c>.</summary>
+    /// <summary>Example command lines, with <c>#</c> comments.</summary>
     public string Examples => examples;
 }
 
-/// <summary>The usual help, then the command's examples.</summary>
+/// <summary>Prints the standard help followed by the command's examples.</summary>
 internal sealed class TeachingHelp(HelpAction usual) : SynchronousCommandLineAction
 {
     public override bool ClearsParseErrors => true;

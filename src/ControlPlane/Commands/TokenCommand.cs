@@ -4,22 +4,22 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 
-/// <summary><c>controlplane token</c>: join tokens for new agents.</summary>
+/// <summary><c>controlplane token</c>: creates join tokens for new agents.</summary>
 internal static class TokenCommand
 {
     public static Command Create(Terminal terminal)
     {
-        var command = new Command("token", "Make join tokens, with which new machines become nodes.");
+        var command = new Command("token", "Manage the join tokens with which new hosts register as nodes.");
         var lifetime = new Option<string>("--ttl")
         {
-            Description = "How long the token is good for: from 1m to 720h.",
+            Description = "Lifetime of the token, from 1m to 720h.",
             HelpName = "24h",
             DefaultValueFactory = _ => "24h",
         };
-        var create = new TaughtCommand("create", "Print a new join token. It is good for joining only: an agent "
-            + "trades it for a certificate that names its node.",
+        var create = new TaughtCommand("create", "Print a new join token. It is valid only for joining: an agent "
+            + "exchanges it for a certificate for its node.",
             """
-            controlplane token create > join-token        # then copy the file to the new machine
+            controlplane token create > join-token        # then copy the file to the new host
             controlplane agent --server https://10.0.0.1:6443 --token-file join-token
             """) { lifetime };
         var options = ClusterOptions.AddTo(create, hasNamespace: false);
@@ -31,7 +31,7 @@ internal static class TokenCommand
             var answer =
                 await MemberCalls.SendAsync(cluster, terminal, HttpMethod.Post, "join-tokens", body, cancellationToken);
             terminal.Out.WriteLine(answer["token"]);
-            terminal.Error.WriteLine($"good until {answer["expires"]}");
+            terminal.Error.WriteLine($"valid until {answer["expires"]}");
             return ExitCode.Done;
         });
         command.Add(create);

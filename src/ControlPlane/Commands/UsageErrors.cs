@@ -5,10 +5,10 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 
-/// <summary>Explains a wrong command line: the mistake, the likely intention, and the help to read.</summary>
+/// <summary>Reports an invalid command line: the error, a suggestion and a pointer to the help.</summary>
 internal static class UsageErrors
 {
-    /// <returns>The exit code for wrong usage.</returns>
+    /// <returns>The exit code for a usage error.</returns>
     public static int Print(ParseResult parsed, Terminal terminal)
     {
         var command = parsed.CommandResult.Command;
@@ -30,10 +30,10 @@ internal static class UsageErrors
         return ExitCode.WrongUsage;
     }
 
-    /// <summary>An unknown option that was taken for one of several names, or null.</summary>
+    /// <summary>Returns an unknown option that the parser consumed as a positional argument, or null.</summary>
     public static string? SwallowedOption(ParseResult parsed)
     {
-        // Behind "--" nothing is an option of ours.
+        // Tokens after "--" are never options.
         var looked = parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash).ToHashSet();
         foreach (var argument in parsed.CommandResult.Children.OfType<ArgumentResult>())
         {
@@ -46,20 +46,20 @@ internal static class UsageErrors
         return null;
     }
 
-    /// <summary><c>; did you mean "x"?</c>, or nothing when no candidate is near.</summary>
+    /// <summary>Returns <c>; did you mean "x"?</c>, or an empty string if no candidate is close.</summary>
     public static string DidYouMean(string typed, IEnumerable<string> candidates) =>
         Nearest.To(typed, candidates) is { } best ? $"; did you mean \"{best}\"?" : "";
 
     private static string Sentence(ParseError error, Command command)
     {
-        // The library's sentences name the argument but not what to write; ours do where it is common.
+        // The library's messages do not list the valid values, so reword the common ones.
         if (error.Message.StartsWith("Required command was not provided", StringComparison.Ordinal))
         {
-            return "a command is missing; there "
-                + $"are: {string.Join(", ", command.Subcommands.Where(one => !one.Hidden).Select(one => one.Name))}";
+            return "missing command; available commands: "
+                + string.Join(", ", command.Subcommands.Where(one => !one.Hidden).Select(one => one.Name));
         }
 
-        // "Argument 'xml' not recognized. Must be one of:\n\t'wide'..." does not say of which option.
+        // "Argument 'xml' not recognized. Must be one of:\n\t'wide'..." does not name the option.
         if (error.Message.Contains("Must be one of", StringComparison.Ordinal)
             && error.SymbolResult is OptionResult option)
         {

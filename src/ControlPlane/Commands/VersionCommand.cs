@@ -10,16 +10,20 @@ namespace ControlPlane.Commands;
 /// <summary><c>controlplane version</c>.</summary>
 internal static class VersionCommand
 {
-    /// <summary>This program's version, without build metadata.</summary>
+    /// <summary>The version of this binary, without build metadata.</summary>
     public static string Version { get; } = typeof(VersionCommand).Assembly
         .GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+')[0] ?? "0";
 
     public static Command Create(Terminal terminal)
     {
-        var output = new Option<string?>("--output", "-o") { Description = "json (default: text)", HelpName = "FORM" };
+        var output = new Option<string?>("--output", "-o")
+        {
+            Description = "Output format: json (default: text)",
+            HelpName = "FORMAT",
+        };
         output.AcceptOnlyFromAmong("json");
-        var clientOnly = new Option<bool>("--client") { Description = "Only of this program, without asking a server" };
-        var command = new TaughtCommand("version", "Shows the version of this program and of the server.", """
+        var clientOnly = new Option<bool>("--client") { Description = "Show only the client version" };
+        var command = new TaughtCommand("version", "Show the client and server versions.", """
             controlplane version
             controlplane version --client -o json
             """)
@@ -48,7 +52,7 @@ internal static class VersionCommand
         return command;
     }
 
-    // A version is worth knowing without a server too: that one is missing is a remark, not a failure.
+    // The client version is useful by itself, so an unreachable server is only a note, not a failure.
     private static async Task<JsonObject?> ServerVersionAsync(
         ClusterOptions options, ParseResult parsed, Terminal terminal, CancellationToken cancellationToken)
     {

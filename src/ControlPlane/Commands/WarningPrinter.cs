@@ -1,12 +1,12 @@
 namespace ControlPlane.Commands;
 
-/// <summary>Prints the warnings of a server, each text once, as kubectl does.</summary>
+/// <summary>Prints each distinct server warning once, as kubectl does.</summary>
 internal sealed class WarningPrinter(TextWriter output)
 {
     private readonly Lock _lock = new();
     private readonly HashSet<string> _printed = [];
 
-    /// <summary>Says nothing for now: the user knows already.</summary>
+    /// <summary>Suppresses warnings that the user has already seen in another form.</summary>
     public bool IsMuted { get; set; }
 
     public void Print(string text)

@@ -16,24 +16,24 @@ internal static class WatchCommand
             HelpName = "RES [NAME]",
             Arity = ArgumentArity.OneOrMore,
         };
-        var allNamespaces = new Option<bool>("--all-namespaces", "-A") { Description = "In all namespaces" };
+        var allNamespaces = new Option<bool>("--all-namespaces", "-A") { Description = "Watch all namespaces" };
         var labels = new Option<string?>("--selector", "-l")
         {
-            Description = "Only objects with these labels",
+            Description = "Filter by label selector",
             HelpName = "LABELS",
         };
         var fields = new Option<string?>("--field-selector")
         {
-            Description = "Only objects with these fields",
+            Description = "Filter by field selector",
             HelpName = "FIELDS",
         };
         var output = new Option<string?>("--output", "-o")
         {
-            Description = "json: one event a line (default: for people)",
-            HelpName = "FORM",
+            Description = "json, one event per line (default: text)",
+            HelpName = "FORMAT",
         };
         output.AcceptOnlyFromAmong("json");
-        var command = new TaughtCommand("watch", "Prints a line for every change, until Ctrl-C.", """
+        var command = new TaughtCommand("watch", "Print a line for every change until interrupted.", """
             controlplane watch pods
             controlplane watch job/pi
             controlplane watch pods -A -o json | your-program    # {"type":"ADDED","object":{...}}
@@ -48,7 +48,7 @@ internal static class WatchCommand
             var arguments = await ResourceArguments.ParseAsync(parsed.GetValue(what)!, cluster, cancellationToken);
             if (arguments.Count != 1 || arguments[0].Names.Count > 1)
             {
-                throw new UsageException("watch follows one kind, or one object");
+                throw new UsageException("watch supports only one kind or one object");
             }
 
             var resource = arguments[0].Resource;
@@ -76,7 +76,9 @@ internal static class WatchCommand
         return command;
     }
 
-    /// <summary>One line an event: when, what happened (+ ~ -), who, and the server's columns.</summary>
+    /// <summary>
+    /// Prints one line per event: the time, the event type (+ ~ -), the object and the server's columns.
+    /// </summary>
     private sealed class WatchLines(Terminal terminal, bool hasNamespace)
     {
         private List<(int Index, string Name)> _columns = [];
@@ -85,7 +87,7 @@ internal static class WatchCommand
         {
             if (table["columnDefinitions"] is JsonArray { Count: > 0 } definitions)
             {
-                // The age says nothing in a line that carries its own time.
+                // Drop the Age column, because each line has its own timestamp.
                 _columns = [.. definitions.Select((definition, i) => (i, name: definition!["name"]!.GetValue<string>(),
                     priority: definition["priority"]?.GetValue<int>() ?? 0))
                     .Where(column => column.priority == 0 && column.i > 0 && column.name != "Age")

@@ -11,18 +11,19 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Following;
 
-/// <summary>Tells, line by line, what applied objects do: Jobs and the Jobs of CronJobs, their pods, their logs, and
-/// warnings about any of them.</summary>
+/// <summary>
+/// Prints the progress of applied objects: Jobs (including those of CronJobs), their pods, their logs and any warning
+/// events.
+/// </summary>
 internal sealed class FollowApplied
 {
-    // Of a large Job a few pods are told in full; the rest shows in the Job's own progress.
+    // Only this many pods per Job are shown in detail. The rest appear only in the Job's progress.
     private const int PodsToldMax = 8;
 
-    // Log lines read and not yet printed; a stuck terminal slows the readers down instead of filling memory.
+    // Bounds the buffered log lines, so that a blocked terminal applies backpressure instead of exhausting memory.
     private const int LogLinesMax = 1024;
 
-    // A pod's last words may still be on their way when its end is known; and a lost log must not hold the end back for
-    // ever.
+    // The time to wait for a finished pod's remaining log lines. Bounded, so that a lost log cannot block completion.
     private static readonly TimeSpan LogPatience = TimeSpan.FromSeconds(5);
 
     private readonly IResourceClient _client;
@@ -47,12 +48,18 @@ internal sealed class FollowApplied
         _printer = new(terminal, time);
     }
 
-    /// <summary>Follows until every applied Job has ended (<paramref name="untilComplete"/>; at once when there is
-    /// none), or until cancelled.</summary>
-    /// <param name="applied">As the server answered: names, namespaces and uids count.</param>
-    /// <param name="isClusterStopping">Cancelling stops the cluster too, which its caller says.</param>
-    /// <returns>0 when all applied Jobs are complete or following was ended by the caller; 1 when one failed or is
-    /// gone; 130 when cancelled before the end that was waited for.</returns>
+    /// <summary>
+    /// Follows the objects until canceled or, with <paramref name="untilComplete"/>, until every applied Job has
+    /// finished (immediately if there are none).
+    /// </summary>
+    /// <param name="applied">The objects as returned by the server. Only names, namespaces and UIDs are used.</param>
+    /// <param name="isClusterStopping">
+    /// Whether cancellation also stops the cluster, in which case the caller prints the message.
+    /// </param>
+    /// <returns>
+    /// 0 if all applied Jobs completed or the caller ended an open-ended follow, 1 if a Job failed or was deleted, and
+    /// 130 if canceled while waiting for completion.
+    /// </returns>
     public static async Task<int> RunAsync(
         IResourceClient client, ILogSource logs, IEnumerable<ResourceObject> applied,
             Terminal terminal, bool untilComplete, CancellationToken cancellationToken, TimeProvider? time = null,
@@ -71,7 +78,7 @@ internal sealed class FollowApplied
             if (!untilComplete) return ExitCode.Done;
             if (!isClusterStopping)
             {
-                follow._printer.Close("No longer following; what was applied goes on by itself.", Color.Yellow);
+                follow._printer.Close("Stopped following; the applied objects keep running.", Color.Yellow);
             }
 
             return ExitCode.Interrupted;
@@ -121,7 +128,7 @@ internal sealed class FollowApplied
             TellEndings();
             if (untilComplete && _jobs.Values.Where(job => job.IsApplied).All(job => job.IsTold)) return Conclude();
             next ??= _inputs.Reader.ReadAsync(cancellationToken).AsTask();
-            // Only while an ending waits for the last log lines does time matter.
+            // A timer is needed only while a finished object is waiting for its last log lines.
             if (_pods.Values.Any(pod => pod.IsEnding) || _jobs.Values.Any(job => job.IsEnding))
             {
                 await Task.WhenAny(next, Task.Delay(TimeSpan.FromMilliseconds(200), _time, cancellationToken));
@@ -146,7 +153,7 @@ internal sealed class FollowApplied
                     break;
                 case Interrupted(var error) when !_isInterrupted:
                     _isInterrupted = true;
-                    _printer.Say("server", $"{error}; trying again", Color.Yellow);
+                    _printer.Say("server", $"{error}; retrying", Color.Yellow);
                     break;
             }
         }
@@ -168,7 +175,7 @@ internal sealed class FollowApplied
         var now = change.Latest.As<Job>();
         if (!_jobs.TryGetValue(change.Latest.Uid, out var job))
         {
-            // A CronJob's Job counts from its start; those of long ago are not news.
+            // Follow a CronJob's Jobs from their start, and ignore those that have already finished.
             if (now.Metadata.ControllerRef is not { } owner
                 || !_cronJobs.Contains(owner.Uid) || (change.IsAdded && now.IsFinished))
             {
@@ -189,7 +196,7 @@ internal sealed class FollowApplied
         if (JobStory.Between(job.Last, now) is var (what, color)) _printer.Say(job.Label, what, color);
         job.Last = now;
         if (now.IsFinished && job.EndSeen is null) job.EndSeen = _time.GetTimestamp();
-        // Its pods may have come first, before their owner was known.
+        // Its pods may have been observed before the Job.
         if (!isFirst) return;
         foreach (var pod in _podInformers.SelectMany(informer => informer.Cache.OwnedBy(change.Latest.Uid)))
         {
@@ -208,16 +215,16 @@ internal sealed class FollowApplied
             pod.IsQuiet = ++job.PodCount > PodsToldMax;
             if (job.PodCount == PodsToldMax + 1)
             {
-                _printer.Say(job.Label, "more pods run; from here on only the job's progress is shown", Color.Gray);
+                _printer.Say(job.Label, "more pods are running; only the job's progress is shown for them", Color.Gray);
             }
         }
 
-        // Seen already, in a cache that was ahead of its changes.
+        // Already processed from a cache that was ahead of its change notifications.
         if (!change.IsDeleted && change.Latest.ResourceVersion <= pod.LastVersion) return;
         pod.LastVersion = change.Latest.ResourceVersion;
         if (change.IsDeleted)
         {
-            if (!pod.IsTold && !pod.IsQuiet) _printer.Say(pod.Name, "gone", Color.Gray);
+            if (!pod.IsTold && !pod.IsQuiet) _printer.Say(pod.Name, "deleted", Color.Gray);
             pod.IsTold = true;
             return;
         }
@@ -237,7 +244,7 @@ internal sealed class FollowApplied
         foreach (var status in now.Status.ContainerStatuses)
         {
             var hasOutput = status.State.Running is not null || status.State.Terminated is not null;
-            // Each run of a container has a log of its own.
+            // Each run of a container has its own log.
             if (!hasOutput || !pod.LogsOpened.Add($"{status.Name}#{status.RestartCount}")) continue;
             pod.OpenLogs++;
             var who = now.Spec.Containers.Length > 1 ? $"{pod.Name}/{status.Name}" : pod.Name;
@@ -261,7 +268,7 @@ internal sealed class FollowApplied
         }
         catch (Exception lost) when (lost is Api.Errors.ApiException or IOException or HttpRequestException)
         {
-            // The story goes on without the words; where to find them is said.
+            // Report the error and continue without the log.
             await _logRoom.WaitAsync(cancellationToken);
             _inputs.Writer.TryWrite(new LogLine(who, $"(log not available: {lost.Message})"));
         }
@@ -280,7 +287,7 @@ internal sealed class FollowApplied
             return;
         }
 
-        // A repeated warning says nothing new; back-off is told by the pod itself.
+        // Skip repeated warnings, and BackOff, which the pod's status already shows.
         if (noted.Reason == "BackOff" || !_warnings.Add($"{uid} {noted.Reason} {noted.Message}")) return;
         var who = _jobs.TryGetValue(uid, out var job) ? job.Label : noted.InvolvedObject.Name ?? "";
         _printer.Say(who, $"{noted.Reason}: {noted.Message}", Color.Yellow);
@@ -298,7 +305,7 @@ internal sealed class FollowApplied
 
         foreach (var (uid, job) in _jobs.Where(pair => pair.Value.IsEnding).ToList())
         {
-            // The Job's end may be known before its pods' is; their last words come first all the same.
+            // The Job's completion may be observed before that of its pods. Print their final output first anyway.
             var isEarly = job.PodCount < job.Last!.Status.Succeeded + job.Last.Status.Failed
                 || _pods.Values.Any(pod => pod.JobUid == uid && !pod.IsTold);
             if (isEarly && !HasWaited(job.EndSeen)) continue;
@@ -308,7 +315,7 @@ internal sealed class FollowApplied
             _printer.Say(job.Label, what, color);
             if (job.HasFailed)
             {
-                _printer.Say(job.Label, $"look closer with: controlplane describe job/{job.Name} "
+                _printer.Say(job.Label, $"for details, run: controlplane describe job/{job.Name} "
                     + $"-n {job.Last.Metadata.Namespace}", Color.Gray);
             }
         }

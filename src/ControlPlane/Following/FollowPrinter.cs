@@ -2,17 +2,20 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Following;
 
-/// <summary>The look of a followed run: time, who, what happened; log lines behind a bar.</summary>
+/// <summary>
+/// Formats the output of <c>--follow</c>: the elapsed time, the object and the message. Log lines are marked with a
+/// bar.
+/// </summary>
 internal sealed class FollowPrinter(Terminal terminal, TimeProvider time)
 {
-    // Wide enough for "job/" and the usual generated names; longer ones push their own line only.
+    // Fits "job/" plus a typical generated name. The column grows for longer names, up to the maximum.
     private const int NameWidthMin = 12;
     private const int NameWidthMax = 40;
 
     private readonly long _started = time.GetTimestamp();
     private int _nameWidth = NameWidthMin;
 
-    /// <summary>Something happened to an object.</summary>
+    /// <summary>Prints a status message for an object.</summary>
     public void Say(string who, string what, Color? color = null)
     {
         what = PrintableText.Of(what);
@@ -21,8 +24,10 @@ internal sealed class FollowPrinter(Terminal terminal, TimeProvider time)
         terminal.Out.Flush();
     }
 
-    /// <summary>A line of a container's output. On a terminal a line that would fill the screen is cut, with what was
-    /// left out.</summary>
+    /// <summary>
+    /// Prints a line of container output. On a terminal, long lines are truncated with a count of the omitted
+    /// characters.
+    /// </summary>
     public void Log(string who, string line)
     {
         var room = Math.Max(20, terminal.Width - _nameWidth - 32);
@@ -35,7 +40,7 @@ internal sealed class FollowPrinter(Terminal terminal, TimeProvider time)
         terminal.Out.Flush();
     }
 
-    /// <summary>A sentence of its own.</summary>
+    /// <summary>Prints a standalone message.</summary>
     public void Close(string sentence, Color color)
     {
         terminal.Out.WriteLine(terminal.Paint(sentence, color));

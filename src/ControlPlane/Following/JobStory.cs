@@ -4,26 +4,26 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Following;
 
-/// <summary>One line about a Job's change, when it is worth one. Pure.</summary>
+/// <summary>Describes a Job's state and its changes in one line. Pure.</summary>
 internal static class JobStory
 {
-    /// <summary>A sentence for the step from one state to the next, or null.</summary>
-    /// <param name="old">Null: the Job is seen for the first time.</param>
+    /// <summary>Describes a state change, or returns null if it is not worth reporting.</summary>
+    /// <param name="old">The previous state, or null if the Job is new.</param>
     public static (string What, Color? Color)? Between(Job? old, Job now)
     {
         if (now.IsFinished) return null;
         if (now.Spec.Suspend == true && old?.Spec.Suspend != true)
         {
-            return ("suspended: it waits until spec.suspend is false", Color.Yellow);
+            return ("suspended: set spec.suspend to false to resume", Color.Yellow);
         }
 
         if (old is null || (old.Spec.Suspend == true && now.Spec.Suspend != true)) return (Wants(now), null);
         var isSame = old.Status.Succeeded == now.Status.Succeeded && old.Status.Failed == now.Status.Failed;
-        // One pod's progress is told by the pod itself.
+        // For a single completion, the pod's own messages show the progress.
         return isSame || now.Spec.Completions is null or <= 1 ? null : (Progress(now), null);
     }
 
-    /// <summary>The end of a finished Job in a few words.</summary>
+    /// <summary>Describes the outcome of a finished Job.</summary>
     public static (string What, Color Color) Ending(Job job)
     {
         if (job.IsComplete)
@@ -38,11 +38,11 @@ internal static class JobStory
         return ($"failed: {string.Join(": ", why)}", Color.Red);
     }
 
-    /// <summary>The Job's present state in a few words.</summary>
+    /// <summary>Describes the Job's current state.</summary>
     public static string Now(Job job)
     {
         if (job.IsFinished) return Ending(job).What;
-        if (job.Spec.Suspend == true) return "suspended: it waits until spec.suspend is false";
+        if (job.Spec.Suspend == true) return "suspended: set spec.suspend to false to resume";
         return $"running: {Progress(job)}, {job.Status.Active} active";
     }
 
@@ -50,7 +50,7 @@ internal static class JobStory
     {
         var completions = job.Spec.Completions ?? 1;
         var parallelism = job.Spec.Parallelism ?? 1;
-        return completions <= 1 ? "started" : $"started: {completions} completions wanted, {parallelism} at a time";
+        return completions <= 1 ? "started" : $"started: {completions} completions, {parallelism} at a time";
     }
 
     private static string Progress(Job job)

@@ -4,12 +4,11 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Following;
 
-/// <summary>One line about a pod's change, when it is worth one. Pure.</summary>
+/// <summary>Describes a pod's state and its changes in one line. Pure.</summary>
 internal static class PodStory
 {
-    /// <summary>Sentences for the step from one state to the next; none for what changes only behind the
-    /// scenes.</summary>
-    /// <param name="old">Null: the pod has just appeared.</param>
+    /// <summary>Describes a state change. Returns nothing for changes that are not visible to users.</summary>
+    /// <param name="old">The previous state, or null if the pod is new.</param>
     public static IEnumerable<(string What, Color? Color)> Between(Pod? old, Pod now)
     {
         if (now.IsBound && old?.IsBound != true) yield return ($"scheduled on {now.Spec.NodeName}", Color.Gray);
@@ -34,33 +33,33 @@ internal static class PodStory
 
         if (now.Metadata.IsBeingDeleted && old?.Metadata.IsBeingDeleted != true && !now.IsFinished)
         {
-            yield return ("being stopped", Color.Yellow);
+            yield return ("terminating", Color.Yellow);
         }
     }
 
-    /// <summary>The pod's present state in a few words.</summary>
+    /// <summary>Describes the pod's current state.</summary>
     public static string Now(Pod pod)
     {
         if (pod.IsFinished) return Ending(pod).What;
         if (!pod.IsBound)
         {
             return "waiting for a node: "
-                + $"{pod.Status.Conditions.Find("PodScheduled")?.Message ?? "the scheduler has not looked yet"}";
+                + $"{pod.Status.Conditions.Find("PodScheduled")?.Message ?? "the scheduler has not processed it yet"}";
         }
 
         var waiting =
             pod.Status.ContainerStatuses.FirstOrDefault(status => status.State.Waiting is { Reason: { Length: > 0 } });
         if (waiting?.State.Waiting is { } reason)
         {
-            var ended = waiting.LastState.Terminated is { } last ? "; it ended with exit code "
+            var ended = waiting.LastState.Terminated is { } last ? "; last exited with code "
                 + $"{last.ExitCode}{(string.IsNullOrWhiteSpace(last.Message) ? "" : $": {last.Message.Trim()}")}" : "";
-            return $"container {waiting.Name} waits: {reason.Reason}{ended}";
+            return $"container {waiting.Name} is waiting: {reason.Reason}{ended}";
         }
 
         return $"{pod.Status.Phase?.ToLowerInvariant()} on {pod.Spec.NodeName}";
     }
 
-    /// <summary>The end of a finished pod in a few words.</summary>
+    /// <summary>Describes the outcome of a finished pod.</summary>
     public static (string What, Color? Color) Ending(Pod pod)
     {
         var duration = DurationOf(pod) is { } time ? $" in {Durations.Exact(time)}" : "";

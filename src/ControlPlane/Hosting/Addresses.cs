@@ -3,11 +3,12 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Hosting;
 
-/// <summary><c>host:port</c> as flags spell it.</summary>
+/// <summary>Parses the addresses in command-line flags.</summary>
 internal static class Addresses
 {
-    /// <exception cref="UsageException">Not an address to listen on; the message names the flag and shows one that
-    /// is.</exception>
+    /// <exception cref="UsageException">
+    /// The value is not a listen address. The message names the flag and gives an example.
+    /// </exception>
     public static IPEndPoint ToListen(string text, string flag)
     {
         var (host, port) = Split(text, flag);
@@ -15,12 +16,12 @@ internal static class Addresses
         if (host is "" or "*") return new(IPAddress.Any, port);
         return IPAddress.TryParse(host, out var address)
             ? new(address, port)
-            : throw new UsageException($"{flag} {text}: \"{host}\" is not an address of this machine; listen "
-                + $"on an IP address such as 127.0.0.1:{port} or 0.0.0.0:{port}");
+            : throw new UsageException($"{flag} {text}: \"{host}\" is not an IP address; listen "
+                + $"on an address such as 127.0.0.1:{port} or 0.0.0.0:{port}");
     }
 
-    /// <summary>The addresses of web pages, as a browser names them: scheme, host and port, nothing after.</summary>
-    /// <exception cref="UsageException">One is no such address; the message shows one that is.</exception>
+    /// <summary>Parses a list of CORS origins: scheme, host and port, without a path.</summary>
+    /// <exception cref="UsageException">An entry is not an origin. The message gives an example.</exception>
     public static IReadOnlyCollection<string> ToOrigins(string text, string flag)
     {
         var origins = text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
@@ -32,16 +33,17 @@ internal static class Addresses
                 continue;
             }
 
-            throw new UsageException($"{flag}: \"{origin}\" is not the address of a site; write scheme, host and port,"
+            throw new UsageException($"{flag}: \"{origin}\" is not an origin; specify scheme, host and port,"
                 + " such as https://board.example.com");
         }
 
         return origins;
     }
 
-    /// <summary>An address to connect to, from one that is listened on: <c>0.0.0.0</c> means all of the machine's, and
-    /// none that a client can use.</summary>
-    /// <param name="host">A name or address of the machine.</param>
+    /// <summary>
+    /// Converts a listen address to one that clients can connect to, by replacing a wildcard such as <c>0.0.0.0</c>.
+    /// </summary>
+    /// <param name="host">A name or address of this host.</param>
     public static Uri ToReach(Uri listened, string host) =>
         listened.Host is "0.0.0.0" or "[::]" ? new UriBuilder(listened) { Host = host }.Uri : listened;
 

@@ -16,7 +16,7 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Hosting;
 
-/// <summary><c>controlplane agent</c>: makes this machine a node, or plays many simulated ones.</summary>
+/// <summary><c>controlplane agent</c>: runs this host as a node, or simulates many nodes.</summary>
 internal static class AgentCommand
 {
     private const string SimulatedName = "sim";
@@ -25,11 +25,11 @@ internal static class AgentCommand
 
     public static Command Create()
     {
-        var command = new TaughtCommand("agent", "Make this machine a node of a cluster: register it, run its "
-            + "pods, keep their logs. The agent only dials out.",
+        var command = new TaughtCommand("agent", "Run this host as a cluster node: register it, run its "
+            + "pods and store their logs. The agent makes only outbound connections.",
             """
             controlplane agent --server https://10.0.0.1:6443 --token-file join-token
-            controlplane agent --name worker-1 --data /var/lib/controlplane-agent    # joined before
+            controlplane agent --name worker-1 --data /var/lib/controlplane-agent    # already joined
             controlplane agent --kubeconfig seed/kubeconfig --simulated-nodes 1000
             """);
         AgentFlags.Table.AddFlagsTo(command);
@@ -48,7 +48,7 @@ internal static class AgentCommand
             var (name, simulatedCount) = (given[AgentFlags.Name], given[AgentFlags.SimulatedNodes]);
             var scope = simulatedCount is null
                 ? new NodeScope(name ?? AgentOptions.DefaultNodeName) : SimulatedScope(name);
-            // Before the wait for a server, so that a wrong word is refused at once.
+            // Validate the flags before waiting for a server, so that mistakes are reported immediately.
             var runtime = RuntimeOf(given[AgentFlags.Runtime]);
             var registries = RegistriesOf(given[AgentFlags.Registries]);
             var address = Read(given, AgentFlags.Address, ParseAddress);
@@ -83,7 +83,7 @@ internal static class AgentCommand
         return command;
     }
 
-    /// <summary>The runtime that a user chose, and containerd's socket if it was named.</summary>
+    /// <summary>Parses the runtime flag into a runtime and an optional containerd socket.</summary>
     /// <exception cref="UsageException">There is no such runtime.</exception>
     public static (AgentRuntime Kind, string? Socket) RuntimeOf(string? chosen) => chosen?.Split(':', 2) switch
     {
@@ -96,8 +96,8 @@ internal static class AgentCommand
             $"{AgentFlags.Runtime.Flag} {chosen}: expected auto, images, process, oci or oci:SOCKET"),
     };
 
-    /// <summary>The addresses of registries that a user gave; null: none.</summary>
-    /// <exception cref="UsageException">They cannot be read.</exception>
+    /// <summary>Parses the registries flag, or returns the defaults for null.</summary>
+    /// <exception cref="UsageException">The value is malformed.</exception>
     public static RegistryAddresses RegistriesOf(string? text)
     {
         try
@@ -113,13 +113,13 @@ internal static class AgentCommand
     private static IPAddress ParseAddress(string text) =>
         IPAddress.TryParse(text, out var address) && address.AddressFamily == AddressFamily.InterNetwork
             && address.ToString() == text
-            ? address : throw new FormatException("write an IPv4 address of this machine, such as 10.0.0.7");
+            ? address : throw new FormatException("specify an IPv4 address of this host, such as 10.0.0.7");
 
-    /// <summary>The nodes of a simulated agent.</summary>
-    /// <param name="name">The name that their numbers follow; null: the usual one.</param>
+    /// <summary>Returns the node scope of a simulated agent.</summary>
+    /// <param name="name">The prefix of the node names, or null for the default.</param>
     public static NodeScope SimulatedScope(string? name) => new($"{name ?? SimulatedName}-*");
 
-    /// <summary>The same agent, but playing nodes.</summary>
+    /// <summary>Returns the options changed to simulate nodes.</summary>
     public static AgentOptions Simulated(AgentOptions options, int count) => options with
     {
         Runtime = AgentRuntime.Simulated,
@@ -147,9 +147,9 @@ internal static class AgentCommand
         await using var registration = stop.Register(cancelled.SetResult);
         await cancelled.Task;
         log.LogInformation(
-            "stopping; the {Count} pods here run on, and the next agent on this folder takes them over",
+            "stopping; {Count} pods keep running, and the next agent with this data directory adopts them",
             agent.PodCount);
-        // Not the stop token: it has been used, and the status on its way should still arrive.
+        // The stop token is already canceled, and in-flight status updates should still be delivered.
         await agent.StopAsync(killPods: false, CancellationToken.None);
         return ExitCode.Done;
     }
@@ -175,8 +175,8 @@ internal static class AgentCommand
         if (servers is null || token is null)
         {
             throw new UsageException(
-                $"{folder} has no certificate for node {scope} yet: give --server URL and --token-file FILE "
-                + "(or the token in CONTROLPLANE_TOKEN). `controlplane token create` makes a token.");
+                $"{folder} has no certificate for node {scope} yet: specify --server URL and --token-file FILE "
+                + "(or the token in CONTROLPLANE_TOKEN). Create a token with `controlplane token create`.");
         }
 
         var join = JoinToken.Parse(token.Trim());
@@ -184,7 +184,7 @@ internal static class AgentCommand
             folder, scope, await join.RecogniseAsync(servers, stop), TimeProvider.System, stop), log, stop);
     }
 
-    // Machines of one cluster are switched on together, and an agent may well be up before the servers.
+    // A cluster's hosts often boot together, so an agent may start before the servers.
     private static async Task<T> WhenAnsweredAsync<T>(Func<Task<T>> ask, ConsoleLog log, CancellationToken stop)
     {
         for (var isFirst = true; ; isFirst = false)
@@ -226,10 +226,10 @@ internal static class AgentCommand
         }
     }
 
-    /// <exception cref="UsageException">Not a whole number above 0.</exception>
+    /// <exception cref="UsageException">The value is not a positive integer.</exception>
     public static int Positive(Setting setting, string text) => int.TryParse(text, out var number) && number > 0
         ? number
-        : throw new UsageException($"{setting.Flag} {text}: expected a whole number above 0");
+        : throw new UsageException($"{setting.Flag} {text}: expected a positive integer");
 
     private static string Count(IReadOnlyCollection<string> nodes) =>
         nodes.Count == 1

@@ -6,8 +6,9 @@ using ControlPlane.Client.Http;
 
 namespace ControlPlane.Hosting;
 
-/// <summary>Gives an agent its ways to the servers: the API over HTTPS, and WebSockets with the same
-/// credentials.</summary>
+/// <summary>
+/// Provides an agent's connections to the servers: the API over HTTPS, and WebSockets with the same credentials.
+/// </summary>
 internal sealed class AgentConnector : IDisposable
 {
     private readonly ApiConnection _connection;
@@ -25,7 +26,7 @@ internal sealed class AgentConnector : IDisposable
 
     public HttpResourceClient Client { get; }
 
-    /// <summary>Options of an agent on these connections; the caller adds the rest.</summary>
+    /// <summary>Returns agent options that use these connections. The caller sets the remaining options.</summary>
     public AgentOptions Options(string dataFolder) => new()
     {
         Client = Client,
@@ -46,7 +47,7 @@ internal sealed class AgentConnector : IDisposable
         var socket = new ClientWebSocket();
         socket.Options.KeepAliveInterval = TimeSpan.FromSeconds(15);
 
-        // In a session the server is silent while a person reads a page of output.
+        // No keep-alive timeout for sessions: the server sends nothing while a user is reading a page of output.
         if (address.AbsolutePath != PodSession.Path) socket.Options.KeepAliveTimeout = TimeSpan.FromSeconds(15);
         if (_config.BearerToken is { } token) socket.Options.SetRequestHeader("Authorization", $"Bearer {token()}");
         try

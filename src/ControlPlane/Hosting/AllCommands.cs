@@ -5,10 +5,12 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Hosting;
 
-/// <summary>The executable's whole command line.</summary>
+/// <summary>Builds the executable's complete command tree.</summary>
 internal static class AllCommands
 {
-    /// <summary>The commands that host a server or an agent come first in the help.</summary>
+    /// <summary>
+    /// Creates the root command. The commands that host a server or an agent are listed first in the help.
+    /// </summary>
     public static RootCommand Create(Terminal terminal)
     {
         var (server, agent) = (ServerCommand.Create(), AgentCommand.Create());

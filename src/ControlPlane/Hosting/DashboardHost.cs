@@ -14,8 +14,10 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Hosting;
 
-/// <summary>The dashboard on a port of its own: plain HTTP on loopback, where no other machine can listen in and a
-/// browser knows no CA of ours; HTTPS elsewhere.</summary>
+/// <summary>
+/// Serves the dashboard on its own port. Uses plain HTTP on loopback, where traffic cannot be intercepted from other
+/// hosts and browsers would not trust the cluster's CA, and HTTPS otherwise.
+/// </summary>
 internal sealed class DashboardHost : IAsyncDisposable
 {
     private readonly WebApplication _app;
@@ -30,12 +32,12 @@ internal sealed class DashboardHost : IAsyncDisposable
         _login = login;
     }
 
-    /// <summary>A new link for one login.</summary>
-    /// <param name="host">A name or address of this machine, for a dashboard that listens on all of them.</param>
+    /// <summary>Creates a single-use login link.</summary>
+    /// <param name="host">A name or address of this host, used if the dashboard listens on a wildcard address.</param>
     public Uri NewLink(string host) =>
         new(Addresses.ToReach(new Uri(_app.Urls.First()), host), $"/#{_login.IssueLink()}");
 
-    /// <exception cref="CommandException">The port is taken.</exception>
+    /// <exception cref="CommandException">The port is in use.</exception>
     public static async Task<DashboardHost> StartAsync(IPEndPoint listen, IReplicatedStore store,
         ApiServerHost api, PkiFolder identity, ConsoleLog log, CancellationToken cancellationToken)
     {
@@ -82,7 +84,7 @@ internal sealed class DashboardHost : IAsyncDisposable
         try
         {
             return YamlDocuments.Read(text, "line") is [{ Root: JsonObject document }] ? document
-                : throw ApiErrors.BadRequest("the text must be one object: write its fields, and no \"---\"");
+                : throw ApiErrors.BadRequest("the YAML must be a single object, without \"---\"");
         }
         catch (ManifestException mistake)
         {

@@ -7,7 +7,9 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Hosting;
 
-/// <summary>The queues of a new dev cluster: all environments share it, and production chooses first.</summary>
+/// <summary>
+/// The default queues of a new dev cluster. All environments share the cluster, and production is scheduled first.
+/// </summary>
 internal static class DevQueues
 {
     private static readonly (string Name, string Spec)[] Queues =
@@ -18,8 +20,10 @@ internal static class DevQueues
         (Queue.DefaultName, """{"tier":"standard","weight":1}"""),
     ];
 
-    /// <summary>Creates them, unless the cluster has a queue already: then its user has decided. A refusal is told and
-    /// does not end the start: pods run without queues too.</summary>
+    /// <summary>
+    /// Creates the queues, unless the cluster already has one. A failure is logged and does not abort startup, because
+    /// pods also run without queues.
+    /// </summary>
     public static async Task EnsureAsync(IResourceClient client, ConsoleLog log, CancellationToken cancellationToken)
     {
         try
@@ -34,10 +38,10 @@ internal static class DevQueues
         }
         catch (ApiException refusal)
         {
-            // On an etcd that several servers use, another one was faster.
+            // Another server that shares the same etcd created them first.
             if (refusal.IsAlreadyExists) return;
-            log.LogWarning("not all queues of a new cluster were created: {Reason} "
-                + "\"kubectl get queues\" shows which there are; docs/queues.md tells how to add one.",
+            log.LogWarning("failed to create the default queues: {Reason} "
+                + "\"kubectl get queues\" lists the existing ones; see docs/queues.md to add one.",
                 refusal.Status.Message);
         }
     }

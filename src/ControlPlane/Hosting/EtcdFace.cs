@@ -9,10 +9,12 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Hosting;
 
-/// <summary>Serves a server's store to etcd's clients, as <c>--etcd-listen</c> and <c>--etcd-tls</c> say.</summary>
+/// <summary>
+/// Serves a server's store over the etcd v3 API, as configured by <c>--etcd-listen</c> and <c>--etcd-tls</c>.
+/// </summary>
 internal static class EtcdFace
 {
-    /// <exception cref="CommandException">The port is taken.</exception>
+    /// <exception cref="CommandException">The port is in use.</exception>
     public static async Task<EtcdHost> StartAsync(ServerSettings settings,
         PkiFolder identity, ReplicaHost store, ConsoleLog log, CancellationToken cancellationToken)
     {
@@ -20,10 +22,10 @@ internal static class EtcdFace
         if (!settings.HasEtcdTls)
         {
             var who = IPAddress.IsLoopback(listen.Address)
-                ? "every user and program of this machine" : "every program that reaches this machine";
+                ? "every user and process on this host" : "anyone who can reach this host";
             log.LogWarning(
-                "--etcd-tls false opens the whole store at {Address}: {Who} can read and write everything, Secrets "
-                + "too, without a certificate", listen, who);
+                "--etcd-tls false exposes the whole store at {Address}: {Who} can read and write everything, "
+                    + "including Secrets, without a certificate", listen, who);
         }
 
         try
@@ -43,12 +45,12 @@ internal static class EtcdFace
         catch (IOException taken)
             when (taken.InnerException is AddressInUseException || taken.Message.Contains("in use"))
         {
-            throw new CommandException($"cannot serve etcd's clients on {listen}: another program uses that "
-                + "port. Choose another --etcd-listen (port 0 is any free port), or stop the other one.");
+            throw new CommandException($"cannot serve the etcd API on {listen}: another process is using that "
+                + "port. Choose another --etcd-listen (port 0 is any free port), or stop that process.");
         }
     }
 
-    /// <summary>Says where etcd's clients find the store, and what etcdctl needs to be let in.</summary>
+    /// <summary>Prints the etcd endpoint and the environment variables that etcdctl needs to authenticate.</summary>
     public static void Print(Uri url, string dataFolder, TextWriter output)
     {
         var endpoint = url.GetLeftPart(UriPartial.Authority);
@@ -59,7 +61,7 @@ internal static class EtcdFace
             + $"ETCDCTL_CERT={Pki("admin.crt")} ETCDCTL_KEY={Pki("admin.key")}");
     }
 
-    // An agent's certificate is of the same authority; what it may do, the API decides object by object. Here, all or
+    // Agent certificates come from the same CA, but only the API server authorizes per object. Access here is all or
     // nothing.
     private static bool IsAdministrator(X509Certificate2 certificate) =>
         certificate.SubjectName.EnumerateRelativeDistinguishedNames().Any(name =>

@@ -2,17 +2,17 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Hosting;
 
-/// <summary>An existing etcd cluster that keeps the store instead of this server.</summary>
-/// <param name="Servers">Client URLs, all <c>http</c> or all <c>https</c>; at least one.</param>
-/// <param name="Prefix">Null: the usual.</param>
-/// <param name="CaFile">PEM; the authorities of etcd's certificate. Null: those that this machine trusts.</param>
-/// <param name="CertFile">PEM; shown to etcd. Null: none.</param>
-/// <param name="KeyFile">PEM; the key of <paramref name="CertFile"/>.</param>
+/// <summary>The settings for storing data in an external etcd cluster.</summary>
+/// <param name="Servers">One or more client URLs, either all <c>http</c> or all <c>https</c>.</param>
+/// <param name="Prefix">The key prefix, or null for the default.</param>
+/// <param name="CaFile">The PEM file with the CAs of etcd's certificate, or null for the system trust store.</param>
+/// <param name="CertFile">The PEM file with the client certificate, or null for none.</param>
+/// <param name="KeyFile">The PEM file with the key of <paramref name="CertFile"/>.</param>
 internal sealed record EtcdSettings(
     IReadOnlyList<Uri> Servers, string? Prefix, string? CaFile, string? CertFile, string? KeyFile)
 {
-    /// <returns>Null when <paramref name="servers"/> is.</returns>
-    /// <exception cref="UsageException">Says which flag is wrong.</exception>
+    /// <returns>Null if <paramref name="servers"/> is null.</returns>
+    /// <exception cref="UsageException">A flag is invalid. The message names it.</exception>
     public static EtcdSettings? Of(string? servers, string? prefix, string? caFile, string? certFile, string? keyFile)
     {
         if (servers is null)
@@ -20,13 +20,13 @@ internal sealed record EtcdSettings(
             if (prefix is not null)
             {
                 throw new UsageException(
-                    "--etcd-prefix says where on an existing etcd things are kept: name it with --etcd-servers");
+                    "--etcd-prefix applies to an external etcd: specify it with --etcd-servers");
             }
 
             if ((caFile ?? certFile ?? keyFile) is not null)
             {
-                throw new UsageException("--etcd-cafile, --etcd-certfile and --etcd-keyfile are for an existing "
-                    + "etcd: name it with --etcd-servers");
+                throw new UsageException("--etcd-cafile, --etcd-certfile and --etcd-keyfile apply to an external "
+                    + "etcd: specify it with --etcd-servers");
             }
 
             return null;
@@ -37,59 +37,60 @@ internal sealed record EtcdSettings(
         if (urls.Count == 0)
         {
             throw new UsageException(
-                "--etcd-servers names no server; give URLs such as http://10.0.0.1:2379, separated by commas");
+                "--etcd-servers is empty; specify URLs such as http://10.0.0.1:2379, separated by commas");
         }
 
         if (urls.Select(url => url.Scheme).Distinct().Count() > 1)
         {
             throw new UsageException(
-                "--etcd-servers mixes http and https; the servers of one etcd cluster speak one of both");
+                "--etcd-servers mixes http and https; all URLs must use the same scheme");
         }
 
         if (urls[0].Scheme == Uri.UriSchemeHttp && (caFile ?? certFile ?? keyFile) is not null)
         {
             throw new UsageException(
-                "--etcd-cafile, --etcd-certfile and --etcd-keyfile are for https URLs in --etcd-servers");
+                "--etcd-cafile, --etcd-certfile and --etcd-keyfile require https URLs in --etcd-servers");
         }
 
         if (certFile is null != keyFile is null)
         {
-            throw new UsageException("--etcd-certfile and --etcd-keyfile belong together; give both or neither");
+            throw new UsageException("--etcd-certfile and --etcd-keyfile must be specified together");
         }
 
         if (prefix is { Length: 0 })
         {
-            throw new UsageException("--etcd-prefix is empty; give something like /controlplane/");
+            throw new UsageException("--etcd-prefix is empty; specify a prefix such as /controlplane/");
         }
 
         return new EtcdSettings(urls, prefix, caFile, certFile, keyFile);
     }
 
-    /// <exception cref="UsageException">The settings are for a store of our own, but etcd is to keep it.</exception>
+    /// <exception cref="UsageException">Settings for the embedded store are combined with an external etcd.</exception>
     public static ServerSettings Checked(ServerSettings settings)
     {
         if (settings.Etcd is null) return settings;
         if ((settings.Members ?? settings.Join) is not null
             || (settings.PeerListen ?? settings.PeerAdvertise) is not null)
         {
-            throw new UsageException("--etcd-servers contradicts --initial-cluster, --join, --peer-listen and "
-                + "--peer-advertise: on etcd, servers find each other there");
+            throw new UsageException("--etcd-servers conflicts with --initial-cluster, --join, --peer-listen and "
+                + "--peer-advertise: servers discover each other through etcd");
         }
 
         if (settings.SnapshotEntries is not null)
         {
             throw new UsageException(
-                $"--etcd-servers contradicts {ServerFlags.SnapshotEntries.Flag}: start etcd with --snapshot-count");
+                $"--etcd-servers conflicts with {ServerFlags.SnapshotEntries.Flag}: start etcd with --snapshot-count");
         }
 
         if (settings.EtcdListen is not null)
         {
-            throw new UsageException("--etcd-servers contradicts --etcd-listen: point etcd's clients at etcd itself");
+            throw new UsageException(
+                "--etcd-servers conflicts with --etcd-listen: point etcd's clients at etcd itself");
         }
 
         if (settings.QuotaBytes is not null)
         {
-            throw new UsageException("--etcd-servers contradicts --quota: start etcd with --quota-backend-bytes");
+            throw new UsageException("--etcd-servers conflicts with --quota: start etcd with --quota-backend-bytes");
         }
 
         return settings;

@@ -1,22 +1,27 @@
 namespace ControlPlane.Hosting;
 
-/// <summary>Bounds the garbage in a large heap. The runtime lets the heap double between two whole collections, which
-/// at a million pods is several gigabytes (ADR 58).</summary>
-/// <remarks>The log in memory does not count as growth: a collection cannot free it. It counts once a snapshot has made
-/// it garbage, so the collection comes when it frees the most.</remarks>
+/// <summary>
+/// Triggers full GCs to bound the garbage in a large heap. The runtime lets the heap double between full collections,
+/// which at a million pods is several gigabytes (ADR 58).
+/// </summary>
+/// <remarks>
+/// The in-memory Raft log does not count as growth, because a GC cannot free it. It counts once a snapshot has made it
+/// garbage, so the GC runs when it frees the most.
+/// </remarks>
 internal static class GrowthCollection
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
 
-    // Below this, the garbage is not worth the processor time.
+    // Below this heap size, a GC is not worth the CPU time.
     private const long HeapBytesMin = 1L << 30;
 
-    // Smaller: less memory, and more time in collections. A store that fills grows by some 30 % between two snapshots.
+    // A lower value trades GC time for memory. A store that is filling up grows by about 30% between snapshots.
     private const double GrowthMax = 1.4;
 
     public static async Task RunAsync(Func<long> logSizeBytes, CancellationToken cancellationToken)
     {
-        // The collection that was the last when another was asked for. While it still is, that other one is running.
+        // The index of the latest GC at the time of our last request. While it is still the latest, our GC is in
+        // progress.
         var askedAfter = -1L;
         var (measuredAfter, aliveBytes) = (-1L, 0L);
         using var timer = new PeriodicTimer(Interval);
@@ -41,7 +46,7 @@ internal static class GrowthCollection
         }
         catch (OperationCanceledException)
         {
-            // The server stops.
+            // Shutting down.
             return;
         }
     }

@@ -7,7 +7,7 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Hosting;
 
-/// <summary><c>controlplane image</c>: the images in an agent's folder on this machine.</summary>
+/// <summary><c>controlplane image</c>: manages the images in a local agent's data directory.</summary>
 internal static class ImageCommand
 {
     private static readonly string[] UsualFolders = [".controlplane-agent", Path.Combine(".controlplane", "agent")];
@@ -16,10 +16,10 @@ internal static class ImageCommand
     {
         var data = new Option<string?>("--data")
         {
-            Description = "The --data of `agent` or `dev` (default: theirs in the current directory).",
+            Description = "Data directory of `agent` or `dev` (default: their default in the current directory).",
             HelpName = "DIR",
         };
-        var command = new Command("image", "Look after the images of this machine's agent.")
+        var command = new Command("image", "Manage the images of the agent on this host.")
         {
             Load(terminal, data), List(terminal, data), Prune(terminal, data),
         };
@@ -30,15 +30,15 @@ internal static class ImageCommand
     {
         var archive = new Argument<string>("archive")
         {
-            Description = "An archive that `docker save` wrote, or an OCI layout as an archive or a directory. "
+            Description = "An archive from `docker save`, or an OCI layout as an archive or a directory. "
                 + "Archives may be compressed; - is standard input.",
         };
         var name = new Option<string?>("--name")
         {
-            Description = "The name of an image that has none in the archive.",
+            Description = "Name for an image that is unnamed in the archive.",
             HelpName = "NAME:TAG",
         };
-        var load = new TaughtCommand("load", "Add images from a file, without a registry.",
+        var load = new TaughtCommand("load", "Load images from a file, without a registry.",
             """
             docker save web:1 -o web.tar
             sudo controlplane image load web.tar       # pods with image web:1 start from it
@@ -64,7 +64,7 @@ internal static class ImageCommand
             catch (InvalidDataException damaged)
             {
                 throw new CommandException(
-                    $"{path} cannot be read ({damaged.Message}); write it anew with: docker save NAME:TAG -o FILE");
+                    $"{path} cannot be read ({damaged.Message}); recreate it with: docker save NAME:TAG -o FILE");
             }
             catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
             {
@@ -78,7 +78,7 @@ internal static class ImageCommand
 
     private static Command List(Terminal terminal, Option<string?> data)
     {
-        var list = new Command("list", "Show the images of this machine.") { data };
+        var list = new Command("list", "List the images on this host.") { data };
         list.SetAction(parsed =>
         {
             var images = ShelfOf(terminal, parsed.GetValue(data)).List();
@@ -100,7 +100,7 @@ internal static class ImageCommand
 
     private static Command Prune(Terminal terminal, Option<string?> data)
     {
-        var prune = new Command("prune", "Remove the images that no pod of this machine uses.") { data };
+        var prune = new Command("prune", "Remove the images that no pod on this host uses.") { data };
         prune.SetAction(parsed =>
         {
             var removed = ShelfOf(terminal, parsed.GetValue(data)).Prune();
@@ -114,7 +114,7 @@ internal static class ImageCommand
     private static ImageShelf ShelfOf(Terminal terminal, string? data)
     {
         var directory = data ?? UsualFolders.FirstOrDefault(Directory.Exists)
-            ?? throw new UsageException("no agent has worked in this folder: give its folder with --data DIR");
+            ?? throw new UsageException("no agent data directory found here: specify it with --data DIR");
         try
         {
             directory = FindAgentDirectory(terminal, directory);
@@ -128,7 +128,7 @@ internal static class ImageCommand
         return shelf.OtherOwner() switch
         {
             null => shelf,
-            0 => throw new CommandException("images belong to root, as the agent that runs them: use sudo"),
+            0 => throw new CommandException("the images are owned by root, like the agent that runs them: use sudo"),
             var user => throw new CommandException(
                 $"the agent of {directory} runs as user {user}: run this command as that user too"),
         };
@@ -148,7 +148,7 @@ internal static class ImageCommand
         if (!isEmpty && !Has("images") && !hasJoined || File.Exists(data))
         {
             throw new CommandException(
-                $"{data} is not the data directory of an agent: give the --data of `agent` or `dev`");
+                $"{data} is not the data directory of an agent: specify the --data of `agent` or `dev`");
         }
 
         terminal.Error.WriteLine($"warning: no agent has run in {data} yet. `agent --data {data}` will use its images; "

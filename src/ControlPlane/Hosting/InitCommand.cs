@@ -5,7 +5,7 @@ using ControlPlane.Security;
 
 namespace ControlPlane.Hosting;
 
-/// <summary><c>controlplane init</c>: makes the identity of a cluster.</summary>
+/// <summary><c>controlplane init</c>: creates a cluster's PKI and credentials.</summary>
 internal static class InitCommand
 {
     private static readonly TimeSpan TokenLifetime = TimeSpan.FromDays(1);
@@ -14,14 +14,14 @@ internal static class InitCommand
     {
         var data = new Option<string>("--data")
         {
-            Description = "Folder to make the cluster's identity in.",
+            Description = "Directory in which to create the cluster's identity.",
             Required = true,
             HelpName = "DIR",
         };
         var hosts = new Option<string[]>("--hosts")
         {
-            Description = "Names and addresses the servers are reached at, separated by commas; the first one "
-                + "goes into the kubeconfig.",
+            Description = "Comma-separated names and addresses of the servers; the first one "
+                + "is the kubeconfig's default.",
             AllowMultipleArgumentsPerToken = true,
             HelpName = "HOST,HOST,…",
             DefaultValueFactory = _ => [],
@@ -32,11 +32,12 @@ internal static class InitCommand
             DefaultValueFactory = _ => 6443,
         };
         var command = new TaughtCommand("init",
-            "Make a cluster's identity: CA, certificates, kubeconfig and join token. Every server starts on "
-                + "its own copy of the folder; it holds the CA's private key, so copy it over a safe channel only.",
+            "Create a cluster's identity: CA, certificates, kubeconfig and join token. Every server starts on "
+                + "its own copy of the directory. It contains the CA's private key, so copy it only over a secure "
+                + "channel.",
             """
             controlplane init --data seed --hosts 10.0.0.1,10.0.0.2,10.0.0.3
-            cp -r seed s1      # and to the other machines as s2, s3
+            cp -r seed s1      # and to the other hosts as s2, s3
             controlplane server --name s1 --data s1 …
             """) { data, hosts, port };
         command.SetAction(result =>
@@ -52,8 +53,8 @@ internal static class InitCommand
     {
         if (PkiFolder.ExistsIn(folder))
         {
-            throw new CommandException($"{folder} holds a cluster's identity already; its certificates are renewed "
-                + "by the servers themselves. For a new cluster choose another folder.");
+            throw new CommandException($"{folder} already contains a cluster identity; its certificates are renewed "
+                + "by the servers themselves. For a new cluster, choose another directory.");
         }
 
         Directory.CreateDirectory(folder);
@@ -71,7 +72,7 @@ internal static class InitCommand
         File.CreateSymbolicLink(Path.Combine(folder, "pki", "join-token"), Path.Combine("..", "join-token"));
         output.WriteLine($"Join token: {Path.GetFullPath(tokenFile)} lets agents join until {expires:yyyy-MM-dd HH:mm} "
             + "UTC; later: controlplane token create");
-        output.WriteLine("Start each server on a copy of the folder: controlplane server --help");
+        output.WriteLine("Start each server on a copy of the directory: controlplane server --help");
         return 0;
     }
 }

@@ -10,21 +10,21 @@ internal static class InstallCommand
 {
     private const string Folder = "/etc/systemd/system";
 
-    /// <param name="server">Checks the arguments of a server.</param>
-    /// <param name="agent">Checks the arguments of an agent.</param>
+    /// <param name="server">Used to validate a server's arguments.</param>
+    /// <param name="agent">Used to validate an agent's arguments.</param>
     public static Command Create(Terminal terminal, Command server, Command agent)
     {
-        var print = new Option<bool>("--print") { Description = "Print the unit and write nothing." };
+        var print = new Option<bool>("--print") { Description = "Print the unit instead of writing it." };
         var what = new Argument<string>("what") { Description = "server or agent", HelpName = "server|agent" };
         what.AcceptOnlyFromAmong("server", "agent");
         var arguments = new Argument<string[]>("arguments")
         {
-            Description = "Behind --: what the server or agent is started with",
+            Description = "Arguments for the server or agent, after --",
             HelpName = "ARGUMENTS",
             Arity = ArgumentArity.ZeroOrMore,
         };
-        var command = new TaughtCommand("install", "Write a systemd unit that starts a server or an agent with "
-            + $"this machine and after a crash ({Folder}/controlplane-….service).",
+        var command = new TaughtCommand("install", "Write a systemd unit that starts a server or an agent at "
+            + $"boot and after a crash ({Folder}/controlplane-….service).",
             """
             controlplane install server -- --name s1 --data /var/lib/controlplane --listen 10.0.0.1:6443
             controlplane install agent -- --server https://10.0.0.1:6443 --token-file /etc/controlplane/join-token
@@ -55,23 +55,23 @@ internal static class InstallCommand
             }
             catch (Exception refused) when (refused is IOException or UnauthorizedAccessException)
             {
-                throw new CommandException($"cannot write {path}: {refused.Message} Run this as root on a machine "
+                throw new CommandException($"cannot write {path}: {refused.Message} Run this as root on a host "
                     + "with systemd, or use --print.");
             }
 
-            terminal.Out.WriteLine($"{path} is written. Start it now and with the machine: systemctl daemon-reload "
+            terminal.Out.WriteLine($"Wrote {path}. To start it now and at boot: systemctl daemon-reload "
                 + $"&& systemctl enable --now controlplane-{name}");
             return ExitCode.Done;
         });
         return command;
     }
 
-    /// <summary>The unit's text. Pure.</summary>
-    /// <param name="folder">Relative paths in the arguments keep their meaning.</param>
+    /// <summary>Returns the text of the unit file. Pure.</summary>
+    /// <param name="folder">The working directory, so that relative paths in the arguments keep their meaning.</param>
     internal static string Unit(string what, string program, string folder, IReadOnlyList<string> arguments)
     {
         var line = string.Join(' ', new[] { program, what }.Concat(arguments).Select(Quoted));
-        // Pods are children of the agent's own small parents, and run on while it restarts.
+        // Pods are children of shim processes and must keep running while the agent restarts.
         var killing = what == "agent" ? "KillMode=process\nDelegate=yes\n" : "";
         return $"""
             [Unit]

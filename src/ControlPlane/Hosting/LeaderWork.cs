@@ -3,11 +3,12 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Hosting;
 
-/// <summary>Runs what only the leader may run (controllers, scheduler), for as long as this server leads, and never two
-/// terms at once.</summary>
+/// <summary>
+/// Runs the leader-only components (controllers and scheduler) while this server is the leader. Terms never overlap.
+/// </summary>
 internal sealed class LeaderWork(IReplicatedStore store, Func<CancellationToken, Task> work, ILogger logger)
 {
-    /// <summary>Until cancelled; then completes with the work ended.</summary>
+    /// <summary>Runs until canceled, and completes after the leader's tasks have stopped.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         try
@@ -40,7 +41,7 @@ internal sealed class LeaderWork(IReplicatedStore store, Func<CancellationToken,
             for (var seen = leadership; seen.IsLeader && seen.Term == leadership.Term;)
             {
                 var changed = store.WaitForLeadershipChangeAsync(seen, cancellationToken).AsTask();
-                // Work that ends by itself has failed: the process stops rather than lead without controllers.
+                // The tasks only exit on their own if they fail. Stop the process rather than lead without controllers.
                 if (await Task.WhenAny(changed, duties) == duties) await duties;
                 seen = await changed;
             }
@@ -62,7 +63,7 @@ internal sealed class LeaderWork(IReplicatedStore store, Func<CancellationToken,
         }
         catch (OperationCanceledException)
         {
-            // Asked for just above.
+            // Expected: the caller has just canceled the tasks.
         }
     }
 }

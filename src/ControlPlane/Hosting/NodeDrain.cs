@@ -10,10 +10,10 @@ using ControlPlane.Dashboard.Cluster;
 
 namespace ControlPlane.Hosting;
 
-/// <summary>Drains a node as <c>kubectl drain</c> does, for the dashboard.</summary>
+/// <summary>Drains a node for the dashboard, like <c>kubectl drain</c>.</summary>
 internal sealed class NodeDrain(InProcessClient client) : INodeDrain
 {
-    // More names than this are counted.
+    // Further names are only counted.
     private const int NamesMax = 20;
 
     public async Task<string> PlanAsync(string node, CancellationToken cancellationToken)
@@ -23,20 +23,20 @@ internal sealed class NodeDrain(InProcessClient client) : INodeDrain
         var placed = plan.Where(pod => pod.NodeName is not null).ToList();
         text.Append(placed.Count switch
         {
-            0 when plan.Count == 0 => "No pod would have to move.\n",
+            0 when plan.Count == 0 => "No pods would be evicted.\n",
             0 => "",
             _ => $"{Count(placed.Count)} would move:\n",
         });
         AddLines(text, placed.Select(pod => $"  {pod.Pod.Name} to {pod.NodeName}" + (pod.Victims.IsEmpty ? ""
-            : $", in the place of {string.Join(", ", pod.Victims.Select(victim => victim.Name))}")));
+            : $", preempting {string.Join(", ", pod.Victims.Select(victim => victim.Name))}")));
         foreach (var group in plan.Where(pod => pod.NodeName is null).GroupBy(pod => pod.Reason))
         {
-            text.Append($"{Count(group.Count())} would wait: {group.Key}\n");
+            text.Append($"{Count(group.Count())} would be pending: {group.Key}\n");
             AddLines(text, group.Select(pod => $"  {pod.Pod.Name}"));
         }
 
         var alone = (await PodsOnAsync(node, cancellationToken)).Where(IsAlone).ToList();
-        if (alone.Count > 0) text.Append($"{Count(alone.Count)} would stay: no controller makes them anew.\n");
+        if (alone.Count > 0) text.Append($"{Count(alone.Count)} would stay: no controller would recreate them.\n");
         AddLines(text, alone.Select(pod => $"  {pod.Metadata.Name}"));
         return text.ToString();
     }
@@ -60,11 +60,11 @@ internal sealed class NodeDrain(InProcessClient client) : INodeDrain
             }
             catch (ApiException gone) when (gone.IsNotFound || gone.IsConflict)
             {
-                // The pod has ended in the meantime.
+                // The pod has been deleted in the meantime.
             }
         }
 
-        // A pod that was told to end is there until it has ended.
+        // An evicted pod counts until it has terminated.
         var left = pods.Count(pod => DrainPlanner.IsMoved(pod) || pod.Metadata.IsBeingDeleted);
         var alone = pods.Count(IsAlone);
         if (left == 0)
@@ -73,7 +73,7 @@ internal sealed class NodeDrain(InProcessClient client) : INodeDrain
                 : $"{node} is drained; {Count(alone)} without a controller stayed.", IsDone: true);
         }
 
-        var text = new StringBuilder($"{Count(left)} of {node} still to go.\n");
+        var text = new StringBuilder($"{Count(left)} remaining on {node}.\n");
         AddLines(text, reasons);
         return new(text.ToString(), IsDone: false);
     }

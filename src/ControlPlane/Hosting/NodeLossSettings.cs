@@ -3,13 +3,13 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Hosting;
 
-/// <summary>When work of a dead node runs elsewhere, from three settings that are named as in Kubernetes.</summary>
+/// <summary>Parses the three node failure timeouts, which have the same names as in Kubernetes.</summary>
 internal static class NodeLossSettings
 {
-    // Agents renew four times within it: once a second is enough.
+    // Agents renew four times per grace period, and once a second is frequent enough.
     private static readonly TimeSpan GraceMin = TimeSpan.FromSeconds(4);
 
-    /// <exception cref="UsageException">A value is not what its setting takes.</exception>
+    /// <exception cref="UsageException">A value is invalid.</exception>
     public static NodeLossTimes Of(Settings settings)
     {
         var usual = new NodeLossTimes();
@@ -28,7 +28,8 @@ internal static class NodeLossSettings
         var grace = Durations.Parse(text, ServerFlags.NodeGrace.Flag);
         return grace >= GraceMin
             ? grace
-            : throw new UsageException($"{ServerFlags.NodeGrace.Flag} {text}: give {GraceMin.TotalSeconds:0}s or more");
+            : throw new UsageException(
+                $"{ServerFlags.NodeGrace.Flag} {text}: must be at least {GraceMin.TotalSeconds:0}s");
     }
 
     private static int? Seconds(Settings settings, Setting setting)

@@ -10,20 +10,23 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Hosting;
 
-/// <summary>The store that a server runs on, as its settings say: one of our own, or an existing etcd.</summary>
-/// <param name="Store">What everything above it uses.</param>
-/// <param name="Member">The same as a member of a group of our own; null on etcd, whose members are its
-/// operator's.</param>
+/// <summary>The store that a server runs on: either the embedded Raft store or an external etcd.</summary>
+/// <param name="Store">The interface that the layers above use.</param>
+/// <param name="Member">
+/// The same store as a Raft member. Null with an external etcd, whose membership its operator manages.
+/// </param>
 internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) : IAsyncDisposable
 {
     private static readonly Task<string> Never = new TaskCompletionSource<string>().Task;
 
-    /// <summary>Completes, with the reason, when this member has no part in its group any more; never on
-    /// etcd.</summary>
+    /// <summary>
+    /// Completes with the reason when this member is removed from its cluster. Never completes with an external etcd.
+    /// </summary>
     public Task<string> Expelled => Member?.Expelled ?? Never;
 
-    /// <exception cref="CommandException">The data folder or a file of credentials cannot be used, or a port is taken;
-    /// the message says what to do.</exception>
+    /// <exception cref="CommandException">
+    /// The data directory or a credentials file is unusable, or a port is in use. The message gives the next step.
+    /// </exception>
     public static async Task<OpenedStore> OpenAsync(
         ServerSettings settings, PkiFolder identity, ConsoleLog log, CancellationToken cancellationToken)
     {
@@ -44,9 +47,9 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
         if (settings.IsNewCluster && Directory.Exists(Path.Combine(settings.DataFolder, "store")))
         {
             log.LogWarning(
-                "--initial-cluster-state new is for the first start of a cluster, and {Name} has data: leave it out "
-                + "from now on. Were this disk ever lost, the server would begin an empty cluster instead of asking "
-                + "the others", settings.Name);
+                "--initial-cluster-state new is only for a cluster's first start, and {Name} has data: remove the "
+                    + "flag. If this disk were lost, the server would bootstrap an empty cluster instead of contacting "
+                    + "its peers", settings.Name);
         }
 
         try
@@ -71,7 +74,7 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
             {
                 HistoryDuration = settings.HistoryDuration ?? usual.HistoryDuration,
                 SnapshotEntries = snapshotEntries,
-                // More entries kept than lie between two snapshots would only be replayed.
+                // Retaining more entries than one snapshot interval would only lengthen replay.
                 KeptEntries = (int)Math.Min(usual.KeptEntries, snapshotEntries),
             }, cancellationToken);
         }
@@ -82,7 +85,7 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
         catch (SocketException taken)
         {
             throw new CommandException($"cannot listen for other servers on {settings.PeerListen}: {taken.Message}. "
-                + "Choose another --peer-listen, or stop who uses it.");
+                + "Choose another --peer-listen, or stop the process that is using it.");
         }
     }
 
@@ -119,7 +122,7 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
         catch (Exception unusable)
             when (unusable is CryptographicException or IOException or UnauthorizedAccessException)
         {
-            throw new CommandException($"cannot use {reading} for etcd: {unusable.Message} Give PEM files with "
+            throw new CommandException($"cannot use {reading} for etcd: {unusable.Message} Specify PEM files with "
                 + "--etcd-cafile, --etcd-certfile and --etcd-keyfile.");
         }
     }

@@ -11,19 +11,19 @@ using ControlPlane.Security;
 
 namespace ControlPlane.Hosting;
 
-/// <summary>This server, as its dashboard needs it.</summary>
+/// <summary>Gives the dashboard access to this server.</summary>
 internal sealed class ServerAccess(ApiServerHost api, IReplicatedStore store, PkiFolder identity) : IServerAccess
 {
     public async Task<IReadOnlyList<StatusTable>> ReadFactsAsync(CancellationToken cancellationToken) =>
     [
         Servers(),
-        new("Certificates", "of this server", ["Certificate", "Ends"],
+        new("Certificates", "of this server", ["Certificate", "Expires"],
         [
-            ["the cluster's authority", EndOf(identity.AuthorityPem)],
+            ["cluster CA", EndOf(identity.AuthorityPem)],
             ["server", EndOf(identity.Server.CertificatePem)],
             ["administrator", EndOf(identity.Admin.CertificatePem)],
         ]),
-        // At this server's own revision: the page matters most when there is no leader to ask.
+        // Read at this server's local revision, because the page matters most when there is no leader.
         new("Plug-ins", "", PluginTable.Columns,
             await PluginTable.ReadAsync(api.Client, api.Revisions.Newest, cancellationToken)),
     ];
@@ -45,14 +45,14 @@ internal sealed class ServerAccess(ApiServerHost api, IReplicatedStore store, Pk
     {
         var (members, leadership) = (store.Members, store.Leadership);
         var newest = members.Max(member => member.MatchIndex);
-        return new("Servers", $"term {leadership.Term} · this one runs version {VersionCommand.Version}",
-            ["Server", "Role", "State", "Behind by"],
+        return new("Servers", $"term {leadership.Term} · this server runs version {VersionCommand.Version}",
+            ["Server", "Role", "State", "Lag"],
             [.. members.Select(member => (string[])
             [
-                member.Id == leadership.Self ? $"{member.Name} (this one)" : member.Name,
+                member.Id == leadership.Self ? $"{member.Name} (this server)" : member.Name,
                 member.Role.ToString().ToLowerInvariant(),
                 !member.HasStarted ? "not started" : member.UnreachableSince is null ? "reachable" : "✕ unreachable",
-                newest - member.MatchIndex is { } lag ? $"{lag} entries" : "only the leader knows",
+                newest - member.MatchIndex is { } lag ? $"{lag} entries" : "shown on the leader",
             ])]);
     }
 }

@@ -11,14 +11,14 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Hosting;
 
-/// <summary><c>controlplane server</c>: one server of a cluster.</summary>
+/// <summary><c>controlplane server</c>: runs one server of a cluster.</summary>
 internal static class ServerCommand
 {
     public static Command Create()
     {
         var command = new TaughtCommand("server", "Run one server of a cluster (1, 3, 5 or 7 of them).",
             """
-            controlplane server --name s1 --data s1                       # a cluster of one
+            controlplane server --name s1 --data s1                       # a single-server cluster
             controlplane server --name s1 --data s1 --listen 10.0.0.1:6443 --peer-listen 10.0.0.1:7000 \
               --initial-cluster s1=10.0.0.1:7000,s2=10.0.0.2:7000,s3=10.0.0.3:7000
             controlplane server --name s4 --data s4 --listen 10.0.0.4:6443 --peer-listen 10.0.0.4:7000 \
@@ -31,7 +31,7 @@ internal static class ServerCommand
         return command;
     }
 
-    /// <exception cref="UsageException">A value is no range, or two ranges overlap.</exception>
+    /// <exception cref="UsageException">A value is not a CIDR, or two ranges overlap.</exception>
     public static RangeSettings RangesOf(string? clusterCidr, string? nodeMaskSize, string? serviceRange)
     {
         var ranges = new RangeSettings(clusterCidr, nodeMaskSize, serviceRange);
@@ -85,7 +85,8 @@ internal static class ServerCommand
     {
         var log = new ConsoleLog(Console.Error);
         await using var server = await ServerHost.StartAsync(settings, log, stop);
-        // A server of a group starts on a copy of `init`'s directory, whose kubeconfig lists all servers.
+        // In a multi-server cluster, each server starts on a copy of `init`'s directory, whose kubeconfig lists all
+        // servers.
         var kubeconfig = settings is { Join: null, Members: null or [_] }
             ? AdminKubeConfig.Refresh(Path.Combine(settings.DataFolder, "kubeconfig"),
                 settings.Advertise is { } advertised ? new($"https://{advertised}") : server.Url, server.Identity)
@@ -95,7 +96,7 @@ internal static class ServerCommand
         if (server.NewDashboardLink("127.0.0.1") is { } login) Console.Out.WriteLine($"Dashboard: {login}");
         if (server.EtcdUrl is { } etcd) EtcdFace.Print(etcd, settings.DataFolder, Console.Out);
         await server.RunUntilAsync(stop);
-        log.LogInformation("stopping (Ctrl-C again stops at once)");
+        log.LogInformation("stopping (Ctrl-C again to force)");
         return ExitCode.Done;
     }
 
@@ -120,14 +121,14 @@ internal static class ServerCommand
     {
         if (given[setting] is not { } text) return null;
         if (long.TryParse(text, out var value) && value > 0) return value;
-        throw new UsageException($"{setting.Flag}: \"{text}\" is not a whole number above 0");
+        throw new UsageException($"{setting.Flag}: \"{text}\" is not a positive integer");
     }
 
     private static long Bytes(string text)
     {
         if (Quantity.TryParse(text, out var quantity) && quantity.Value > 0) return quantity.Value;
         throw new UsageException(
-            $"--quota: \"{text}\" is not a number of bytes above 0; write it like 4Gi, 500Mi or 8000000000");
+            $"--quota: \"{text}\" is not a positive number of bytes; use a value such as 4Gi, 500Mi or 8000000000");
     }
 
     private static IReadOnlyList<PeerAddress>? Members(Settings given, Setting setting)
@@ -148,17 +149,17 @@ internal static class ServerCommand
         if (settings.IsNewCluster && settings.Members is null)
         {
             throw new UsageException(
-                "--initial-cluster-state new makes the cluster that --initial-cluster names: give both");
+                "--initial-cluster-state new requires --initial-cluster, which lists the members");
         }
 
         if (settings.Members is not null && settings.Join is not null)
         {
-            throw new UsageException("--initial-cluster makes a cluster, --join enters one: give one of them");
+            throw new UsageException("--initial-cluster creates a cluster and --join joins one: specify only one");
         }
 
         if (settings.Join is not null && settings.PeerListen is null)
         {
-            throw new UsageException("--peer-listen is required with --join: the other servers call this one");
+            throw new UsageException("--peer-listen is required with --join: the other servers connect to it");
         }
 
         if (settings.Join is not null) RequireIdentity(settings);
@@ -167,8 +168,8 @@ internal static class ServerCommand
             if (settings.Join is null && settings.PeerListen is { } open && (open.StartsWith(
                 "0.0.0.0:", StringComparison.Ordinal) || open.StartsWith("[::]:", StringComparison.Ordinal)))
             {
-                throw new UsageException($"others cannot reach {open}: name this server with --initial-cluster "
-                    + $"{settings.Name}=HOST:PORT beside --peer-listen");
+                throw new UsageException($"peers cannot reach {open}: advertise an address with --initial-cluster "
+                    + $"{settings.Name}=HOST:PORT in addition to --peer-listen");
             }
 
             return settings;
@@ -194,7 +195,7 @@ internal static class ServerCommand
         if (!PkiFolder.ExistsIn(settings.DataFolder))
         {
             throw new CommandException($"{settings.DataFolder}/pki is missing: servers of one cluster share "
-                + "one identity. Make it once with `controlplane init --data DIR`, and start each server on a copy.");
+                + "one identity. Create it once with `controlplane init --data DIR`, and start each server on a copy.");
         }
     }
 }

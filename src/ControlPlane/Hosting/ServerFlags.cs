@@ -1,6 +1,6 @@
 namespace ControlPlane.Hosting;
 
-/// <summary>The settings of <c>controlplane server</c>, one row each.</summary>
+/// <summary>The settings of <c>controlplane server</c>.</summary>
 internal static class ServerFlags
 {
     public static readonly SettingTable Table = new();
@@ -9,86 +9,84 @@ internal static class ServerFlags
         Table.Add("name", "NAME", "This server's name in --initial-cluster, such as s1.");
 
     public static readonly Setting Data = Table.Add(
-        "data", "DIR", "A copy of the folder that `controlplane init` made; the log is kept there too.");
+        "data", "DIR", "Data directory: a copy of the one created by `controlplane init`. Also holds the Raft log.");
 
     public static readonly Setting Listen =
-        Table.Add("listen", "HOST:PORT", "Where to serve the API (default 127.0.0.1:6443).");
+        Table.Add("listen", "HOST:PORT", "Listen address of the API (default 127.0.0.1:6443).");
 
     public static readonly Setting Advertise = Table.Add(
-        "advertise", "HOST:PORT", "Address at which agents reach this server, when --listen is not one (0.0.0.0).");
+        "advertise", "HOST:PORT", "Address at which agents reach this server, if --listen is a wildcard (0.0.0.0).");
 
     public static readonly Setting PeerListen = Table.Add(
-        "peer-listen", "HOST:PORT", "Where the other servers reach this one.");
+        "peer-listen", "HOST:PORT", "Listen address for traffic from the other servers.");
 
     public static readonly Setting PeerAdvertise = Table.Add(
         "peer-advertise", "HOST:PORT",
-            "Where the other servers reach this one, when --peer-listen is not an address (0.0.0.0).");
+            "Address at which the other servers reach this one, if --peer-listen is a wildcard (0.0.0.0).");
 
     public static readonly Setting InitialCluster = Table.Add(
-        "initial-cluster", "NAME=HOST:PORT,…", "Every first server with its peer address, the same on all of them.");
+        "initial-cluster", "NAME=HOST:PORT,…",
+        "The initial servers and their peer addresses. Must be identical on each.");
 
     public static readonly Setting InitialClusterState = Table.Add(
         "initial-cluster-state", "new|existing",
         "Without this flag, servers without data form the cluster once all of them are reachable and empty. `new` "
-            + "makes it at once: give that to one server, once. `existing` never makes it.");
+            + "bootstraps it immediately: use it once, on one server. `existing` never bootstraps.");
 
     public static readonly Setting Join = Table.Add(
         "join", "NAME=HOST:PORT,…",
-        "Servers of a running cluster that this one was added to (`controlplane member add`); needed at its "
-            + "first start only.");
+        "Servers of a running cluster that this one was added to (`controlplane member add`); needed only on "
+            + "the first start.");
 
     public static readonly Setting DashboardListen = Table.Add(
-        "dashboard-listen", "HOST:PORT", "Where to serve the dashboard; without it there is none.");
+        "dashboard-listen", "HOST:PORT", "Listen address of the dashboard (default: disabled).");
 
     public static readonly Setting AllowedOrigins = Table.Add(
         "allowed-origins", "URL,…",
-        "Web pages of other addresses that may use the live streams, such as https://board.example.com.");
+        "Origins (CORS) that may use the live streams, such as https://board.example.com.");
 
     public static readonly Setting EtcdListen = Table.Add(
         "etcd-listen", "HOST:PORT",
-        "Where to serve the store to etcd's clients (v3 protocol) that show an administrator's certificate of "
-            + "this cluster "
-        + "(pki/admin.crt); without it, nowhere.");
+        "Listen address of the etcd v3 API (default: disabled). Clients need an administrator certificate of "
+            + "this cluster (pki/admin.crt).");
 
     public static readonly Setting EtcdTls = Table.Add(
         "etcd-tls", "true|false",
-        "`false` serves etcd's clients without TLS: every program that reaches the port, of every local user "
-            + "too, then reads "
-        + "and writes the whole store, Secrets included (default true).");
+        "`false` serves the etcd API without TLS: anyone who can reach the port, including every local user, "
+            + "can then read and write the whole store, including Secrets (default true).");
 
     public static readonly Setting EtcdServers = Table.Add(
         "etcd-servers", "URL,…",
-        "Keep everything on this existing etcd cluster instead of a log of our own; the servers that share it "
-            + "elect one of "
-        + "them to lead.");
+        "Store data in this existing etcd cluster instead of the embedded store. The servers that share it "
+            + "elect a leader.");
 
     public static readonly Setting EtcdPrefix = Table.Add(
-        "etcd-prefix", "KEY", "What every key of ours on that etcd begins with (default /controlplane/).");
+        "etcd-prefix", "KEY", "Prefix of all keys in that etcd (default /controlplane/).");
 
     public static readonly Setting EtcdCaFile = Table.Add(
-        "etcd-cafile", "FILE", "PEM of the authorities of that etcd's certificate.");
+        "etcd-cafile", "FILE", "PEM file with the CAs that verify that etcd's certificate.");
 
     public static readonly Setting EtcdCertFile = Table.Add(
-        "etcd-certfile", "FILE", "PEM of the certificate to show to that etcd.");
+        "etcd-certfile", "FILE", "PEM file with the client certificate for that etcd.");
 
     public static readonly Setting EtcdKeyFile =
-        Table.Add("etcd-keyfile", "FILE", "PEM of the key of --etcd-certfile.");
+        Table.Add("etcd-keyfile", "FILE", "PEM key for --etcd-certfile.");
 
     public static readonly Setting Quota = Table.Add(
         "quota", "BYTES",
-        "The most that all keys and values may take together, such as 4Gi; the leader's counts for all servers "
-            + "(at first 2Gi).");
+        "Maximum total size of all keys and values, such as 4Gi. The leader's value applies to all servers "
+            + "(initially 2Gi).");
 
     public static readonly Setting History = Table.Add(
-        "history", "DURATION", "How long old revisions can be watched and listed (default 10m).");
+        "history", "DURATION", "Retention of old revisions for watches and lists (default 10m).");
 
     public static readonly Setting SnapshotEntries = Table.Add(
         "snapshot-entries", "N",
-        "A snapshot of the store is written, and the log before it cut, after so many entries (default 100000).");
+        "Number of Raft entries after which a snapshot is written and the log is compacted (default 100000).");
 
     public static readonly Setting ClusterCidr = Table.Add(
         "cluster-cidr", "CIDR,…",
-        "The ranges that nodes get their pod addresses from (default 10.244.0.0/16: 256 nodes). A range that an "
+        "Ranges from which nodes are assigned pod CIDRs (default 10.244.0.0/16: 256 nodes). A range that an "
             + "existing cluster lacks is added to it.");
 
     public static readonly Setting NodeMaskSize = Table.Add(
@@ -102,13 +100,15 @@ internal static class ServerFlags
 
     public static readonly Setting NodeGrace = Table.Add(
         "node-monitor-grace-period", "DURATION",
-        "Silence after which a node counts as lost (default 40s). Agents are told to renew four times within it.");
+        "Time without a heartbeat after which a node is unreachable (default 40s). Agents renew four times "
+        + "per period.");
 
     public static readonly Setting NotReadyToleration = Table.Add(
         "default-not-ready-toleration-seconds", "S",
-        "How long pods stay on a node that is not ready, unless they say otherwise (default 300).");
+        "How long pods stay on a node that is not ready, unless they set a toleration (default 300).");
 
     public static readonly Setting UnreachableToleration = Table.Add(
         "default-unreachable-toleration-seconds", "S",
-        "How long pods stay on a lost node, unless they say otherwise (default 300). All servers need the same three.");
+        "How long pods stay on an unreachable node, unless they set a toleration (default 300). This and the two "
+            + "previous settings must be the same on all servers.");
 }

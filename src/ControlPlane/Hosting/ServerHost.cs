@@ -14,8 +14,9 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Hosting;
 
-/// <summary>One server: the log, the API on top of it, and, while it leads, the controllers and the
-/// scheduler.</summary>
+/// <summary>
+/// One server: the store, the API server and, while it is the leader, the controllers and the scheduler.
+/// </summary>
 internal sealed class ServerHost : IAsyncDisposable
 {
     private readonly OpenedStore _opened;
@@ -33,7 +34,7 @@ internal sealed class ServerHost : IAsyncDisposable
         _opened = opened;
         _api = api;
         Identity = identity;
-        // Port and certificates change, so plug-ins get them anew with each start.
+        // The port and certificates can change, so the kubeconfig is rewritten on each plug-in start.
         PluginHost NewPluginHost(ControllerContext context) => new(
             context, Path.Combine(settings.DataFolder, "plugins"),
             path => AdminKubeConfig.Write(path, [Url], Identity));
@@ -52,36 +53,39 @@ internal sealed class ServerHost : IAsyncDisposable
 
     public PkiFolder Identity { get; }
 
-    /// <summary>The API for parts in this process.</summary>
+    /// <summary>The in-process API client.</summary>
     public IResourceClient Client => _api.Client;
 
-    /// <summary>The address of the API for clients on this machine.</summary>
+    /// <summary>The API's URL for clients on this host.</summary>
     public Uri Url => Addresses.ToReach(_api.Addresses[0], "127.0.0.1");
 
-    /// <summary>A link that logs a browser in once; null without a dashboard.</summary>
-    /// <param name="host">A name or address by which the browser reaches this machine.</param>
+    /// <summary>Creates a single-use login link, or returns null if the dashboard is disabled.</summary>
+    /// <param name="host">A name or address at which the browser reaches this host.</param>
     public Uri? NewDashboardLink(string host) => _dashboard?.NewLink(host);
 
-    /// <summary>The address of the store for etcd's clients; null: not served.</summary>
+    /// <summary>The URL of the etcd API, or null if it is disabled.</summary>
     public Uri? EtcdUrl => _etcd?.Url;
 
-    /// <summary>The time since this process started.</summary>
+    /// <summary>Returns the time since this process started.</summary>
     public static TimeSpan SinceProcessStart()
     {
         using var process = Process.GetCurrentProcess();
         return TimeProvider.System.GetUtcNow() - process.StartTime.ToUniversalTime();
     }
 
-    /// <summary>Completes when the API answers; a server of a group waits for a leader, and says so when that takes
-    /// long.</summary>
-    /// <exception cref="CommandException">A port is taken, or the data folder cannot be used; the message says what to
-    /// do.</exception>
+    /// <summary>
+    /// Starts a server and completes when its API is ready. In a multi-server cluster this waits for a leader, and logs
+    /// if that is slow.
+    /// </summary>
+    /// <exception cref="CommandException">
+    /// A port is in use, or the data directory is unusable. The message gives the next step.
+    /// </exception>
     public static async Task<ServerHost> StartAsync(
         ServerSettings settings, ConsoleLog log, CancellationToken cancellationToken)
     {
         string[] hosts = settings.Advertise is { } advertised ? [settings.Listen.Address.ToString(),
             advertised[..advertised.LastIndexOf(':')]] : [settings.Listen.Address.ToString()];
-        // Two cores share the start: one loads the API server's code while the other opens keys and log.
+        // Parallelize startup: preload the API server's code while opening the keys and the log.
         var loading = Task.Run(ApiServerHost.LoadCode, CancellationToken.None);
         var identity = OpenIdentity(settings.DataFolder, [.. hosts, settings.Ranges.ForNewCluster().ApiAddress]);
         var opened = await OpenedStore.OpenAsync(settings, identity, log, cancellationToken);
@@ -122,7 +126,7 @@ internal sealed class ServerHost : IAsyncDisposable
         }
     }
 
-    /// <summary>Serves until cancelled. Fails when the work of a leader fails.</summary>
+    /// <summary>Serves until canceled. Throws if the leader's tasks fail.</summary>
     public async Task RunUntilAsync(CancellationToken cancellationToken)
     {
         var cancelled = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -131,7 +135,7 @@ internal sealed class ServerHost : IAsyncDisposable
         ThrowIfExpelled();
     }
 
-    // The store takes part in nothing any more; a server that stayed would only look alive.
+    // A removed member no longer replicates. A server that kept running would only appear healthy.
     private void ThrowIfExpelled()
     {
         if (_opened.Expelled is { IsCompletedSuccessfully: true, Result: var reason })
@@ -180,8 +184,8 @@ internal sealed class ServerHost : IAsyncDisposable
         }
         catch (Exception refused) when (refused is IOException or UnauthorizedAccessException)
         {
-            throw new CommandException($"cannot use {dataFolder} as data folder: {refused.Message} Choose a "
-                + "folder this user may write to with --data.");
+            throw new CommandException($"cannot use {dataFolder} as the data directory: {refused.Message} Choose a "
+                + "writable directory with --data.");
         }
     }
 
@@ -211,8 +215,8 @@ internal sealed class ServerHost : IAsyncDisposable
         catch (IOException taken) when (taken.InnerException is Microsoft.AspNetCore.Connections.AddressInUseException
             || taken.Message.Contains("in use"))
         {
-            throw new CommandException($"cannot listen on {settings.Listen}: another program uses that port. "
-                + "Choose another --listen (port 0 is any free port), or stop the other one.");
+            throw new CommandException($"cannot listen on {settings.Listen}: another process is using that port. "
+                + "Choose another --listen (port 0 is any free port), or stop that process.");
         }
     }
 }

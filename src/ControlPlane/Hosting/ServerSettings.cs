@@ -7,11 +7,11 @@ namespace ControlPlane.Hosting;
 
 /// <summary>The settings of one server.</summary>
 /// <param name="Name">This member's name in <paramref name="Members"/>.</param>
-/// <param name="DataFolder">Holds the identity (<c>pki</c>) and the log.</param>
-/// <param name="Listen">The API.</param>
-/// <param name="Advertise"><c>host:port</c> that agents reach the API at; null: the bound address.</param>
-/// <param name="PeerListen">The other members; null for a server of its own.</param>
-/// <param name="Members">Names and peer addresses of all first members; null for a server of its own.</param>
+/// <param name="DataFolder">The directory that holds the PKI (<c>pki</c>) and the Raft log.</param>
+/// <param name="Listen">The API's listen address.</param>
+/// <param name="Advertise">The <c>host:port</c> at which agents reach the API, or null for the bound address.</param>
+/// <param name="PeerListen">The listen address for peers, or null for a standalone server.</param>
+/// <param name="Members">The names and peer addresses of the initial members, or null for a standalone server.</param>
 internal sealed record ServerSettings(
     string Name,
     string DataFolder,
@@ -20,30 +20,31 @@ internal sealed record ServerSettings(
     string? PeerListen = null,
     IReadOnlyList<PeerAddress>? Members = null)
 {
-    /// <summary>As <see cref="ReplicaOptions.IsNewCluster"/>.</summary>
+    /// <summary>See <see cref="ReplicaOptions.IsNewCluster"/>.</summary>
     public bool IsNewCluster { get; init; }
 
-    /// <summary>As <see cref="ReplicaOptions.RequiresExistingCluster"/>.</summary>
+    /// <summary>See <see cref="ReplicaOptions.RequiresExistingCluster"/>.</summary>
     public bool RequiresExistingCluster { get; init; }
 
-    /// <summary>Servers of a running cluster that this one was added to; null when it is a first one.</summary>
+    /// <summary>The servers of a running cluster to which this one was added, or null for an initial member.</summary>
     public IReadOnlyList<PeerAddress>? Join { get; init; }
 
-    /// <summary>The dashboard; null: none.</summary>
+    /// <summary>The dashboard's listen address, or null to disable it.</summary>
     public IPEndPoint? DashboardListen { get; init; }
 
-    /// <summary>As <see cref="ApiServerOptions.AllowedOrigins"/>.</summary>
+    /// <summary>See <see cref="ApiServerOptions.AllowedOrigins"/>.</summary>
     public IReadOnlyCollection<string> AllowedOrigins { get; init; } = [];
 
-    /// <summary>The store as etcd's v3 protocol; null: not served.</summary>
+    /// <summary>The listen address of the etcd v3 API, or null to disable it.</summary>
     public IPEndPoint? EtcdListen { get; init; }
 
-    /// <summary>Serves etcd's protocol with TLS, to administrators' certificates only. False: to every program that
-    /// reaches the port.</summary>
+    /// <summary>
+    /// Whether the etcd API requires TLS and an administrator certificate. If false, it is open to anyone who can reach
+    /// the port.
+    /// </summary>
     public bool HasEtcdTls { get; init; } = true;
 
-    /// <summary>The etcd cluster that keeps the store; null: this server keeps it, alone or with the other
-    /// members.</summary>
+    /// <summary>The external etcd cluster, or null to use the embedded store.</summary>
     public EtcdSettings? Etcd { get; init; }
 
     public NodeLossTimes NodeLoss { get; init; } = new();
@@ -51,15 +52,15 @@ internal sealed record ServerSettings(
     /// <summary>The address ranges of a new cluster, or those to add to an existing one.</summary>
     public RangeSettings Ranges { get; init; } = new();
 
-    /// <summary>As <see cref="ReplicaOptions.QuotaBytes"/>.</summary>
+    /// <summary>See <see cref="ReplicaOptions.QuotaBytes"/>.</summary>
     public long? QuotaBytes { get; init; }
 
-    /// <summary>Null: the replica's usual.</summary>
+    /// <summary>The retention of old revisions, or null for the default.</summary>
     public TimeSpan? HistoryDuration { get; init; }
 
-    /// <summary>As <see cref="ReplicaOptions.PeerAdvertise"/>.</summary>
+    /// <summary>See <see cref="ReplicaOptions.PeerAdvertise"/>.</summary>
     public string? PeerAdvertise { get; init; }
 
-    /// <summary>As <see cref="ReplicaOptions.SnapshotEntries"/>; null: the replica's usual.</summary>
+    /// <summary>See <see cref="ReplicaOptions.SnapshotEntries"/>. Null selects the default.</summary>
     public long? SnapshotEntries { get; init; }
 }

@@ -2,10 +2,10 @@ using System.CommandLine;
 
 namespace ControlPlane.Hosting;
 
-/// <summary>All settings of one command, in the order of its help.</summary>
+/// <summary>The settings of one command, in help order.</summary>
 internal sealed class SettingTable
 {
-    /// <summary>The one flag that is no setting: it names the file.</summary>
+    /// <summary>The flag that names the config file. It is not itself a setting.</summary>
     public const string ConfigFlag = "--config";
 
     private readonly List<Setting> _rows = [];
@@ -20,7 +20,7 @@ internal sealed class SettingTable
         return row;
     }
 
-    /// <summary>Gives a command a flag for each row, and <c>--config</c>.</summary>
+    /// <summary>Adds a flag for each setting to a command, plus <c>--config</c>.</summary>
     public void AddFlagsTo(Command command)
     {
         foreach (var row in _rows)
@@ -32,7 +32,8 @@ internal sealed class SettingTable
         command.Add(new Option<string?>(ConfigFlag)
         {
             Description =
-                "YAML file of settings, each named like its flag: `name: s1`. Flags and CONTROLPLANE_… variables win.",
+                "YAML file of settings, each named like its flag: `name: s1`. Flags and CONTROLPLANE_… variables "
+                    + "take precedence.",
             HelpName = "FILE",
         });
     }

@@ -5,8 +5,10 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Hosting;
 
-/// <summary>The values that a command was given for the rows of its <see cref="SettingTable"/>. The flag wins, then the
-/// environment (<c>CONTROLPLANE_PEER_LISTEN</c>), then the file of <c>--config</c> (<c>peer-listen: …</c>).</summary>
+/// <summary>
+/// The values given for the settings in a <see cref="SettingTable"/>. In order of precedence: the flag, the environment
+/// (<c>CONTROLPLANE_PEER_LISTEN</c>), and the <c>--config</c> file (<c>peer-listen: …</c>).
+/// </summary>
 internal sealed class Settings
 {
     private readonly ParseResult _flags;
@@ -16,8 +18,9 @@ internal sealed class Settings
     private Settings(ParseResult flags, string? file, JsonObject values) =>
         (_flags, _file, _values) = (flags, file, values);
 
-    /// <exception cref="CommandException">The file cannot be read, is not a map, or holds a name that is not in the
-    /// table: a misspelt setting must not be ignored.</exception>
+    /// <exception cref="CommandException">
+    /// The file is unreadable, is not a map, or has an unknown key. A misspelled setting must not be ignored.
+    /// </exception>
     public static Settings Read(ParseResult flags, SettingTable table)
     {
         if (flags.GetValue<string?>(SettingTable.ConfigFlag) is not { } file) return new(flags, null, []);
@@ -41,13 +44,13 @@ internal sealed class Settings
         {
             if (known.Contains(name)) continue;
             throw new CommandException(
-                $"--config {file}: unknown setting \"{name}\"; known are: {string.Join(", ", known)}");
+                $"--config {file}: unknown setting \"{name}\"; valid settings: {string.Join(", ", known)}");
         }
 
         return new(flags, file, values);
     }
 
-    /// <summary>Null: not given.</summary>
+    /// <summary>Returns the value of a setting, or null if it is not set.</summary>
     public string? this[Setting setting]
     {
         get
@@ -64,10 +67,10 @@ internal sealed class Settings
         }
     }
 
-    /// <summary>Whether the value came from the command line.</summary>
+    /// <summary>Returns whether the value came from the command line.</summary>
     public bool IsFlag(Setting setting) => _flags.GetValue<string?>(setting.Flag) is not null;
 
-    /// <exception cref="UsageException">Not given.</exception>
+    /// <exception cref="UsageException">The setting is not set.</exception>
     public string Required(Setting setting) => this[setting] ?? throw new UsageException(
-        $"{setting.Flag} is required (as a flag, as {setting.Variable}, or in the file of {SettingTable.ConfigFlag})");
+        $"{setting.Flag} is required (as a flag, as {setting.Variable}, or in the {SettingTable.ConfigFlag} file)");
 }

@@ -3,13 +3,13 @@ using System.Diagnostics;
 
 namespace ControlPlane.Plugins;
 
-/// <summary>The .NET SDK of this machine, with which plug-ins are built.</summary>
+/// <summary>Runs the local .NET SDK, which builds plug-ins.</summary>
 internal static class DotNet
 {
-    /// <summary>Runs <c>dotnet</c> to its end.</summary>
-    /// <param name="failure">Begins the message when it fails.</param>
+    /// <summary>Runs <c>dotnet</c> to completion.</summary>
+    /// <param name="failure">The prefix of the error message on failure.</param>
     /// <returns>Its standard output.</returns>
-    /// <exception cref="CommandException">It failed, or there is no SDK.</exception>
+    /// <exception cref="CommandException">The command failed, or no SDK is installed.</exception>
     public static async Task<string> RunAsync(
         string failure, IEnumerable<string> arguments, CancellationToken cancellationToken)
     {

@@ -11,29 +11,31 @@ using ControlPlane.Commands;
 
 namespace ControlPlane.Plugins;
 
-/// <summary>The built files of a plug-in, kept in the cluster's store: as Secrets in <c>kube-system</c>, which only
-/// administrators read and write. One names the version; the others hold a piece each.</summary>
-/// <param name="Name">Such as <c>website</c>.</param>
-/// <param name="Version">The beginning of the hash of all files.</param>
+/// <summary>
+/// A plug-in's build output, stored as Secrets in <c>kube-system</c>, which only administrators can access. A head
+/// Secret identifies the version, and the others each hold one chunk.
+/// </summary>
+/// <param name="Name">The plug-in's name, such as <c>website</c>.</param>
+/// <param name="Version">A prefix of the hash of all files.</param>
 internal sealed record PluginArchive(string Name, string Version, int PieceCount)
 {
     public const string Namespace = "kube-system";
 
-    /// <summary>On every Secret of a plug-in, with its name.</summary>
+    /// <summary>The label on every Secret of a plug-in. Its value is the plug-in's name.</summary>
     public const string Label = "controlplane.dev/plugin";
 
-    /// <summary>The type of the Secret that names the version.</summary>
+    /// <summary>The type of the head Secret.</summary>
     public const string HeadType = "controlplane.dev/plugin";
 
-    // A Secret holds a mebibyte.
+    // A Secret is limited to 1 MiB.
     private const int PieceSizeMaxBytes = 700_000;
 
     private static readonly WriteQuery Write = new("controlplane-plugin");
 
-    /// <summary>The Secret that names the version.</summary>
+    /// <summary>The key of the head Secret.</summary>
     public ResourceKey Head => new(Secret.Resource, Namespace, $"plugin.{Name}");
 
-    /// <summary>Reads the Secret that names a version. Null: it is none.</summary>
+    /// <summary>Parses a head Secret. Returns null for any other Secret.</summary>
     public static PluginArchive? Of(ResourceObject item) =>
         item.As<Secret>() is { Type: HeadType, Data: { } data, Metadata.Labels: { } labels }
             && labels.TryGetValue(Label, out var name)
@@ -43,7 +45,9 @@ internal sealed record PluginArchive(string Name, string Version, int PieceCount
             ? new(name, hash, count)
             : null;
 
-    /// <summary>Stores the files of a folder. A version before it stays whole until the new one is.</summary>
+    /// <summary>
+    /// Stores the files of a directory. The previous version stays intact until the new one is complete.
+    /// </summary>
     public static async Task<PluginArchive> StoreAsync(
         IResourceClient client, string name, string folder, CancellationToken cancellationToken)
     {
@@ -66,14 +70,14 @@ internal sealed record PluginArchive(string Name, string Version, int PieceCount
         return archive;
     }
 
-    /// <summary>Deletes all of a plug-in but what is kept.</summary>
-    /// <returns>How many Secrets it were.</returns>
+    /// <summary>Deletes a plug-in's Secrets, except those to keep.</summary>
+    /// <returns>The number of deleted Secrets.</returns>
     public static async Task<int> DeleteAsync(
         IResourceClient client, string name, Func<ResourceKey, bool> isKept, CancellationToken cancellationToken)
     {
         var found = await client.ListAsync(
             Secret.Resource, new(Namespace, LabelSelector: $"{Label}={name}"), cancellationToken);
-        // The one that names the version first: a server then looks for no piece that is gone.
+        // Delete the head first, so that no server looks for a deleted chunk.
         var old = found.Items.Where(item => !isKept(item.Key)).OrderBy(item => Of(item) is null).ToList();
         foreach (var item in old)
         {
@@ -83,7 +87,7 @@ internal sealed record PluginArchive(string Name, string Version, int PieceCount
         return old.Count;
     }
 
-    /// <summary>Writes the files into a folder, which must not exist.</summary>
+    /// <summary>Extracts the files into a directory, which must not exist.</summary>
     public async Task UnpackAsync(IResourceClient client, string folder, CancellationToken cancellationToken)
     {
         var zip = new MemoryStream();

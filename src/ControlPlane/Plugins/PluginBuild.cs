@@ -1,11 +1,11 @@
 namespace ControlPlane.Plugins;
 
-/// <summary>Builds the file of a plug-in with the .NET SDK of this machine.</summary>
+/// <summary>Builds a plug-in's source file with the local .NET SDK.</summary>
 internal static class PluginBuild
 {
-    /// <summary>Writes the program and all that it needs besides .NET into a folder.</summary>
-    /// <param name="file">Such as <c>website.cs</c>.</param>
-    /// <exception cref="CommandException">It does not compile; the message holds the compiler's.</exception>
+    /// <summary>Publishes the plug-in and its dependencies, except .NET itself, to a directory.</summary>
+    /// <param name="file">The source file, such as <c>website.cs</c>.</param>
+    /// <exception cref="CommandException">The build failed. The message includes the compiler's output.</exception>
     public static async Task RunAsync(string file, string folder, CancellationToken cancellationToken)
     {
         await PluginPackage.UnpackAsync(cancellationToken);
@@ -18,7 +18,7 @@ internal static class PluginBuild
             throw new CommandException($"{file} built, but there is no {name}.dll:\n{output}");
         }
 
-        // The launcher is for this machine; servers start the assembly themselves.
+        // The apphost is platform-specific and not needed, because servers load the assembly directly.
         File.Delete(Path.Combine(folder, name));
         File.Delete(Path.Combine(folder, $"{name}.exe"));
     }

@@ -4,11 +4,11 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Plugins;
 
-/// <summary><c>controlplane plugin</c>: controllers as plug-ins.</summary>
+/// <summary><c>controlplane plugin</c>: manages custom controllers that run as plug-ins.</summary>
 internal static class PluginCommand
 {
     public static Command Create(Terminal terminal) =>
-        new("plugin", "Write controllers of your own, one C# file each, and run them beside the servers.")
+        new("plugin", "Write custom controllers, one C# file each, and run them on the servers.")
         {
             New(terminal), Add(terminal), List(terminal), Remove(terminal), Run(),
         };
@@ -17,11 +17,11 @@ internal static class PluginCommand
     {
         var name = new Argument<string>("name")
         {
-            Description = "The kind of objects it is for, in lower case",
+            Description = "Name of the kind that it manages, in lowercase",
             HelpName = "NAME",
         };
         var command = new TaughtCommand(
-            "new", "Write the file of a new plug-in. It runs with the .NET SDK; nothing is downloaded.", """
+            "new", "Create the source file of a new plug-in. It runs with the .NET SDK; nothing is downloaded.", """
             controlplane plugin new website
             dotnet watch run website.cs
             """) { name };
@@ -32,17 +32,17 @@ internal static class PluginCommand
             var file = $"{template.Name}.cs";
             if (File.Exists(file))
             {
-                terminal.Out.WriteLine($"{file} exists and stays as it is; what it refers to is in place");
+                terminal.Out.WriteLine($"{file} already exists and was not changed; its package is installed");
                 return ExitCode.Done;
             }
 
             await File.WriteAllTextAsync(file, template.Text(), cancellationToken);
             terminal.Out.WriteLine($"""
-                {file} written. Run it; it follows your changes:
+                {file} written. Run it; it reloads when you edit the file:
 
                   dotnet watch run {file}
 
-                Then, in another terminal, make one and open http://127.0.0.1:8090:
+                Then, in another terminal, create an object and open http://127.0.0.1:8090:
 
                 kubectl apply -f - <<EOF
                 apiVersion: example.dev/v1
@@ -60,9 +60,9 @@ internal static class PluginCommand
 
     private static TaughtCommand Add(Terminal terminal)
     {
-        var file = new Argument<string>("file") { Description = "The plug-in's file", HelpName = "FILE.cs" };
+        var file = new Argument<string>("file") { Description = "The plug-in's source file", HelpName = "FILE.cs" };
         var command = new TaughtCommand(
-            "add", "Build a plug-in and run it beside the server that leads. A version before it is replaced.",
+            "add", "Build a plug-in and run it on the leader, replacing any previous version.",
             "controlplane plugin add website.cs") { file };
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
@@ -71,7 +71,7 @@ internal static class PluginCommand
             if (!File.Exists(path) || Path.GetExtension(path) != ".cs")
             {
                 throw new CommandException(
-                    $"\"{path}\" is no C# file; write a first one with: controlplane plugin new website");
+                    $"\"{path}\" is not a C# file; create one with: controlplane plugin new website");
             }
 
             var name = PluginTemplate.CheckedName(Path.GetFileNameWithoutExtension(path));
@@ -87,7 +87,7 @@ internal static class PluginCommand
                 Directory.Delete(folder, recursive: true);
             }
 
-            terminal.Out.WriteLine($"{name} added; how it fares: controlplane plugin list");
+            terminal.Out.WriteLine($"{name} added; check its status with: controlplane plugin list");
             return ExitCode.Done;
         });
         return command;
@@ -102,7 +102,7 @@ internal static class PluginCommand
     private static TaughtCommand List(Terminal terminal)
     {
         var command = new TaughtCommand(
-            "list", "Show the plug-ins that run beside the servers.", "controlplane plugin list");
+            "list", "List the installed plug-ins.", "controlplane plugin list");
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {
@@ -110,7 +110,7 @@ internal static class PluginCommand
             var rows = await PluginTable.ReadAsync(cluster.Client, revision: null, cancellationToken);
             string[] heads = [.. PluginTable.Columns.Select(column => column.ToUpperInvariant())];
             if (rows.Count > 0) new TableText(terminal.Out).Print([heads, .. rows]);
-            else terminal.Out.WriteLine("no plug-ins; write one with: controlplane plugin new website");
+            else terminal.Out.WriteLine("no plug-ins; create one with: controlplane plugin new website");
             return ExitCode.Done;
         });
         return command;
@@ -118,9 +118,9 @@ internal static class PluginCommand
 
     private static TaughtCommand Remove(Terminal terminal)
     {
-        var name = new Argument<string>("name") { Description = "As in the list", HelpName = "NAME" };
+        var name = new Argument<string>("name") { Description = "Name of the plug-in", HelpName = "NAME" };
         var command = new TaughtCommand(
-            "remove", "Stop a plug-in and forget its files. Its kind and its objects stay.",
+            "remove", "Stop a plug-in and delete its files. Its CRD and objects are kept.",
             "controlplane plugin remove website") { name };
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
@@ -138,7 +138,7 @@ internal static class PluginCommand
         return command;
     }
 
-    // For servers, which start each plug-in in a process of its own.
+    // Used by servers, which start each plug-in in its own process.
     private static Command Run()
     {
         var file = new Argument<string>("file");

@@ -10,12 +10,12 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Plugins;
 
-/// <summary>Runs the cluster's plug-ins beside the leader, a process each.</summary>
+/// <summary>Runs the cluster's plug-ins on the leader, each in its own process.</summary>
 internal sealed class PluginHost : IController
 {
     private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(5);
 
-    // States change often while a plug-in starts; people read them.
+    // Rate-limits state updates, which are frequent while a plug-in starts.
     private static readonly TimeSpan TellPause = TimeSpan.FromSeconds(1);
 
     private readonly ControllerContext _context;
@@ -26,8 +26,8 @@ internal sealed class PluginHost : IController
     private readonly Channel<bool> _changes = Channel.CreateBounded<bool>(
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
 
-    /// <param name="folder">Where plug-ins are unpacked; made when there is one.</param>
-    /// <param name="writeKubeConfig">Writes the file by which plug-ins reach this server.</param>
+    /// <param name="folder">The directory into which plug-ins are unpacked. Created on demand.</param>
+    /// <param name="writeKubeConfig">Writes the kubeconfig with which plug-ins reach this server.</param>
     public PluginHost(ControllerContext context, string folder, Action<string> writeKubeConfig)
     {
         _context = context;
@@ -56,7 +56,7 @@ internal sealed class PluginHost : IController
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            // Another server leads now, and runs them.
+            // Leadership was lost. The new leader runs the plug-ins.
         }
         finally
         {
@@ -64,7 +64,7 @@ internal sealed class PluginHost : IController
         }
     }
 
-    /// <returns>False: something must be tried again.</returns>
+    /// <returns>False if a plug-in failed to start and must be retried.</returns>
     private async Task<bool> LookAsync(CancellationToken cancellationToken)
     {
         var wanted = _secrets.Cache.InNamespace(PluginArchive.Namespace)
@@ -87,10 +87,10 @@ internal sealed class PluginHost : IController
             }
             catch (Exception problem) when (!cancellationToken.IsCancellationRequested)
             {
-                // Files of one plug-in that cannot be used hold nothing else up: the others and the controllers go on.
+                // One broken plug-in must not block the other plug-ins or the controllers.
                 isDone = false;
                 _context.Logger.LogWarning(
-                    "plug-in {Name} cannot be unpacked, tried again in {Seconds} s: {Reason}",
+                    "plug-in {Name} cannot be unpacked, retrying in {Seconds} s: {Reason}",
                     archive.Name, RetryPause.TotalSeconds, problem.Message);
             }
         }
@@ -102,7 +102,7 @@ internal sealed class PluginHost : IController
     {
         var folder = FolderOf(archive.Name, archive.Version);
         Directory.CreateDirectory(_folder);
-        // Versions that were replaced while this server did not lead.
+        // Remove versions that were replaced while this server was not the leader.
         var anyVersion = new string('?', archive.Version.Length);
         foreach (var other in Directory.GetDirectories(_folder, $"{archive.Name}-{anyVersion}"))
         {
@@ -124,13 +124,13 @@ internal sealed class PluginHost : IController
         catch (Exception problem) when (problem is IOException or UnauthorizedAccessException)
         {
             _context.Logger.LogWarning(
-                "{Folder} is needed no more and cannot be deleted: {Reason}", folder, problem.Message);
+                "{Folder} is no longer needed but cannot be deleted: {Reason}", folder, problem.Message);
         }
     }
 
     private string FolderOf(string name, string version) => Path.Combine(_folder, $"{name}-{version}");
 
-    /// <summary>One plug-in with its process, and the writer of its state.</summary>
+    /// <summary>A running plug-in: its process and the task that reports its state.</summary>
     private sealed class Running
     {
         private readonly CancellationTokenSource _end = new();
@@ -172,9 +172,10 @@ internal sealed class PluginHost : IController
                     }
                     catch (Exception refusal) when (!cancellationToken.IsCancellationRequested)
                     {
-                        // Removed a moment ago, or the store is busy: the next state tells as much.
+                        // The plug-in was just removed, or the store is busy. The next state update supersedes this
+                        // one.
                         context.Logger.LogDebug(
-                            "the state of {Plugin} is not written: {Reason}", head, refusal.Message);
+                            "failed to write the state of {Plugin}: {Reason}", head, refusal.Message);
                     }
 
                     await Task.Delay(TellPause, context.Time, cancellationToken);
@@ -182,7 +183,7 @@ internal sealed class PluginHost : IController
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
             {
-                // Ended together with its process.
+                // Stopped together with its process.
             }
         }
     }

@@ -7,27 +7,30 @@ using ControlPlane.Commands;
 
 namespace ControlPlane.Plugins;
 
-/// <summary>The package that plug-ins refer to. It lies inside this program and fits it; unpacked into NuGet's folder
-/// of packages it is found there like one that was downloaded, without a network.</summary>
+/// <summary>
+/// The NuGet package that plug-ins reference. It is embedded in this binary, so the versions match. Once it is unpacked
+/// into NuGet's global packages directory, restore finds it without network access.
+/// </summary>
 internal static class PluginPackage
 {
     public const string Id = "ControlPlane.Plugin";
 
     private const string Prefix = "plugin/";
 
-    // A plug-in's source names the version that it was written for. The API only grows, so this one serves them all.
+    // A plug-in's source pins the version that it was written for. The API is additive, so this package satisfies them
+    // all.
     private static readonly ImmutableArray<string> EarlierVersions = ["0.1.0"];
 
-    /// <summary>As in <c>#:package</c>.</summary>
+    /// <summary>The version to use in <c>#:package</c>.</summary>
     public static string Version => VersionCommand.Version;
 
-    /// <summary>Unpacks the package into the folder that the .NET SDK of this machine uses.</summary>
-    /// <exception cref="CommandException">There is no SDK.</exception>
+    /// <summary>Unpacks the package into the local .NET SDK's global packages directory.</summary>
+    /// <exception cref="CommandException">No SDK is installed.</exception>
     public static async Task UnpackAsync(CancellationToken cancellationToken) =>
         Unpack(await PackagesFolderAsync(cancellationToken));
 
-    /// <summary>Unpacks the package, unless it is there already.</summary>
-    /// <param name="packages">NuGet's folder of packages.</param>
+    /// <summary>Unpacks the package, unless it is already present.</summary>
+    /// <param name="packages">NuGet's global packages directory.</param>
     internal static void Unpack(string packages)
     {
         var hash = Hash();
@@ -41,7 +44,7 @@ internal static class PluginPackage
         var mark = Path.Combine(folder, $"{id}.{version}.nupkg.sha512");
         if (File.Exists(mark) && File.ReadAllText(mark) == hash) return;
 
-        // Built beside it and moved, so that no other program finds half of it.
+        // Build in a temporary directory and rename it, so that no other process sees a partial package.
         var made = Path.Combine(packages, id, $".{Environment.ProcessId}");
         Directory.CreateDirectory(Path.Combine(made, "lib", "net10.0"));
         Directory.CreateDirectory(Path.Combine(made, "build"));
@@ -64,7 +67,7 @@ internal static class PluginPackage
     private static async Task<string> PackagesFolderAsync(CancellationToken cancellationToken)
     {
         var output = await DotNet.RunAsync(
-            "the .NET SDK does not say where its packages are", ["nuget", "locals", "global-packages", "--list"],
+            "cannot locate the NuGet packages directory", ["nuget", "locals", "global-packages", "--list"],
             cancellationToken);
         return output[(output.IndexOf(':') + 1)..].Trim();
     }

@@ -8,25 +8,26 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Plugins;
 
-/// <summary>Runs one version of a plug-in in a child process, again and again: one that falls is started anew after a
-/// pause that grows.</summary>
-/// <param name="file">The program, unpacked.</param>
-/// <param name="kubeconfig">How it reaches the server.</param>
-/// <param name="tell">Gets each change of the state.</param>
+/// <summary>
+/// Supervises one version of a plug-in in a child process, and restarts it with exponential backoff when it exits.
+/// </summary>
+/// <param name="file">The unpacked assembly.</param>
+/// <param name="kubeconfig">The kubeconfig with which it reaches the server.</param>
+/// <param name="tell">Called on each state change.</param>
 internal sealed class PluginProcess(
     string name, string file, string kubeconfig, Action<PluginState> tell, TimeProvider time, ILogger logger)
 {
-    // Room for the objects of a large cluster; one that leaks is ended long before the machine suffers.
+    // Enough for the objects of a large cluster, and low enough to stop a leak long before it affects the host.
     private const long HeapSizeMaxBytes = 256L << 20;
 
     private const int SegmentationFault = 128 + 11;
 
-    // The log of a server is for its operator: a plug-in that talks without end must not fill it.
+    // Keeps a noisy plug-in from flooding the server's log.
     private const int LinesAMinuteMax = 100;
 
     private static readonly Backoff Pauses = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(5), 0.1);
 
-    // One that has worked for so long falls for a new reason.
+    // A run of at least this long resets the backoff.
     private static readonly TimeSpan Healthy = TimeSpan.FromMinutes(10);
 
     private static readonly TimeSpan Grace = TimeSpan.FromSeconds(5);
@@ -36,7 +37,7 @@ internal sealed class PluginProcess(
     private long _minute;
     private int _lines;
 
-    /// <summary>Until cancelled; then the process has ended.</summary>
+    /// <summary>Runs until canceled, and completes after the process has exited.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         var failures = 0;
@@ -47,11 +48,11 @@ internal sealed class PluginProcess(
             var exitCode = await RunOnceAsync(cancellationToken);
             if (cancellationToken.IsCancellationRequested) return;
 
-            // At the heap's limit, the collector of .NET 10 crashes about as often as it throws, and says nothing.
-            if (exitCode == SegmentationFault) _lastLine = "the plug-in crashed, perhaps because its memory is used up";
+            // At the heap limit, the .NET 10 GC segfaults without output about as often as it throws.
+            if (exitCode == SegmentationFault) _lastLine = "the plug-in crashed, possibly out of memory";
             failures = time.GetElapsedTime(started) > Healthy ? 1 : failures + 1;
             var pause = Pauses.After(failures, Random.Shared.NextDouble());
-            logger.LogWarning("plug-in {Name} ended with {ExitCode}, started again in {Seconds:0.#} s: {Line}",
+            logger.LogWarning("plug-in {Name} exited with {ExitCode}, restarting in {Seconds:0.#} s: {Line}",
                 name, exitCode, pause.TotalSeconds, _lastLine);
             Become(_state with { State = "Waiting", LastError = $"exit code {exitCode}: {_lastLine}" });
             await Task.Delay(pause, time, cancellationToken).ContinueWith(static _ => { }, TaskScheduler.Default);
@@ -70,7 +71,7 @@ internal sealed class PluginProcess(
         };
         start.Environment[PluginProtocol.HostVariable] = name;
         start.Environment["DOTNET_GCHeapHardLimit"] = HeapSizeMaxBytes.ToString("x");
-        // No dump of a plug-in's memory, and no compiler threads that compete with the server's.
+        // Disable crash dumps of the plug-in's memory.
         start.Environment["DOTNET_DbgEnableMiniDump"] = "0";
         using var process = new Process { StartInfo = start };
         process.OutputDataReceived += (_, line) => Hear(line.Data);
@@ -99,7 +100,7 @@ internal sealed class PluginProcess(
         }
     }
 
-    // The plug-in ends when its standard input does; one that hangs is killed.
+    // A plug-in exits when its standard input is closed. Kill it if it hangs.
     private static async Task EndAsync(Process process)
     {
         process.StandardInput.Close();
@@ -130,7 +131,7 @@ internal sealed class PluginProcess(
             return;
         }
 
-        // The words of a fall come before its stack, which .NET draws with indents, rules and "Repeated 9000 times:".
+        // A crash message precedes its stack trace, whose lines are indented, are rules or read "Repeated 9000 times:".
         if (char.IsLetter(line[0]) && !line.StartsWith("Repeat", StringComparison.Ordinal)) _lastLine = line;
         var minute = time.GetTimestamp() / time.TimestampFrequency / 60;
         if (Interlocked.Exchange(ref _minute, minute) != minute) Interlocked.Exchange(ref _lines, 0);

@@ -3,8 +3,10 @@ using System.Runtime.Loader;
 
 namespace ControlPlane.Plugins;
 
-/// <summary>Runs the built program of a plug-in inside this one, which has .NET with it. The plug-in uses the
-/// assemblies that it was built with, not those of this program.</summary>
+/// <summary>
+/// Loads and runs a built plug-in on the .NET runtime that is bundled with this binary. The plug-in uses the assemblies
+/// that it was built with, not those of this binary.
+/// </summary>
 internal sealed class PluginProgram(string folder) : AssemblyLoadContext("plug-in")
 {
     /// <param name="file">The assembly with the entry point.</param>
@@ -14,8 +16,8 @@ internal sealed class PluginProgram(string folder) : AssemblyLoadContext("plug-i
         var path = Path.GetFullPath(file);
         var program = new PluginProgram(Path.GetDirectoryName(path)!).LoadFromAssemblyPath(path);
         Assembly.SetEntryAssembly(program);
-        var main = program.EntryPoint ?? throw new CommandException($"{file} is no program: it has no entry point");
-        // What the plug-in throws goes on as it is, so that its own text is the last one.
+        var main = program.EntryPoint ?? throw new CommandException($"{file} is not executable: it has no entry point");
+        // Let the plug-in's exception propagate unwrapped, so that its own message is the last one printed.
         var result = main.Invoke(
             null, BindingFlags.DoNotWrapExceptions, null, main.GetParameters().Length == 0 ? [] : [arguments], null);
         return result as int? ?? 0;

@@ -4,22 +4,22 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Plugins;
 
-/// <summary>The state of a plug-in, as the leader writes it on the Secret that names its version.</summary>
-/// <param name="State"><c>Starting</c>, <c>Running</c> or <c>Waiting</c>: after a fall, for the next start.</param>
+/// <summary>The state of a plug-in, which the leader writes to an annotation on its head Secret.</summary>
+/// <param name="State"><c>Starting</c>, <c>Running</c>, or <c>Waiting</c> for a restart after a crash.</param>
 /// <param name="Since">The time of the last change of <paramref name="State"/>.</param>
-/// <param name="Starts">How often it was started by this leader.</param>
-/// <param name="Objects">The objects that it looks after.</param>
+/// <param name="Starts">The number of times that this leader has started it.</param>
+/// <param name="Objects">The number of objects that it manages.</param>
 /// <param name="Errors">The number of errors since the last start.</param>
-/// <param name="LastError">Empty: there was none.</param>
+/// <param name="LastError">The last error, or empty if there was none.</param>
 internal sealed record PluginState(
     string State, DateTimeOffset Since, int Starts = 0, long Objects = 0, long Errors = 0, string LastError = "")
 {
     public const string Annotation = "controlplane.dev/plugin-state";
 
-    // Annotations are read by people and copied into every cache.
+    // Keep it short: annotations are shown to users and copied into every cache.
     private const int ErrorLengthMax = 500;
 
-    /// <summary>The state of a plug-in; null: no leader has looked at it yet.</summary>
+    /// <summary>Reads a plug-in's state. Returns null if no leader has written it yet.</summary>
     public static PluginState? Of(ResourceObject head)
     {
         var text = head.ToDocument().Text("metadata", "annotations", Annotation);
@@ -30,7 +30,7 @@ internal sealed record PluginState(
             state.Number("objects") ?? 0, state.Number("errors") ?? 0, state.Text("lastError"));
     }
 
-    /// <summary>The merge patch that writes it.</summary>
+    /// <summary>Returns the merge patch that writes the state.</summary>
     public JsonObject ToPatch()
     {
         var state = new JsonObject

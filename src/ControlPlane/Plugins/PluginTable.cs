@@ -4,12 +4,12 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Plugins;
 
-/// <summary>The plug-ins of a cluster and their states, as <c>plugin list</c> and the dashboard show them.</summary>
+/// <summary>Lists a cluster's plug-ins and their states for <c>plugin list</c> and the dashboard.</summary>
 internal static class PluginTable
 {
     public static readonly string[] Columns = ["Name", "State", "For", "Starts", "Objects", "Errors", "Last error"];
 
-    /// <param name="revision">Null: the newest.</param>
+    /// <param name="revision">The revision to read at, or null for the latest.</param>
     public static async Task<List<string[]>> ReadAsync(
         IResourceClient client, long? revision, CancellationToken cancellationToken)
     {

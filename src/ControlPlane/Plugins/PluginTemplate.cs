@@ -4,30 +4,30 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Plugins;
 
-/// <summary>The first version of a plug-in: the sample <c>website.cs</c> under a name of the author's.</summary>
-/// <param name="Name">In lower case: <c>website</c>.</param>
-/// <param name="Kind">As in manifests: <c>Website</c>.</param>
-/// <param name="Plural">As in paths: <c>websites</c>.</param>
+/// <summary>Scaffolds a plug-in from the <c>website.cs</c> sample under a new name.</summary>
+/// <param name="Name">The lowercase name, such as <c>website</c>.</param>
+/// <param name="Kind">The kind, such as <c>Website</c>.</param>
+/// <param name="Plural">The resource name, such as <c>websites</c>.</param>
 internal sealed partial record PluginTemplate(string Name, string Kind, string Plural)
 {
-    /// <exception cref="UsageException">The name cannot be that of a kind.</exception>
+    /// <exception cref="UsageException">The name is not valid for a new kind.</exception>
     public static PluginTemplate For(string name)
     {
         name = CheckedName(name.EndsWith(".cs", StringComparison.Ordinal) ? name[..^3] : name);
         var kind = string.Concat(name.Split('-').Select(word => char.ToUpperInvariant(word[0]) + word[1..]));
         return KindTable.Served.All.Any(served => served.Kind.Kind == kind)
-            ? throw new UsageException($"the kind {kind} exists already: choose another name")
+            ? throw new UsageException($"the kind {kind} already exists: choose another name")
             : new(name, kind, PluralOf(kind.ToLowerInvariant()));
     }
 
-    /// <summary>The name of a plug-in, if it is one.</summary>
-    /// <exception cref="UsageException">It cannot be that of a kind.</exception>
+    /// <summary>Validates and returns a plug-in name.</summary>
+    /// <exception cref="UsageException">The name is not valid for a kind.</exception>
     public static string CheckedName(string name) => NamePattern().IsMatch(name) ? name
         : throw new UsageException(
-            $"\"{name}\" cannot name a kind: use 2 to 40 lower-case letters, digits and single dashes, a letter"
-                + " first, such as website or nightly-backup");
+            $"\"{name}\" is not a valid name: use 2 to 40 lowercase letters, digits and single dashes,"
+                + " starting with a letter, such as website or nightly-backup");
 
-    /// <summary>The author's file.</summary>
+    /// <summary>Returns the generated source.</summary>
     public string Text()
     {
         using var stream = typeof(PluginTemplate).Assembly.GetManifestResourceStream("website.cs")!;

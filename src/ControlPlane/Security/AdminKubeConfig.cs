@@ -2,10 +2,10 @@ using ControlPlane.Client.Configuration;
 
 namespace ControlPlane.Security;
 
-/// <summary>The administrator's kubeconfig, with certificates inside so that the file can be moved.</summary>
+/// <summary>Writes the administrator's kubeconfig, with embedded certificates so that the file is portable.</summary>
 internal static class AdminKubeConfig
 {
-    /// <param name="servers">kubectl uses the first.</param>
+    /// <param name="servers">The server URLs. kubectl uses the first.</param>
     public static void Write(string path, IReadOnlyList<Uri> servers, PkiFolder identity) =>
         KubeConfigWriter.Write(path, KubeConfigWriter.ToYaml(
             "controlplane", "kubernetes-admin",

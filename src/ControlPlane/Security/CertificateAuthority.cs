@@ -5,28 +5,31 @@ using System.Text;
 
 namespace ControlPlane.Security;
 
-/// <summary>The cluster's own certificate authority: one ECDSA P-256 key that signs servers, users and nodes.</summary>
+/// <summary>
+/// The cluster's certificate authority: one ECDSA P-256 key that signs server, user and node certificates.
+/// </summary>
 internal sealed class CertificateAuthority
 {
-    // Ten years: the CA is replaced by hand; a server renews what it signs.
+    // Ten years, because the CA is rotated manually. Servers renew leaf certificates automatically.
     private static readonly TimeSpan AuthorityLifetime = TimeSpan.FromDays(3653);
     private static readonly TimeSpan LeafLifetime = TimeSpan.FromDays(365);
 
-    // Clocks of machines differ; a certificate that is "not yet valid" on a slow clock is a bad first impression.
+    // Tolerates clock skew, so that a new certificate is not rejected as "not yet valid".
     private static readonly TimeSpan Backdate = TimeSpan.FromHours(1);
 
     private readonly X509Certificate2 _certificate;
 
     private CertificateAuthority(X509Certificate2 certificate) => _certificate = certificate;
 
-    /// <summary>The public certificate, PEM.</summary>
+    /// <summary>The CA certificate in PEM.</summary>
     public string CertificatePem => _certificate.ExportCertificatePem();
 
-    /// <summary>The private key, PEM (PKCS #8). Keep it to its owner.</summary>
+    /// <summary>The private key in PKCS #8 PEM. Must be readable only by its owner.</summary>
     public string KeyPem => _certificate.GetECDsaPrivateKey()!.ExportPkcs8PrivateKeyPem();
 
-    /// <summary>SHA-256 of the certificate's DER form, lower-case hex: lets an agent recognise its cluster before it
-    /// trusts it.</summary>
+    /// <summary>
+    /// The SHA-256 of the DER certificate in lowercase hex. Lets an agent verify the cluster before trusting it.
+    /// </summary>
     public string Fingerprint => Convert.ToHexStringLower(SHA256.HashData(_certificate.RawData));
 
     public static CertificateAuthority Create(DateTimeOffset now)
@@ -43,8 +46,10 @@ internal sealed class CertificateAuthority
     public static CertificateAuthority Load(string certificatePem, string keyPem) =>
         new(X509Certificate2.CreateFromPem(certificatePem, keyPem));
 
-    /// <summary>A server certificate for these host names and addresses; also usable as a client among the members of
-    /// the log.</summary>
+    /// <summary>
+    /// Issues a server certificate for the given host names and addresses. It is also valid for client authentication
+    /// between Raft peers.
+    /// </summary>
     public IssuedCertificate IssueServer(string commonName, IEnumerable<string> hosts, DateTimeOffset now)
     {
         var names = new SubjectAlternativeNameBuilder();
@@ -62,21 +67,27 @@ internal sealed class CertificateAuthority
         });
     }
 
-    /// <summary>A client certificate: common name = user, organization = group, as Kubernetes reads them.</summary>
+    /// <summary>
+    /// Issues a client certificate. As in Kubernetes, the common name is the user and the organization is the group.
+    /// </summary>
     public IssuedCertificate IssueClient(string user, string group, DateTimeOffset now) =>
         Issue(SubjectOf(user, group), now, request =>
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([new Oid("1.3.6.1.5.5.7.3.2")], false)));
 
-    /// <summary>As <see cref="IssueClient"/>, with an RSA key as kubeadm issues it: fabric8, the client of Spark, Flink
-    /// and Jenkins, cannot read an ECDSA key from a kubeconfig.</summary>
+    /// <summary>
+    /// Like <see cref="IssueClient"/>, but with an RSA key, as kubeadm issues it. fabric8, the client used by Spark,
+    /// Flink and Jenkins, cannot read an ECDSA key from a kubeconfig.
+    /// </summary>
     public IssuedCertificate IssueRsaClient(string user, string group, DateTimeOffset now)
     {
         using var key = RSA.Create(2048);
         return new(SignClient(user, group, new PublicKey(key), now), key.ExportRSAPrivateKeyPem());
     }
 
-    /// <summary>As <see cref="IssueClient"/>, for a key that stays with who asks.</summary>
-    /// <returns>The certificate, PEM.</returns>
+    /// <summary>
+    /// Like <see cref="IssueClient"/>, but for a public key whose private key stays with the requester.
+    /// </summary>
+    /// <returns>The certificate in PEM.</returns>
     public string SignClient(string user, string group, PublicKey key, DateTimeOffset now)
     {
         var request = new CertificateRequest(SubjectOf(user, group), key, HashAlgorithmName.SHA256);
@@ -85,8 +96,9 @@ internal sealed class CertificateAuthority
         return certificate.ExportCertificatePem();
     }
 
-    /// <summary>A secret key for one purpose, derived from the CA's private key: the same on every server of the
-    /// cluster.</summary>
+    /// <summary>
+    /// Derives a purpose-specific secret key from the CA's private key with HKDF. It is the same on every server.
+    /// </summary>
     public byte[] DeriveKey(string purpose)
     {
         using var key = _certificate.GetECDsaPrivateKey()!;
@@ -111,7 +123,7 @@ internal sealed class CertificateAuthority
         request.CertificateExtensions.Add(
             X509AuthorityKeyIdentifierExtension.CreateFromCertificate(_certificate, true, false));
         var serial = RandomNumberGenerator.GetBytes(16);
-        serial[0] &= 0x7f; // A serial number is a positive integer.
+        serial[0] &= 0x7f; // A serial number must be positive.
         using var key = _certificate.GetECDsaPrivateKey()!;
         return request.Create(_certificate.SubjectName, X509SignatureGenerator.CreateForECDsa(key),
             now - Backdate, Earlier(now + LeafLifetime, _certificate.NotAfter), serial);
@@ -132,6 +144,6 @@ internal sealed class CertificateAuthority
 /// <param name="KeyPem">Its private key: PKCS #8 for ECDSA, PKCS #1 for RSA.</param>
 internal sealed record IssuedCertificate(string CertificatePem, string KeyPem)
 {
-    /// <summary>Certificate and key in one object, ready for TLS. Owned by the caller.</summary>
+    /// <summary>Combines the certificate and key for use with TLS. The caller owns the result.</summary>
     public X509Certificate2 ToCertificate() => X509Certificate2.CreateFromPem(CertificatePem, KeyPem);
 }

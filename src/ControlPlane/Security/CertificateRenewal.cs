@@ -2,13 +2,13 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Security;
 
-/// <summary>Renews a running server's certificates before they end, so that a server needs no restart for it.</summary>
+/// <summary>Renews a running server's certificates before they expire, without a restart.</summary>
 internal sealed class CertificateRenewal(PkiFolder identity, TimeProvider time, ILogger logger)
 {
-    // Certificates are due 30 days before they end: some sixty chances.
+    // Renewal starts 30 days before expiry, which allows about sixty attempts.
     private static readonly TimeSpan Interval = TimeSpan.FromHours(12);
 
-    /// <summary>Runs until cancelled; then completes.</summary>
+    /// <summary>Runs until canceled, then completes normally.</summary>
     public async Task RunAsync(CancellationToken stopping)
     {
         while (await IsNextDueAsync(stopping))
@@ -18,7 +18,7 @@ internal sealed class CertificateRenewal(PkiFolder identity, TimeProvider time, 
                 if (identity.TryRenew(out var adminEnds))
                 {
                     var old = adminEnds is { } end
-                        ? $"; kubeconfigs with the administrator's old one work until {end:yyyy-MM-dd}"
+                        ? $"; kubeconfigs with the old administrator certificate work until {end:yyyy-MM-dd}"
                         : "";
                     logger.LogInformation("renewed certificates in {Folder}{Old}", identity, old);
                 }
@@ -26,7 +26,8 @@ internal sealed class CertificateRenewal(PkiFolder identity, TimeProvider time, 
             catch (Exception refused) when (refused is CommandException or IOException or UnauthorizedAccessException)
             {
                 logger.LogError(
-                    "cannot renew the certificates in {Folder}, the server's ends on {End:yyyy-MM-dd}: {Reason}",
+                    "cannot renew the certificates in {Folder}; the server certificate expires on "
+                    + "{End:yyyy-MM-dd}: {Reason}",
                     identity, identity.Certificate.Current.NotAfter, refused.Message);
             }
         }

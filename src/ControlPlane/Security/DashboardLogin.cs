@@ -2,8 +2,9 @@ using ControlPlane.Dashboard.Login;
 
 namespace ControlPlane.Security;
 
-/// <summary>Login links and sessions of the dashboard. They hold on every server of the cluster and outlive
-/// restarts.</summary>
+/// <summary>
+/// Issues the dashboard's login links and sessions. They are valid on every server and survive restarts.
+/// </summary>
 internal sealed class DashboardLogin(CertificateAuthority authority, TimeProvider time) : IDashboardLogin
 {
     private static readonly TimeSpan LinkLifetime = TimeSpan.FromHours(1);
@@ -12,7 +13,7 @@ internal sealed class DashboardLogin(CertificateAuthority authority, TimeProvide
     private readonly SignedTickets _links = new(authority.DeriveKey("controlplane dashboard links"), time);
     private readonly SignedTickets _sessions = new(authority.DeriveKey("controlplane dashboard sessions"), time);
 
-    /// <summary>The ticket of a new login link; it works once on a server.</summary>
+    /// <summary>Issues the ticket for a new login link. It can be redeemed once per server.</summary>
     public string IssueLink() => _links.Issue(LinkLifetime).Ticket;
 
     public string? Redeem(string ticket) => _links.End(ticket) ? _sessions.Issue(SessionLifetime).Ticket : null;

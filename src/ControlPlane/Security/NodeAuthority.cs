@@ -4,7 +4,7 @@ using ControlPlane.ApiServer.Security;
 
 namespace ControlPlane.Security;
 
-/// <summary>Join tokens and nodes' certificates, made with the CA's key (docs/adr/0019).</summary>
+/// <summary>Issues join tokens and node certificates with the CA's key (docs/adr/0019).</summary>
 internal sealed class NodeAuthority(CertificateAuthority authority, TimeProvider time) : INodeAuthority
 {
     private readonly SignedTickets _tokens = new(authority.DeriveKey("controlplane join tokens"), time);
@@ -22,7 +22,7 @@ internal sealed class NodeAuthority(CertificateAuthority authority, TimeProvider
         CertificateRequest request;
         try
         {
-            // Checks the request's own signature: who asks has the private key.
+            // Verifies the CSR's self-signature, which proves possession of the private key.
             request = CertificateRequest.LoadSigningRequestPem(certificateRequestPem, HashAlgorithmName.SHA256);
         }
         catch (Exception broken) when (broken is CryptographicException or ArgumentException or NotSupportedException)

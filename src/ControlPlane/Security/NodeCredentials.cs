@@ -10,17 +10,19 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Security;
 
-/// <summary>An agent's certificate, in <c>kubeconfig</c> of its data folder. It is bought once with a join token or an
-/// administrator's kubeconfig, found again at each start, and renewed while the agent runs.</summary>
+/// <summary>
+/// An agent's client certificate, stored in <c>kubeconfig</c> in its data directory. It is obtained once with a join
+/// token or an administrator's kubeconfig, reloaded on each start, and renewed while the agent runs.
+/// </summary>
 internal sealed class NodeCredentials
 {
     // The server reads at most 64 KiB of a join request.
     private const int PodUidsMax = 1000;
 
-    // A failed renewal is repeated so often; two thirds into a year there are four months left.
+    // Renewal starts two thirds into a one-year lifetime, which leaves four months for retries.
     private static readonly TimeSpan RenewalRetryInterval = TimeSpan.FromHours(1);
 
-    // Timers take no more than 49 days.
+    // Timers support delays of at most 49 days.
     private static readonly TimeSpan LookIntervalMax = TimeSpan.FromDays(1);
 
     private readonly string _path;
@@ -42,11 +44,13 @@ internal sealed class NodeCredentials
         };
     }
 
-    /// <summary>The servers, and the certificate that is current at each new connection.</summary>
+    /// <summary>The client configuration. Each new connection uses the current certificate.</summary>
     public ClientConfig Config { get; }
 
-    /// <summary>The certificate of an earlier start, if it is for these nodes and still valid.</summary>
-    /// <param name="servers">Where the servers are now; null: where they were.</param>
+    /// <summary>
+    /// Loads the stored certificate. Returns null if it is missing, has expired or is for other nodes.
+    /// </summary>
+    /// <param name="servers">The current server URLs, or null to use the stored ones.</param>
     public static NodeCredentials? Open(string folder, NodeScope scope, string? servers, TimeProvider time)
     {
         var path = PathIn(folder);
@@ -63,11 +67,14 @@ internal sealed class NodeCredentials
         return new(path, scope, config, time);
     }
 
-    /// <summary>Asks a server for a certificate and keeps it.</summary>
-    /// <param name="introduction">The cluster, with a join token or an administrator's certificate.</param>
-    /// <exception cref="ServerUnreachableException">No server answers yet, or the group has no leader.</exception>
-    /// <exception cref="CommandException">The server refuses; the message is the server's and says what to
-    /// do.</exception>
+    /// <summary>Requests a certificate from a server and stores it.</summary>
+    /// <param name="introduction">
+    /// The bootstrap configuration, with a join token or an administrator's certificate.
+    /// </param>
+    /// <exception cref="ServerUnreachableException">
+    /// No server is reachable yet, or the cluster has no leader.
+    /// </exception>
+    /// <exception cref="CommandException">The server rejected the request. The message gives the next step.</exception>
     public static async Task<NodeCredentials> JoinAsync(string folder,
         NodeScope scope, ClientConfig introduction, TimeProvider time, CancellationToken cancellationToken)
     {
@@ -77,7 +84,7 @@ internal sealed class NodeCredentials
         return new(path, scope, KubeConfig.Load(path).Resolve(), time);
     }
 
-    /// <summary>Renews the certificate whenever two thirds of its life have passed, until cancelled.</summary>
+    /// <summary>Renews the certificate each time two thirds of its lifetime have passed, until canceled.</summary>
     public async Task KeepAsync(ApiConnection connection, ILogger logger, CancellationToken cancellationToken)
     {
         try
@@ -103,7 +110,7 @@ internal sealed class NodeCredentials
                     or ServerUnreachableException or IOException or UnauthorizedAccessException)
                 {
                     logger.LogWarning(
-                        "the certificate of {Nodes} ends on {End:yyyy-MM-dd} and could not be renewed yet: {Reason}",
+                        "the certificate of {Nodes} expires on {End:yyyy-MM-dd} and could not be renewed yet: {Reason}",
                         _scope, certificate.NotAfter.ToUniversalTime(), refusal.Message);
                     await Task.Delay(RenewalRetryInterval, _time, cancellationToken);
                 }
@@ -111,18 +118,18 @@ internal sealed class NodeCredentials
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            // The agent stops.
+            // Shutting down.
         }
     }
 
     private static async Task<X509Certificate2> RequestAsync(ApiConnection connection,
         string path, NodeScope scope, ClientConfig config, CancellationToken cancellationToken)
     {
-        // The private key is made here and stays here; the server sees the request for it.
+        // The private key never leaves this host. The server sees only the CSR.
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest("CN=agent", key, HashAlgorithmName.SHA256).CreateSigningRequestPem();
         var body = new JsonObject { ["node"] = scope.Pattern, ["certificateRequest"] = request };
-        // Lets an agent that has no certificate yet prove that an existing node is its own.
+        // Lets an agent without a certificate prove that it owns an existing node.
         var pods = new DirectoryInfo(Path.Combine(Path.GetDirectoryName(path)!, "pods"));
         if (pods.Exists && !File.Exists(path))
         {
@@ -137,8 +144,8 @@ internal sealed class NodeCredentials
         }
         catch (ApiException refusal) when (refusal.Status.Code == 401)
         {
-            throw new CommandException("the servers do not accept the join token: it has expired, or was made "
-                + "for another cluster. Make a new one with `controlplane token create`");
+            throw new CommandException("the servers do not accept the join token: it has expired, or was created "
+                + "for another cluster. Create a new one with `controlplane token create`");
         }
         catch (ApiException busy) when (busy.Status.Code is 429 or 503)
         {
@@ -151,7 +158,7 @@ internal sealed class NodeCredentials
         }
 
         var certificate = answer?["certificate"]?.ToString() ?? throw new CommandException(
-            "the server's answer has no certificate; are agent and server of one version?");
+            "the server's response has no certificate; check that the agent and server versions match");
         var authorities =
             string.Join('\n', config.CertificateAuthorities.Select(authority => authority.ExportCertificatePem()));
         var keyPem = key.ExportPkcs8PrivateKeyPem();

@@ -7,11 +7,13 @@ using ControlPlane.Replica;
 
 namespace ControlPlane.Security;
 
-/// <summary>The folder <c>pki</c> of a data directory: the CA, the server's certificate and the administrator's.
-/// Made by <c>init</c> or by the first <c>dev</c>; every server of a cluster starts on a copy.</summary>
+/// <summary>
+/// The <c>pki</c> directory in a data directory: the CA and the server and administrator certificates. Created by
+/// <c>init</c> or the first run of <c>dev</c>. Every server of a cluster starts on a copy.
+/// </summary>
 internal sealed class PkiFolder
 {
-    // Long enough for an operator to read in the log why a renewal fails.
+    // Long enough for an operator to notice renewal failures in the log.
     private static readonly TimeSpan RenewBefore = TimeSpan.FromDays(30);
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
@@ -32,19 +34,19 @@ internal sealed class PkiFolder
         Dashboard = new(authority, time);
     }
 
-    /// <summary>Serves HTTPS, and identifies a member towards other members.</summary>
+    /// <summary>The certificate that serves HTTPS and authenticates this member to its peers.</summary>
     public IssuedCertificate Server { get; private set; }
 
-    /// <summary><see cref="Server"/> as the server's ports present it; they follow its renewal.</summary>
+    /// <summary><see cref="Server"/> as the listeners present it. They pick up renewals automatically.</summary>
     public RenewableCertificate Certificate { get; }
 
-    /// <summary>The administrator, group <c>system:masters</c>.</summary>
+    /// <summary>The administrator's certificate, in group <c>system:masters</c>.</summary>
     public IssuedCertificate Admin { get; private set; }
 
-    /// <summary>Lets agents in.</summary>
+    /// <summary>Authenticates joining agents.</summary>
     public NodeAuthority Nodes { get; }
 
-    /// <summary>Lets browsers in.</summary>
+    /// <summary>Authenticates dashboard users.</summary>
     public DashboardLogin Dashboard { get; }
 
     public string AuthorityPem => _authority.CertificatePem;
@@ -53,27 +55,32 @@ internal sealed class PkiFolder
 
     public static bool ExistsIn(string dataFolder) => File.Exists(Path.Combine(dataFolder, "pki", "ca.crt"));
 
-    /// <summary>Opens the identity in <paramref name="dataFolder"/>, or makes one. What nears its expiry, or lacks one
-    /// of <paramref name="hosts"/>, is issued anew.</summary>
-    /// <exception cref="CommandException">A file is missing or unreadable; the message says which and what to
-    /// do.</exception>
+    /// <summary>
+    /// Opens or creates the PKI in <paramref name="dataFolder"/>. Reissues certificates that are close to expiry or
+    /// lack one of <paramref name="hosts"/>.
+    /// </summary>
+    /// <exception cref="CommandException">
+    /// A file is missing or unreadable. The message names it and gives the next step.
+    /// </exception>
     public static PkiFolder OpenOrCreate(string dataFolder, IReadOnlyCollection<string> hosts, TimeProvider time)
     {
         var folder = Path.Combine(dataFolder, "pki");
         if (!ExistsIn(dataFolder)) Create(folder, time);
-        // The folder often lies in a project, and has private keys.
+        // The directory contains private keys and is often inside a Git repository.
         var ignore = Path.Combine(dataFolder, ".gitignore");
         if (!File.Exists(ignore)) File.WriteAllText(ignore, "*\n");
         return Open(folder, hosts, time);
     }
 
-    /// <summary>Issues anew what nears its expiry, in the folder and for open ports. For one caller at a
-    /// time.</summary>
-    /// <param name="oldAdminEnds">When the administrator's certificate ends that was replaced; null when it was
-    /// not.</param>
-    /// <returns>False when nothing was due.</returns>
+    /// <summary>
+    /// Reissues the certificates that are close to expiry, on disk and for open listeners. Not thread-safe.
+    /// </summary>
+    /// <param name="oldAdminEnds">
+    /// The expiry of the replaced administrator certificate, or null if it was not replaced.
+    /// </param>
+    /// <returns>False if no renewal was due.</returns>
     /// <exception cref="CommandException">A file is missing or unreadable.</exception>
-    /// <exception cref="IOException">The folder cannot be written to.</exception>
+    /// <exception cref="IOException">The directory is not writable.</exception>
     public bool TryRenew(out DateTime? oldAdminEnds)
     {
         var renewed = Open(_folder, [], _time);
@@ -85,13 +92,13 @@ internal sealed class PkiFolder
         return true;
     }
 
-    /// <summary>A client certificate for a node, signed now and not kept.</summary>
+    /// <summary>Issues a client certificate for a node without storing it.</summary>
     public IssuedCertificate IssueNode(NodeScope scope) =>
         _authority.IssueClient(scope.UserName, Caller.Nodes, _time.GetUtcNow());
 
     private static void Create(string folder, TimeProvider time)
     {
-        // Written beside and renamed, so that a crash leaves either nothing or everything.
+        // Write to a temporary directory and rename it, so that creation is atomic.
         var beside = folder + ".new";
         if (Directory.Exists(beside)) Directory.Delete(beside, true);
         Directory.CreateDirectory(beside, OwnerOnly | UnixFileMode.UserExecute);
@@ -110,14 +117,14 @@ internal sealed class PkiFolder
         }
         catch (CryptographicException exception)
         {
-            throw new CommandException($"{folder}/ca.crt and ca.key do not fit together: {exception.Message}. "
+            throw new CommandException($"{folder}/ca.crt and ca.key do not match: {exception.Message}. "
                 + "Restore both from the same `controlplane init`.");
         }
 
         var now = time.GetUtcNow();
         var server = OpenIssued(folder, "server");
         var names = WithUsualNames(hosts);
-        // Clients may know the server by a name that only the old certificate remembers.
+        // Keep the old certificate's names, which clients may still use.
         if (server is not null) names = [.. names.Union(HostsOf(server), StringComparer.OrdinalIgnoreCase)];
         if (server is null || IsDue(server, now) || !Covers(server, names))
         {
@@ -167,7 +174,7 @@ internal sealed class PkiFolder
         return certificate.NotAfter - RenewBefore <= now.LocalDateTime;
     }
 
-    /// <summary>Null when it was never issued.</summary>
+    /// <summary>Returns null if the certificate was never issued.</summary>
     private static IssuedCertificate? OpenIssued(string folder, string name)
     {
         if (!File.Exists(Path.Combine(folder, name + ".crt")) || !File.Exists(Path.Combine(folder, name + ".key")))
@@ -184,8 +191,8 @@ internal sealed class PkiFolder
         }
         catch (CryptographicException exception)
         {
-            throw new CommandException($"{folder}/{name}.crt and {name}.key do not fit together: {exception.Message}. "
-                + "Delete both; they are issued anew at the next start.");
+            throw new CommandException($"{folder}/{name}.crt and {name}.key do not match: {exception.Message}. "
+                + "Delete both; they are reissued on the next start.");
         }
     }
 
@@ -198,7 +205,7 @@ internal sealed class PkiFolder
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
             throw new CommandException($"cannot read {Path.Combine(folder, file)}: {exception.Message}. It is "
-                + "made by `controlplane init --data DIR`; every server starts on a copy of that folder.");
+                + "created by `controlplane init --data DIR`; every server starts on a copy of that directory.");
         }
     }
 
@@ -210,7 +217,7 @@ internal sealed class PkiFolder
 
     private static void Write(string path, string text)
     {
-        // Secrets from the first byte: the mode is set at creation, never after.
+        // Set the mode at creation, so that the secret is never readable by others.
         using var stream = new FileStream(path, new FileStreamOptions
         {
             Mode = FileMode.Create,

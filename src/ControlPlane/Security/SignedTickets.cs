@@ -6,13 +6,14 @@ using System.Text;
 
 namespace ControlPlane.Security;
 
-/// <summary>Texts that prove by a signature that a server of this cluster made them, until they expire:
-/// <c>EXPIRY.ID.SIGNATURE</c>, the expiry in Unix seconds. None is stored; every server has the key. Safe from any
-/// thread.</summary>
-/// <param name="key">Another one for each purpose, so that a ticket for one is worthless for another.</param>
+/// <summary>
+/// Issues and verifies stateless, HMAC-signed tickets of the form <c>EXPIRY.ID.SIGNATURE</c>, with the expiry in Unix
+/// seconds. Every server of the cluster has the key. Thread-safe.
+/// </summary>
+/// <param name="key">Use a separate key per purpose, so that a ticket for one purpose is invalid for another.</param>
 internal sealed class SignedTickets(byte[] key, TimeProvider time)
 {
-    // Used up or ended on this server, until they expire. Other servers do not know of it.
+    // Tickets redeemed or revoked on this server, kept until they expire. Not shared with other servers.
     private readonly ConcurrentDictionary<string, long> _ended = new(StringComparer.Ordinal);
 
     public (string Ticket, DateTimeOffset Expires) Issue(TimeSpan lifetime)
@@ -23,12 +24,14 @@ internal sealed class SignedTickets(byte[] key, TimeProvider time)
         return ($"{claim}.{SignatureOf(claim)}", expires);
     }
 
-    /// <summary>Whether a ticket is of this cluster, has not expired, and was not ended here.</summary>
+    /// <summary>
+    /// Returns whether a ticket was issued by this cluster, has not expired and was not revoked on this server.
+    /// </summary>
     public bool IsGood(string ticket) =>
         ExpiryOf(ticket) is { } expiry && time.GetUtcNow().ToUnixTimeSeconds() < expiry && !_ended.ContainsKey(ticket);
 
-    /// <summary>Ends a ticket.</summary>
-    /// <returns>False when it was not good, or another caller ended it first.</returns>
+    /// <summary>Revokes a ticket.</summary>
+    /// <returns>False if it was invalid or another caller revoked it first.</returns>
     public bool End(string ticket)
     {
         var now = time.GetUtcNow().ToUnixTimeSeconds();
@@ -40,7 +43,7 @@ internal sealed class SignedTickets(byte[] key, TimeProvider time)
         return IsGood(ticket) && _ended.TryAdd(ticket, ExpiryOf(ticket)!.Value);
     }
 
-    // Null: not signed by this cluster.
+    // Returns null if the ticket was not signed by this cluster.
     private long? ExpiryOf(string ticket)
     {
         var signatureStart = ticket.LastIndexOf('.');

@@ -2,8 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace ControlPlane.Simulating;
 
-/// <summary>The order in which the pods of a trace come: all of them shuffled, then any of them again, for
-/// ever.</summary>
+/// <summary>
+/// Generates the arrival order of a trace's pods: all of them shuffled, then an infinite random sample.
+/// </summary>
 internal static class Arrivals
 {
     /// <param name="seed">The same seed gives the same order.</param>

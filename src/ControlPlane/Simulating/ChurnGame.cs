@@ -2,19 +2,21 @@ using System.Diagnostics;
 
 namespace ControlPlane.Simulating;
 
-/// <summary>The result of one game.</summary>
-/// <param name="Refused">The part of the demand that found no room.</param>
+/// <summary>The result of one churn simulation.</summary>
+/// <param name="Refused">The fraction of the demand that could not be placed.</param>
 internal sealed record ChurnResult(double Refused, int DecisionCount, TimeSpan Duration);
 
-/// <summary>Pods come and go on nodes that are nearly full. A pod without room is not tried twice.</summary>
+/// <summary>
+/// Simulates pods arriving and finishing on a nearly full cluster. A pod that does not fit is not retried.
+/// </summary>
 internal static class ChurnGame
 {
-    // So many times all pods are replaced: three times until the nodes are as full as they get, then three to count.
+    // The number of full pod turnovers: three to reach a steady state and three to measure.
     private const int LifeCount = 6;
 
-    /// <param name="seed">Gives the order in which pods come and end.</param>
-    /// <param name="load">The part of the cluster that pods would hold if all of them had room.</param>
-    /// <exception cref="CommandException">The pods ask for nothing that is counted.</exception>
+    /// <param name="seed">Determines the order in which pods arrive and finish.</param>
+    /// <param name="load">The fraction of the cluster that the pods would use if all of them fit.</param>
+    /// <exception cref="CommandException">The pods request none of the measured resource.</exception>
     public static ChurnResult Play(Trace trace, PackingRule rule, int seed, double load)
     {
         var cluster = new TraceCluster(trace.Nodes, rule);
@@ -22,7 +24,7 @@ internal static class ChurnGame
         var parts = trace.Pods.Select(cluster.PartsOf).ToList();
         var mean = cluster.HasGpus ? parts.Average(part => part[2])
             : Math.Max(parts.Average(part => part[0]), parts.Average(part => part[1]));
-        // The number of pods that hold so much of the cluster: then as many end as come.
+        // The number of pods that produces this load. At that number, departures balance arrivals.
         var life = load / mean;
         var chance = new Random(seed);
         var running = new List<TracePlace>();

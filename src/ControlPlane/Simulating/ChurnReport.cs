@@ -2,7 +2,7 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Simulating;
 
-/// <summary>The means of several games in which pods come and go, as text and as JSON.</summary>
+/// <summary>Formats the means of several churn simulations as text and JSON.</summary>
 internal sealed class ChurnReport(
     Trace trace, string policy, int loadPercent, IReadOnlyList<int> seeds, IReadOnlyList<ChurnResult> games)
 {
@@ -23,11 +23,11 @@ internal sealed class ChurnReport(
     };
 
     public override string ToString() => FormattableString.Invariant($"""
-        {trace.Nodes.Count} nodes; any of {trace.Pods.Count} pods come and go in {seeds.Count} orders; policy {policy}
-        counted: {trace.Counted}
+        {trace.Nodes.Count} nodes; churn sampled from {trace.Pods.Count} pods with {seeds.Count} seeds; policy {policy}
+        measured: {trace.Counted}
 
-        load if all had room         {loadPercent} %
-        demand that found no room    {Refused:f2} %
-        decisions a second           {DecisionsPerSecond:n0}
+        offered load            {loadPercent} %
+        demand not placed       {Refused:f2} %
+        decisions per second    {DecisionsPerSecond:n0}
         """);
 }

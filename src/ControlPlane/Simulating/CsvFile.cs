@@ -3,18 +3,22 @@ using ControlPlane.Client.Yaml;
 
 namespace ControlPlane.Simulating;
 
-/// <summary>Reads a table as spreadsheets, R and pandas export it: in any usual encoding, with commas, semicolons, tabs
-/// or bars, and with titles above the header, comments and empty rows.</summary>
+/// <summary>
+/// Reads CSV as exported by spreadsheets, R and pandas. Supports the common encodings, comma, semicolon, tab and pipe
+/// delimiters, title rows above the header, comments and empty rows.
+/// </summary>
 internal static class CsvFile
 {
     private const string Delimiters = ",;\t|";
     private const int TitleRowsMax = 30;
 
-    /// <summary>Reads the rows below the header. Column names match in any case, and with spaces for
-    /// underscores.</summary>
-    /// <param name="required">Columns that must be there.</param>
-    /// <exception cref="CommandException">There is no such file, a column is missing, a row is malformed, or there are
-    /// no rows.</exception>
+    /// <summary>
+    /// Reads the rows below the header. Column names are case-insensitive, and spaces match underscores.
+    /// </summary>
+    /// <param name="required">The required columns.</param>
+    /// <exception cref="CommandException">
+    /// The file or a column is missing, a row is malformed, or there are no rows.
+    /// </exception>
     public static List<CsvLine> Read(string path, params string[] required)
     {
         if (!File.Exists(path)) throw new CommandException($"the file \"{path}\" does not exist");
@@ -24,7 +28,7 @@ internal static class CsvFile
             throw new CommandException($"{path} is a workbook or a compressed file; export or unpack it as CSV");
         }
 
-        // Excel's plain "CSV" is in the system's code page.
+        // Excel's plain "CSV" format uses the system code page.
         if (!TextEncodings.TryDecode(bytes, out var text)) text = Encoding.Latin1.GetString(bytes);
         text = text.Replace("\r\n", "\n").Replace('\r', '\n').Replace("\uFEFF", "").TrimEnd('\u001A');
         var (delimiter, headerLine, header) = FindHeader(path, text, required);
@@ -44,10 +48,10 @@ internal static class CsvFile
             lines.Add(new(path, line, columns, cells, delimiter));
         }
 
-        return lines.Count > 0 ? lines : throw new CommandException($"{path}: there is nothing below the headings");
+        return lines.Count > 0 ? lines : throw new CommandException($"{path}: there are no rows below the header");
     }
 
-    /// <summary>The form in which column names are compared.</summary>
+    /// <summary>Normalizes a column name for comparison.</summary>
     public static string ColumnName(string heading) => string.Join('_', heading.ToLowerInvariant()
         .Split([' ', '\u00A0', '\n', '-', '.', '_'], StringSplitOptions.RemoveEmptyEntries));
 
@@ -61,7 +65,7 @@ internal static class CsvFile
         var best = rows.MinBy(row => (Missing(row.Cells).Count(), row.Line, -row.Cells.Length));
         return Missing(best.Cells).FirstOrDefault() is not { } missing ? best
             : throw new CommandException(
-                $"{path}:{best.Line}: there is no column \"{missing}\" (there are: {string.Join(", ", best.Cells)})");
+                $"{path}:{best.Line}: there is no column \"{missing}\" (found: {string.Join(", ", best.Cells)})");
 
         IEnumerable<string> Missing(string[] cells) =>
             required.ExceptBy(cells.Select(ColumnName), ColumnName, StringComparer.Ordinal);

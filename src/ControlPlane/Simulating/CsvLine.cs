@@ -4,12 +4,12 @@ using System.Text.RegularExpressions;
 namespace ControlPlane.Simulating;
 
 /// <summary>One row of a <see cref="CsvFile"/>.</summary>
-/// <param name="Columns">The indexes of each <see cref="CsvFile.ColumnName"/>.</param>
+/// <param name="Columns">The column indexes by <see cref="CsvFile.ColumnName"/>.</param>
 internal sealed partial record CsvLine(
     string Path, int LineNumber, ILookup<string, int> Columns, string[] Cells, char Delimiter)
 {
-    /// <summary>A value; empty when the row or the file has none.</summary>
-    /// <exception cref="CommandException">Two columns have the name.</exception>
+    /// <summary>Returns a cell, or an empty string if the row or file lacks the column.</summary>
+    /// <exception cref="CommandException">Two columns have this name.</exception>
     public string Text(string column) => Columns[CsvFile.ColumnName(column)].ToList() switch
     {
         [] => "",
@@ -17,18 +17,20 @@ internal sealed partial record CsvLine(
         _ => throw new CommandException($"{Path}: two columns are named \"{column}\"; rename or remove one"),
     };
 
-    /// <summary>As <see cref="Text"/>, but also empty for the words that R, pandas and SQL write for a gap.</summary>
+    /// <summary>
+    /// Like <see cref="Text"/>, but also returns an empty string for the missing-value markers of R, pandas and SQL.
+    /// </summary>
     public string Optional(string column) =>
         Text(column) is var text && text.ToUpperInvariant() is "NA" or "N/A" or "#N/A" or "NAN" or "NULL" ? "" : text;
 
-    /// <summary>Accepts <c>1.0</c>, <c>1.2E+04</c>, and thousands separators where they are unambiguous.</summary>
-    /// <exception cref="CommandException">The value is not a whole number of this range.</exception>
+    /// <summary>Parses an integer. Accepts <c>1.0</c>, <c>1.2E+04</c> and unambiguous thousands separators.</summary>
+    /// <exception cref="CommandException">The value is not an integer in the range.</exception>
     public long Number(string column, long least, long most)
     {
         var text = Text(column);
         if (Grouped().Match(text) is { Success: true } grouped)
         {
-            // Only a file with commas as delimiters is known to use the comma for thousands.
+            // A comma is known to be a thousands separator only in a comma-delimited file.
             var separator = grouped.Groups["separator"].Value;
             if (grouped.Groups["more"].Length == 0 && (separator == "." || (separator == "," && Delimiter != ',')))
             {
@@ -45,8 +47,8 @@ internal sealed partial record CsvLine(
             : throw Wrong(column, $"is not a whole number from {least} to {most}");
     }
 
-    /// <summary>An error that names file, line, column and value.</summary>
-    /// <param name="problem">The rest of the sentence that begins with the value.</param>
+    /// <summary>Creates an error that names the file, line, column and value.</summary>
+    /// <param name="problem">The rest of the message, which follows the value.</param>
     public CommandException Wrong(string column, string problem) =>
         new($"{Path}:{LineNumber}: {column}: \"{Text(column)}\" {problem}");
 

@@ -5,9 +5,9 @@ namespace ControlPlane.Simulating;
 /// <summary>Splits delimited text into records, with the quoting of RFC 4180.</summary>
 internal static class CsvRecords
 {
-    /// <summary>The records with trimmed cells, and the line at which each starts.</summary>
-    /// <param name="text">With line feeds as its only line ends.</param>
-    /// <returns>Cells are null for a last record whose quote is never closed.</returns>
+    /// <summary>Returns the records with trimmed cells, and the line on which each starts.</summary>
+    /// <param name="text">The input, with LF line endings only.</param>
+    /// <returns>The cells are null for a last record with an unclosed quote.</returns>
     public static IEnumerable<(int Line, string[]? Cells)> Split(string text, char delimiter)
     {
         var (cells, cell) = (new List<string>(), new StringBuilder());

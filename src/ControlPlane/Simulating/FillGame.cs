@@ -2,19 +2,22 @@ using System.Diagnostics;
 
 namespace ControlPlane.Simulating;
 
-/// <summary>The result of one game.</summary>
-/// <param name="At100">The part of the cluster that pods hold when as much as it has was asked for.</param>
-/// <param name="At130">The same when 1.3 times as much was asked for.</param>
-/// <param name="Fragmentation">The part that is idle at the end on nodes where the next pod does not fit.</param>
-/// <param name="Granted">By team, the part of its demand that got room.</param>
-/// <param name="OvertakenMax">The most pods that came after one and chose before it.</param>
+/// <summary>The result of one fill simulation.</summary>
+/// <param name="At100">The allocated fraction of the cluster when requests reach 100% of its capacity.</param>
+/// <param name="At130">The allocated fraction when requests reach 130%.</param>
+/// <param name="Fragmentation">The fraction that is idle at the end on nodes where the next pod does not fit.</param>
+/// <param name="Granted">The fraction of each team's demand that was placed.</param>
+/// <param name="OvertakenMax">The maximum number of later pods that were placed before any one pod.</param>
 internal sealed record FillResult(double At100, double At130, double Fragmentation,
     IReadOnlyDictionary<string, double> Granted, int OvertakenMax, int DecisionCount, TimeSpan Duration);
 
-/// <summary>Fills an empty cluster pod by pod. No pod ends, moves, or is tried twice; each that fits is
-/// placed.</summary>
-/// <remarks>The game of "Beware of Fragmentation", Weng et al., USENIX ATC 2023. It counts GPUs, or where there are
-/// none the scarcer of CPU and memory.</remarks>
+/// <summary>
+/// Fills an empty cluster one pod at a time. Pods never finish, move or retry, and every pod that fits is placed.
+/// </summary>
+/// <remarks>
+/// Follows the method of "Beware of Fragmentation", Weng et al., USENIX ATC 2023. Measures GPUs or, if there are none,
+/// the scarcer of CPU and memory.
+/// </remarks>
 internal sealed class FillGame
 {
     private const double End = 1.3;
@@ -29,10 +32,12 @@ internal sealed class FillGame
 
     private FillGame(Trace trace, PackingRule rule) => (_trace, _cluster) = (trace, new(trace.Nodes, rule));
 
-    /// <param name="seed">Gives the order of arrival.</param>
-    /// <param name="windowMax">Pods that fit badly beside others wait until so many do; then the oldest chooses. What
-    /// waits counts as asked for when it chooses. 0: no pod waits.</param>
-    /// <exception cref="CommandException">The pods ask for nothing that is counted.</exception>
+    /// <param name="seed">Determines the arrival order.</param>
+    /// <param name="windowMax">
+    /// The number of badly packing pods that can be deferred before the oldest is placed. A deferred pod counts as
+    /// requested when it is placed. 0 disables deferral.
+    /// </param>
+    /// <exception cref="CommandException">The pods request none of the measured resource.</exception>
     public static FillResult Play(Trace trace, PackingRule rule, int seed, int windowMax)
     {
         var game = new FillGame(trace, rule);

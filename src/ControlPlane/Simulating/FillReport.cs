@@ -2,7 +2,7 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Simulating;
 
-/// <summary>The means of several games, as text and as JSON.</summary>
+/// <summary>Formats the means of several fill simulations as text and JSON.</summary>
 internal sealed class FillReport(Trace trace, string policy, IReadOnlyList<int> seeds, IReadOnlyList<FillResult> games)
 {
     private double At100 => Percent(games.Average(game => game.At100));
@@ -21,8 +21,10 @@ internal sealed class FillReport(Trace trace, string policy, IReadOnlyList<int> 
         .OrderBy(team => team.Key, StringComparer.Ordinal)
         .Select(team => KeyValuePair.Create(team.Key.Length == 0 ? "(none)" : team.Key, Percent(team.Average())));
 
-    /// <summary>Jain's index of the granted parts: 1 when all teams got the same part of their demand, 1 ÷ teams when
-    /// one got everything.</summary>
+    /// <summary>
+    /// Jain's fairness index of the granted fractions: 1 if all teams got the same fraction of their demand, and 1 ÷
+    /// teams if one team got everything.
+    /// </summary>
     private double Fairness
     {
         get
@@ -56,15 +58,15 @@ internal sealed class FillReport(Trace trace, string policy, IReadOnlyList<int> 
         var granted = string.Join(
             ", ", Granted.Select(team => FormattableString.Invariant($"{team.Key} {team.Value} %")));
         return FormattableString.Invariant($"""
-            {trace.Nodes.Count} nodes, {trace.Pods.Count} pods in {seeds.Count} orders; policy {policy}
-            counted: {trace.Counted}
+            {trace.Nodes.Count} nodes, {trace.Pods.Count} pods, {seeds.Count} seeds; policy {policy}
+            measured: {trace.Counted}
 
-            allocated when 100 % was asked for   {At100:f2} %
-            allocated when 130 % was asked for   {At130:f2} %
-            idle where the next pod cannot run   {Fragmentation:f2} %
-            demand that got room                 {granted} (fairness {Fairness})
-            overtaken by at most                 {OvertakenMax:n0} pods
-            decisions a second                   {DecisionsPerSecond:n0}
+            allocated at 100 % demand   {At100:f2} %
+            allocated at 130 % demand   {At130:f2} %
+            fragmentation               {Fragmentation:f2} %
+            demand placed               {granted} (fairness {Fairness})
+            overtaken by at most        {OvertakenMax:n0} pods
+            decisions per second        {DecisionsPerSecond:n0}
             """);
     }
 

@@ -1,11 +1,11 @@
 namespace ControlPlane.Simulating;
 
-/// <summary>The rules by which a simulation may choose nodes.</summary>
+/// <summary>The placement policies that a simulation can use.</summary>
 internal enum PackingRule
 {
-    /// <summary>The scheduler's own: it learns which gaps the usual pods can use.</summary>
+    /// <summary>The scheduler's policy, which learns which leftover capacity typical pods can use.</summary>
     Prices,
 
-    /// <summary>The node on which least is left over.</summary>
+    /// <summary>Chooses the node with the least capacity left over.</summary>
     BestFit,
 }

@@ -1,12 +1,12 @@
 namespace ControlPlane.Simulating;
 
-/// <summary>Nodes for certain teams, and how much of them is used over time.</summary>
-/// <param name="Capacity">GPUs, or where there are none cores.</param>
-/// <param name="Steps">After each change: the time, and what each of the teams uses, in their order.</param>
+/// <summary>A node pool for a set of teams, and its usage over time.</summary>
+/// <param name="Capacity">The number of GPUs, or of cores if there are no GPUs.</param>
+/// <param name="Steps">The time of each change, and each team's usage after it, in team order.</param>
 internal sealed record Pool(
     IReadOnlyList<string> Teams, int NodeCount, double Capacity, IReadOnlyList<(long Time, double[] Used)> Steps)
 {
-    /// <summary>The mean part of the capacity that is used, from the first pod to the last.</summary>
+    /// <summary>The mean utilization from the first pod to the last.</summary>
     public double MeanUse
     {
         get
@@ -22,10 +22,10 @@ internal sealed record Pool(
         }
     }
 
-    /// <summary>Finds the fewest nodes on which every pod starts when it comes.</summary>
-    /// <param name="nodes">The nodes to choose from. The largest are taken first.</param>
+    /// <summary>Finds the fewest nodes on which every pod starts on arrival.</summary>
+    /// <param name="nodes">The candidate nodes. The largest are used first.</param>
     /// <param name="runs">The pods of these teams.</param>
-    /// <exception cref="CommandException">All nodes together are too few.</exception>
+    /// <exception cref="CommandException">Even all nodes together are not enough.</exception>
     public static Pool Smallest(
         IReadOnlyList<TraceNode> nodes, IReadOnlyList<string> teams, IReadOnlyList<TraceRun> runs)
     {
@@ -33,8 +33,8 @@ internal sealed record Pool(
             .ThenByDescending(node => node.CpuMilli).ThenByDescending(node => node.MemoryMib)];
         var (tooFew, enough) = (0, nodes.Count);
         var best = Play(nodes, teams, runs) ?? throw new CommandException(
-            $"the {nodes.Count} nodes have too little room for the pods of {string.Join(", ", teams)}; "
-                + "give more nodes");
+            $"the {nodes.Count} nodes lack the capacity for the pods of {string.Join(", ", teams)}; "
+                + "add more nodes");
         while (enough - tooFew > 1)
         {
             var count = tooFew + ((enough - tooFew) / 2);
@@ -45,7 +45,7 @@ internal sealed record Pool(
         return best;
     }
 
-    /// <returns>Null: a pod found no room when it came.</returns>
+    /// <returns>Null if a pod did not fit on arrival.</returns>
     private static Pool? Play(IReadOnlyList<TraceNode> nodes, IReadOnlyList<string> teams, IReadOnlyList<TraceRun> runs)
     {
         var cluster = new TraceCluster(nodes, PackingRule.Prices);

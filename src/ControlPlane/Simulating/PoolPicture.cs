@@ -4,14 +4,14 @@ using System.Text;
 
 namespace ControlPlane.Simulating;
 
-/// <summary>A part of the picture.</summary>
-/// <param name="Pools">They lie one on the other.</param>
+/// <summary>One panel of the chart.</summary>
+/// <param name="Pools">The pools, which are stacked vertically.</param>
 internal sealed record PoolPanel(string Title, IReadOnlyList<Pool> Pools)
 {
     public double Capacity => Pools.Sum(pool => pool.Capacity);
 }
 
-/// <summary>Draws pools over time as an SVG: what is grey is there, what is coloured is used.</summary>
+/// <summary>Draws pool usage over time as an SVG. Capacity is gray and usage is colored.</summary>
 internal sealed class PoolPicture
 {
     private const int PlotLeft = 20;
@@ -37,8 +37,8 @@ internal sealed class PoolPicture
         (_first, _last) = (pools.Min(pool => pool.Steps[0].Time), pools.Max(pool => pool.Steps[^1].Time));
     }
 
-    /// <param name="panels">One below the other, on one scale.</param>
-    /// <param name="unit">The word for the capacity.</param>
+    /// <param name="panels">The panels, from top to bottom. All use the same scale.</param>
+    /// <param name="unit">The unit of capacity.</param>
     public static string Draw(IReadOnlyList<PoolPanel> panels, string unit)
     {
         var picture = new PoolPicture(panels);
@@ -64,13 +64,13 @@ internal sealed class PoolPicture
             Add($"""<rect x="{PlotLeft}" y="{floor - height:f1}" width="{PlotWidth}" height="{height:f1}" """);
             Add($"""fill="#e4e4e4" stroke="white"/>""");
             var columns = ColumnsOf(pool);
-            // The last team first, so that the others lie before it.
+            // Draw the last team first, so that the others are painted over it.
             for (var team = pool.Teams.Count - 1; team >= 0; team--) AddUse(pool.Teams[team], team, columns, floor);
             floor -= height;
         }
     }
 
-    // The use of a team stands on that of the teams before it.
+    // Each team's usage is stacked on that of the teams before it.
     private void AddUse(string name, int team, double[][] columns, double floor)
     {
         Add($"""<path fill="{ColourOf(name)}" d="M{PlotLeft} {floor:f1}""");
@@ -91,7 +91,7 @@ internal sealed class PoolPicture
 
     private string ColourOf(string team) => Colours[_teams.IndexOf(team) % Colours.Length];
 
-    /// <summary>The use in each column of the picture, at the moment when it is most.</summary>
+    /// <summary>Returns the peak usage in each pixel column.</summary>
     private double[][] ColumnsOf(Pool pool)
     {
         var columns = new double[PlotWidth][];

@@ -3,10 +3,10 @@ using System.Text.Json.Nodes;
 
 namespace ControlPlane.Simulating;
 
-/// <summary>One pool for each team beside one pool for all, as text and as JSON.</summary>
-/// <param name="separate">One pool for each team. Empty: not asked for.</param>
-/// <param name="shared">The pool of all teams. Null: not asked for.</param>
-/// <param name="unit">The word for the capacity: GPUs or cores.</param>
+/// <summary>Compares per-team pools with one shared pool, as text and JSON.</summary>
+/// <param name="separate">One pool per team, or empty if not requested.</param>
+/// <param name="shared">The shared pool, or null if not requested.</param>
+/// <param name="unit">The unit of capacity: GPUs or cores.</param>
 internal sealed class PoolReport(IReadOnlyList<Pool> separate, Pool? shared, string unit)
 {
     public JsonObject ToJson()
@@ -28,7 +28,7 @@ internal sealed class PoolReport(IReadOnlyList<Pool> separate, Pool? shared, str
         return document;
     }
 
-    /// <summary>Rows of a table, headings first.</summary>
+    /// <summary>Returns the table rows, starting with the header.</summary>
     public IReadOnlyList<IReadOnlyList<string>> ToRows()
     {
         var rows = new List<IReadOnlyList<string>> { new[] { "POOL", "NODES", unit.ToUpperInvariant(), "IN USE" } };
@@ -43,10 +43,10 @@ internal sealed class PoolReport(IReadOnlyList<Pool> separate, Pool? shared, str
         return rows;
     }
 
-    /// <summary>The name of a pool's only team.</summary>
+    /// <summary>Returns the name of a pool's only team.</summary>
     internal static string NameOf(Pool pool) => pool.Teams[0].Length == 0 ? "(none)" : pool.Teams[0];
 
-    // Pools whose pods do not come all the time count for their own time only; their nodes idle for the rest of it.
+    // A pool's mean covers only its own time span. Its nodes count as idle for the rest of the trace.
     private static double UseOf(IReadOnlyList<Pool> pools)
     {
         var (first, last) = (pools.Min(pool => pool.Steps[0].Time), pools.Max(pool => pool.Steps[^1].Time));

@@ -4,13 +4,13 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Simulating;
 
-/// <summary>The seeds of a command line.</summary>
+/// <summary>Parses the <c>--seeds</c> option.</summary>
 internal static class SeedRange
 {
     private const int CountMax = 10_000;
 
-    /// <summary>Reads <c>42</c> or <c>42-51</c>.</summary>
-    /// <exception cref="UsageException">It is neither.</exception>
+    /// <summary>Parses <c>42</c> or <c>42-51</c>.</summary>
+    /// <exception cref="UsageException">The value has neither form.</exception>
     public static ImmutableArray<int> Parse(string text)
     {
         var ends = text.Split('-');

@@ -2,40 +2,41 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Simulating;
 
-/// <summary>A node of a recorded cluster.</summary>
-/// <param name="Model">Of its GPUs.</param>
+/// <summary>A node in a cluster trace.</summary>
+/// <param name="Model">The GPU model.</param>
 internal sealed record TraceNode(string Name, long CpuMilli, long MemoryMib, int GpuCount, string Model);
 
-/// <summary>The requests of a recorded pod. Pods that ask for the same are equal.</summary>
-/// <param name="GpuMilli">Thousandths of a GPU: below 1000 a part of one, else whole ones.</param>
-/// <param name="Models">GPU models on which it can run, with <c>|</c> between them. Empty: all.</param>
-/// <param name="Team">Whose pod it is.</param>
+/// <summary>The requests of a pod in a trace. Pods with the same requests are equal.</summary>
+/// <param name="GpuMilli">Thousandths of a GPU: a fraction of one GPU if below 1000, otherwise whole GPUs.</param>
+/// <param name="Models">The allowed GPU models, separated by <c>|</c>. Empty allows all.</param>
+/// <param name="Team">The team that owns the pod.</param>
 internal sealed record TracePod(long CpuMilli, long MemoryMib, long GpuMilli, string Models, string Team);
 
-/// <summary>The time that a pod ran.</summary>
-/// <param name="Start">In seconds of the trace's clock.</param>
-/// <param name="End">No earlier than the start.</param>
+/// <summary>The interval during which a pod ran.</summary>
+/// <param name="Start">The start, in seconds of the trace's clock.</param>
+/// <param name="End">The end, which is not before the start.</param>
 internal sealed record TraceRun(TracePod Pod, long Start, long End);
 
-/// <summary>A recorded cluster and the pods that came to it, in the format of the openb data of Alibaba.</summary>
+/// <summary>A cluster's nodes and pods, in the format of Alibaba's openb trace.</summary>
 internal sealed record Trace(IReadOnlyList<TraceNode> Nodes, IReadOnlyList<TracePod> Pods)
 {
-    // A billion cores, and 8 PiB: sums over a million nodes fit into 64 bits.
+    // A billion cores and 8 PiB, so that sums over a million nodes fit in 64 bits.
     private const long CpuMilliMax = 1_000_000_000_000;
     private const long MemoryMibMax = 1L << 33;
 
-    /// <summary>The resource by which a simulation is judged.</summary>
+    /// <summary>The resource that a simulation measures.</summary>
     public string Counted => Nodes.Any(node => node.GpuCount > 0) ? "GPUs" : "the scarcer of CPU and memory";
 
-    /// <param name="teamColumn">The column of the pods that names their team. Null: <c>qos</c>, if there is
-    /// one.</param>
-    /// <exception cref="CommandException">A file is missing or wrong; names file, line, column and value.</exception>
+    /// <param name="teamColumn">The column that holds a pod's team. Null selects <c>qos</c>, if present.</param>
+    /// <exception cref="CommandException">
+    /// A file is missing or invalid. The message names the file, line, column and value.
+    /// </exception>
     public static Trace Read(string nodesPath, string podsPath, string? teamColumn) => new(
         [.. ReadRows(nodesPath, "sn", "gpu", []).Select(NodeOf)],
         [.. ReadRows(podsPath, "name", "num_gpu", [teamColumn]).Select(line => PodOf(line, teamColumn))]);
 
-    /// <summary>Reads when the pods of a trace ran. Those that were not recorded to end are left out.</summary>
-    /// <exception cref="CommandException">The file has no times, or wrong ones.</exception>
+    /// <summary>Reads the run intervals of a trace's pods. Pods without a deletion time are skipped.</summary>
+    /// <exception cref="CommandException">The times are missing or invalid.</exception>
     public static List<TraceRun> ReadRuns(string podsPath, string? teamColumn) =>
     [
         .. ReadRows(podsPath, "name", "num_gpu", ["creation_time", "deletion_time", teamColumn])
@@ -72,7 +73,7 @@ internal sealed record Trace(IReadOnlyList<TraceNode> Nodes, IReadOnlyList<Trace
     }
 
     private static TraceNode NodeOf(CsvLine line) => new(
-        line.Text("sn") is { Length: > 0 } name ? name : throw line.Wrong("sn", "is no name"),
+        line.Text("sn") is { Length: > 0 } name ? name : throw line.Wrong("sn", "is not a name"),
         line.Number("cpu_milli", 0, CpuMilliMax),
         line.Number("memory_mib", 0, MemoryMibMax),
         line.Optional("gpu").Length == 0 ? 0 : (int)line.Number("gpu", 0, GpuSet.CountMax),
@@ -85,7 +86,7 @@ internal sealed record Trace(IReadOnlyList<TraceNode> Nodes, IReadOnlyList<Trace
             ? 1000 : line.Number("gpu_milli", 1, 1000);
         if (gpuCount > 1 && part < 1000)
         {
-            throw line.Wrong("gpu_milli", $"is a part of one GPU, but num_gpu is {gpuCount}");
+            throw line.Wrong("gpu_milli", $"is a fraction of one GPU, but num_gpu is {gpuCount}");
         }
 
         return new(line.Number("cpu_milli", 0, CpuMilliMax), line.Number("memory_mib", 0, MemoryMibMax),

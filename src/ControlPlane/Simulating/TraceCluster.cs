@@ -7,10 +7,10 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Simulating;
 
-/// <summary>The nodes of a trace in the scheduler's own table, empty at first.</summary>
+/// <summary>The nodes of a trace in the scheduler's node table, initially empty.</summary>
 internal sealed class TraceCluster
 {
-    // The traces say nothing of how many pods a node takes.
+    // Traces have no per-node pod limit.
     private const int PodsMax = 1 << 20;
 
     private readonly NodeTable _table = new();
@@ -35,8 +35,10 @@ internal sealed class TraceCluster
         _queue = _queues.Find("all")!;
     }
 
-    /// <summary>The parts of the cluster's CPU, memory and GPUs that pods ask for together. 0 where there is
-    /// none.</summary>
+    /// <summary>
+    /// Returns a pod's requests as fractions of the cluster's CPU, memory and GPUs. 0 for a resource that the cluster
+    /// lacks.
+    /// </summary>
     public double[] PartsOf(TracePod pod) =>
     [
         PartOf(pod.CpuMilli, _resources[0]), PartOf(pod.MemoryMib << 20, _resources[1]),
@@ -46,17 +48,17 @@ internal sealed class TraceCluster
     /// <summary>Whether any node has GPUs.</summary>
     public bool HasGpus => _table.TotalOf(_resources[2]) > 0;
 
-    /// <exception cref="CommandException">The pods ask for nothing by which a simulation is judged.</exception>
+    /// <exception cref="CommandException">The pods request none of the measured resource.</exception>
     public void RequireDemand(IEnumerable<TracePod> pods)
     {
         if (pods.Select(PartsOf).Any(parts => HasGpus ? parts[2] > 0 : parts[0] + parts[1] > 0)) return;
         throw new CommandException(HasGpus
-            ? "the nodes have GPUs, but no pod of the trace asks for one; give nodes without GPUs"
-            : "no pod of the trace asks for anything that the nodes have");
+            ? "the nodes have GPUs, but no pod of the trace requests one; use nodes without GPUs"
+            : "no pod of the trace requests any resource that the nodes have");
     }
 
-    /// <summary>Lets the scheduler learn of a pod that has come.</summary>
-    /// <returns>Whether the pod fits so badly beside others that it should wait for a gap.</returns>
+    /// <summary>Records a pod's arrival for the packing policy.</summary>
+    /// <returns>Whether the pod packs so badly that it should be deferred.</returns>
     public bool Arrive(TracePod pod)
     {
         if (_packing is null) return false;
@@ -65,8 +67,8 @@ internal sealed class TraceCluster
         return wanted.FitsBadly(_packing);
     }
 
-    /// <summary>Gives a pod a node.</summary>
-    /// <returns>The place, for <see cref="Leave"/>. Null: no node has room.</returns>
+    /// <summary>Places a pod on a node.</summary>
+    /// <returns>The placement, for <see cref="Leave"/>, or null if the pod fits nowhere.</returns>
     public TracePlace? Place(TracePod pod)
     {
         var line = new QueueLine(_queue, [ClassOf(pod)]);
@@ -74,17 +76,18 @@ internal sealed class TraceCluster
         return line.Placed.Count == 0 ? null : new(line.Pods[0], line.Placed[0].Row, line.Placed[0].Gpus);
     }
 
-    /// <summary>A pod has ended.</summary>
+    /// <summary>Releases the resources of a finished pod.</summary>
     public void Leave(TracePlace place)
     {
         place.Class.Leave(_table, place.Row, place.Gpus);
         _queues.Give(_queue, place.Class.Requests);
     }
 
-    /// <summary>The part of a resource that is idle on nodes where the next pod that asks for it does not
-    /// fit.</summary>
-    /// <param name="pods">The pods that may be next, each as probable as the others.</param>
-    /// <param name="resource">Its place in <see cref="PartsOf"/>.</param>
+    /// <summary>
+    /// Returns the fraction of a resource that is idle on nodes where the next pod that requests it does not fit.
+    /// </summary>
+    /// <param name="pods">The possible next pods, all equally likely.</param>
+    /// <param name="resource">The resource's index in <see cref="PartsOf"/>.</param>
     public double FragmentationOf(IEnumerable<TracePod> pods, int resource)
     {
         var column = _resources[resource];
@@ -110,7 +113,7 @@ internal sealed class TraceCluster
 
     private PodClass ClassOf(TracePod pod)
     {
-        // Whose pod it is does not matter to the scheduler.
+        // The team does not affect scheduling.
         var shape = pod with { Team = "" };
         if (_classes.TryGetValue(shape, out var known)) return known;
         var constraints = pod.Models.Length == 0 ? PlacementConstraints.None : new()
@@ -127,5 +130,5 @@ internal sealed class TraceCluster
     ];
 }
 
-/// <summary>The room that a pod has.</summary>
+/// <summary>A pod's placement.</summary>
 internal readonly record struct TracePlace(PodClass Class, int Row, GpuSet Gpus);

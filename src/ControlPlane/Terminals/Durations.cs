@@ -3,13 +3,15 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Terminals;
 
-/// <summary>Lengths of time in words of the command line.</summary>
+/// <summary>Formats and parses durations for the command line.</summary>
 internal static class Durations
 {
-    // A hundred years: longer is a typing error, and far longer fits no TimeSpan.
+    // A hundred years. Anything longer is a typo, and much longer would overflow TimeSpan.
     private const double LongestSeconds = 100 * 365.25 * 86_400;
 
-    /// <summary>To a tenth of a second while it is short: <c>0.8 s</c>, <c>42 s</c>, <c>3 min 5 s</c>.</summary>
+    /// <summary>
+    /// Formats a duration, to a tenth of a second if it is short: <c>0.8 s</c>, <c>42 s</c>, <c>3 min 5 s</c>.
+    /// </summary>
     public static string Exact(TimeSpan time)
     {
         if (time < TimeSpan.Zero) time = TimeSpan.Zero;
@@ -18,8 +20,9 @@ internal static class Durations
             ? $"{time.TotalSeconds:F0} s" : $"{(long)time.TotalMinutes} min {(long)time.TotalSeconds % 60} s";
     }
 
-    /// <summary>As tables show ages: <c>59s</c>, <c>5m3s</c>, <c>12m</c>, <c>3h20m</c>, <c>26h</c>,
-    /// <c>3d</c>.</summary>
+    /// <summary>
+    /// Formats an age as in tables: <c>59s</c>, <c>5m3s</c>, <c>12m</c>, <c>3h20m</c>, <c>26h</c>, <c>3d</c>.
+    /// </summary>
     public static string Age(TimeSpan time)
     {
         var seconds = Math.Max(0, (long)time.TotalSeconds);
@@ -33,8 +36,8 @@ internal static class Durations
         return hours < 192 && hours % 24 != 0 ? $"{hours / 24}d{hours % 24}h" : $"{hours / 24}d";
     }
 
-    /// <summary>Reads <c>90s</c>, <c>5m</c>, <c>1h30m</c>, <c>1.5h</c>, <c>2d</c>.</summary>
-    /// <exception cref="UsageException">Not a length of time.</exception>
+    /// <summary>Parses a duration such as <c>90s</c>, <c>5m</c>, <c>1h30m</c>, <c>1.5h</c> or <c>2d</c>.</summary>
+    /// <exception cref="UsageException">The string is not a duration.</exception>
     public static TimeSpan Parse(string text, string option)
     {
         var seconds = 0.0;
@@ -65,5 +68,5 @@ internal static class Durations
     }
 
     private static UsageException Wrong(string text, string option) =>
-        new($"{option}: \"{text}\" is not a length of time; write for example 30s, 5m or 1h30m");
+        new($"{option}: \"{text}\" is not a duration; use a value such as 30s, 5m or 1h30m");
 }

@@ -1,17 +1,17 @@
 namespace ControlPlane.Terminals;
 
-/// <summary>The exit codes of every command.</summary>
+/// <summary>The exit codes of all commands.</summary>
 internal static class ExitCode
 {
-    /// <summary>Done; nothing to add.</summary>
+    /// <summary>The command succeeded.</summary>
     public const int Done = 0;
 
-    /// <summary>Refused or failed.</summary>
+    /// <summary>The command failed, or the server rejected it.</summary>
     public const int Failed = 1;
 
-    /// <summary>The command line itself was wrong.</summary>
+    /// <summary>The command line was invalid.</summary>
     public const int WrongUsage = 2;
 
-    /// <summary>Ended by Ctrl-C, as shells expect.</summary>
+    /// <summary>Interrupted by Ctrl-C (128 + SIGINT).</summary>
     public const int Interrupted = 130;
 }

@@ -2,12 +2,15 @@ using System.Text;
 
 namespace ControlPlane.Terminals;
 
-/// <summary>Texts of objects for a terminal. A user who may write an object could otherwise send the reader's terminal
-/// commands: set its title, clear it, type into it.</summary>
+/// <summary>
+/// Escapes control characters in object data for terminal output. Otherwise anyone who can write an object could inject
+/// escape sequences that retitle, clear or type into the reader's terminal.
+/// </summary>
 internal static class PrintableText
 {
-    /// <summary>The text with control characters as kubectl shows them: <c>^[</c> for escape. Line breaks and tabs
-    /// stay.</summary>
+    /// <summary>
+    /// Escapes control characters as kubectl does, such as <c>^[</c> for ESC. Newlines and tabs are kept.
+    /// </summary>
     public static string Of(string text)
     {
         if (!text.AsSpan().ContainsAnyInRange('\0', '\x1f') && !text.AsSpan().ContainsAnyInRange('\x7f', '\x9f'))

@@ -1,7 +1,9 @@
 namespace ControlPlane.Terminals;
 
-/// <summary>The output of a command: results on <see cref="Out"/>, everything else on <see cref="Error"/>, colour only
-/// for eyes.</summary>
+/// <summary>
+/// A command's I/O: results go to <see cref="Out"/> and everything else to <see cref="Error"/>. Color is used only on a
+/// TTY.
+/// </summary>
 internal sealed class Terminal(TextWriter @out,
     TextWriter error, TextReader @in, bool hasColor = false, bool isErrorInteractive = false, int width = 120)
 {
@@ -11,16 +13,16 @@ internal sealed class Terminal(TextWriter @out,
 
     public TextReader In => @in;
 
-    /// <summary>Whether <see cref="Out"/> is a terminal that wants colour.</summary>
+    /// <summary>Whether <see cref="Out"/> is a terminal with color enabled.</summary>
     public bool HasColor => hasColor;
 
-    /// <summary>Whether <see cref="Error"/> is a terminal: progress may overwrite itself there.</summary>
+    /// <summary>Whether <see cref="Error"/> is a terminal, on which progress lines can be overwritten.</summary>
     public bool IsErrorInteractive => isErrorInteractive;
 
-    /// <summary>Columns of the terminal, or a sensible number.</summary>
+    /// <summary>The terminal's width in columns, or a default.</summary>
     public int Width => width;
 
-    /// <summary>The process's own. <c>NO_COLOR</c> and <c>TERM=dumb</c> are respected.</summary>
+    /// <summary>Returns the terminal of this process. Honors <c>NO_COLOR</c> and <c>TERM=dumb</c>.</summary>
     public static Terminal OfProcess()
     {
         var isPlain = !string.IsNullOrEmpty(Environment.GetEnvironmentVariable("NO_COLOR"))
@@ -34,25 +36,25 @@ internal sealed class Terminal(TextWriter @out,
             Console.IsOutputRedirected ? 120 : Math.Max(40, Console.WindowWidth));
     }
 
-    /// <summary>Text in a colour, when colours are wanted.</summary>
+    /// <summary>Colors the text if color is enabled.</summary>
     public string Paint(string text, Color color) => hasColor ? $"\e[{(int)color}m{text}\e[0m" : text;
 }
 
-/// <summary>Few and with a meaning; each is also said in words.</summary>
+/// <summary>Semantic colors. The text always conveys the same meaning without them.</summary>
 internal enum Color
 {
-    /// <summary>Failed.</summary>
+    /// <summary>Failure.</summary>
     Red = 31,
 
-    /// <summary>Done.</summary>
+    /// <summary>Success.</summary>
     Green = 32,
 
-    /// <summary>Worth a look.</summary>
+    /// <summary>A warning.</summary>
     Yellow = 33,
 
-    /// <summary>In the background.</summary>
+    /// <summary>Secondary information.</summary>
     Gray = 90,
 
-    /// <summary>A name one follows with the eye.</summary>
+    /// <summary>An object name.</summary>
     Cyan = 36,
 }

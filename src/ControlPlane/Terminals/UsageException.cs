@@ -1,5 +1,4 @@
 namespace ControlPlane.Terminals;
 
-/// <summary>The command line asks for something that cannot be: ends the command with exit code 2 and this
-/// sentence.</summary>
+/// <summary>An invalid command line. Fails the command with exit code 2 and this message.</summary>
 internal sealed class UsageException(string message) : Exception(message);
