@@ -1,7 +1,8 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>What a team gives to kubectl as files: a broken version is taken back by itself, and what a file no longer
-/// holds is removed.</summary>
+/// <summary>
+/// Manifest workflows with kubectl: automatic rollback of a broken version, and pruning of removed objects.
+/// </summary>
 public sealed class AppliedFilesTests(DevServer server) : IClassFixture<DevServer>
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(120);
@@ -33,7 +34,7 @@ public sealed class AppliedFilesTests(DevServer server) : IClassFixture<DevServe
         await kubectl.OkAsync("create", "namespace", space);
         async Task<string> RunAsync(params string[] arguments) => await kubectl.OkAsync(["-n", space, .. arguments]);
         await kubectl.OkWithInputAsync(Web, "-n", space, "apply", "-f", "-");
-        // Only a version that was available once is returned to.
+        // Rollback targets only a version that has been available.
         await RunAsync("rollout", "status", "deployment/web", "--timeout=120s");
 
         await kubectl.OkWithInputAsync(Web.Replace("sleep 3600", "exit 3"), "-n", space, "apply", "-f", "-");

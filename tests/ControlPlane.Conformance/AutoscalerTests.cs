@@ -1,6 +1,6 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>An application gets as many pods as its load needs.</summary>
+/// <summary>Horizontal pod autoscaling against real load.</summary>
 public sealed class AutoscalerTests(DevServer server) : IClassFixture<DevServer>
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(120);

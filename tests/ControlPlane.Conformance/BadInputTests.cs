@@ -1,6 +1,6 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>Wrong manifests get an answer that names the field and the fix, and nothing is stored.</summary>
+/// <summary>Invalid manifests are rejected with the field and the fix, and nothing is stored.</summary>
 public sealed class BadInputTests(DevServer server) : IClassFixture<DevServer>
 {
     [Theory]

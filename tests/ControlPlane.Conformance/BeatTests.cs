@@ -3,7 +3,10 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>A cluster so large for its grace that beats take the place of most renewals (ADR 53).</summary>
+/// <summary>
+/// A cluster that is large enough, relative to its grace period, for heartbeats to replace most Lease renewals (ADR
+/// 53).
+/// </summary>
 public sealed class BeatTests
 {
     private const int NodeCount = 400;

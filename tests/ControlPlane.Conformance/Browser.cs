@@ -2,14 +2,14 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>A real Chromium at the dashboard. <c>node/dashboard.mjs</c> lists its commands.</summary>
+/// <summary>Drives the dashboard in a real Chromium. The commands are listed in <c>node/dashboard.mjs</c>.</summary>
 internal sealed class Browser(BinaryProcess script) : IAsyncDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
 
     private int _commandCount;
 
-    /// <summary>Follows the login link that a server printed, or skips the test by name.</summary>
+    /// <summary>Opens the login link that a server printed. Skips the test if Chromium is missing.</summary>
     public static async Task<Browser> OpenAsync(BinaryProcess server, Scratch scratch)
     {
         var node = NodeClient.Find("playwright-core");

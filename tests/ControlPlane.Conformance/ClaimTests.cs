@@ -1,6 +1,6 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>Storage as kubectl shows it, from the claim to the folder and back.</summary>
+/// <summary>The lifecycle of a claim and its local volume, through kubectl.</summary>
 public sealed class ClaimTests(DevServer server) : IClassFixture<DevServer>
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
@@ -52,7 +52,7 @@ public sealed class ClaimTests(DevServer server) : IClassFixture<DevServer>
         Assert.Matches(@"data-member-1\s+Bound\s+pvc-\S+\s+1Gi\s+RWO\s+local", claims);
         Assert.Matches($@"1Gi\s+RWO\s+Delete\s+Bound\s+{space}/data-member-0\s+local", await RunAsync("get", "pv"));
 
-        // A claim in use stays until its pod is gone, and its volume goes with it.
+        // A claim in use is kept until its pod is deleted, and then its volume is deleted too.
         await RunAsync("delete", "pvc", "data-member-1", "--wait=false");
         var described = await Eventually.BecomesAsync(() => RunAsync("describe", "pvc", "data-member-1"),
             shown => shown.Contains("Successfully provisioned volume pvc-"), Deadline);

@@ -2,7 +2,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>Build and runtime pass over a misspelt setting of the garbage collector in silence.</summary>
+/// <summary>Verifies the GC settings, because the build and the runtime silently ignore a misspelled one.</summary>
 public sealed class CollectorTests
 {
     [Fact]
@@ -12,7 +12,7 @@ public sealed class CollectorTests
         using var scratch = new Scratch();
         await using var group = await ServerGroup.StartAsync(scratch, 1, null);
 
-        // The runtime has one such thread for each heap, and none in workstation mode (ADR 63).
+        // Server GC has one such thread per heap, and workstation GC has none (ADR 63).
         var threads = Directory.GetDirectories($"/proc/{group.Server(0).Id}/task");
         Assert.Single(threads, thread => NameOf(thread) == ".NET Server GC");
     }
@@ -25,7 +25,7 @@ public sealed class CollectorTests
         }
         catch (IOException)
         {
-            // The thread has ended since it was listed.
+            // The thread exited after it was listed.
             return null;
         }
     }

@@ -1,6 +1,6 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>What kubectl shows of a cron job's times, and refuses of the annotations that change them.</summary>
+/// <summary>A CronJob's next run times in kubectl, and validation of the annotations that affect them.</summary>
 public sealed class CronJobTests(DevServer server) : IClassFixture<DevServer>
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);

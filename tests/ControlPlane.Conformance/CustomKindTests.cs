@@ -1,6 +1,6 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>kubectl uses a kind that users have defined like any other.</summary>
+/// <summary>kubectl handles a custom kind like a built-in one.</summary>
 public sealed class CustomKindTests(DevServer server) : IClassFixture<DevServer>
 {
     [Theory]
@@ -20,7 +20,7 @@ public sealed class CustomKindTests(DevServer server) : IClassFixture<DevServer>
         Assert.Equal(
             "website.example.dev/hello unchanged\n",
             await kubectl.OkAsync("-n", space, "apply", "-f", Example("website.yaml")));
-        // The definition says which patches kubectl may send.
+        // The CRD determines which patch types kubectl can send.
         Assert.Equal("website.example.dev/hello configured\n", await kubectl.OkWithInputAsync(
             Website("""{html: x, port: 8080}""", "hello"), "-n", space, "apply", "-f", "-"));
         Assert.Matches(@"NAME\s+PORT\s+READY\s+AGE\nhello\s+8080\s+\d+s\n", await In(space, "get", "web"));
@@ -56,9 +56,9 @@ public sealed class CustomKindTests(DevServer server) : IClassFixture<DevServer>
         await In(space, "wait", "--for=delete", "web/hello", "--timeout=60s");
 
         await kubectl.OkAsync("-n", space, "apply", "-f", Example("website.yaml"));
-        // Waits until the objects are gone too.
+        // Waits until the objects are deleted too.
         await kubectl.OkAsync("delete", "crd", "websites.example.dev");
-        // kubectl still remembers the kind, and asks for it.
+        // kubectl's discovery cache still has the kind, so it sends the request.
         Assert.Contains("(NotFound): Unable to list", await kubectl.RefusedAsync("", "-n", space, "get", "web"));
 
         Task<string> In(string @namespace, params string[] arguments) =>

@@ -1,6 +1,6 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>A daemon on every node, as kubectl runs one: rolled out, changed, and rolled back.</summary>
+/// <summary>Rolls out, updates and rolls back a DaemonSet with kubectl.</summary>
 public sealed class DaemonSetTests(DevServer server) : IClassFixture<DevServer>
 {
     [Theory]

@@ -6,7 +6,7 @@ using ControlPlane.Tests.Agent.Registries;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>A real Chromium looks at the dashboard.</summary>
+/// <summary>Tests the dashboard in a real Chromium.</summary>
 public sealed class DashboardTests(DevServer server, ITestOutputHelper output) : IClassFixture<DevServer>
 {
     private const string Troubled = """
@@ -90,12 +90,12 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
         await SeeAsync(browser, Reasons);
         await ApplyExampleAsync("website");
         await browser.DoAsync("fits", "judged", "picture now",
-            // The second tab, its filter, and the first thing it finds.
+            // The second tab, its filter and the first search result.
             "press 2", "at /work", "see website/hello", "see next in", "press /", "type crash",
             "at /work?q=crash", "see 1 of ", "fits", "judged",
             "press Enter", "at /o/apps/deployments/default/crash", "see started again", "see begins",
             "see replicaset/crash-", "see YAML", "press y",
-            // An action asks first, and shows the same for a shell.
+            // An action asks for confirmation and shows the equivalent shell command.
             "press /", "type scale crash", "press Enter", "see How many pods?", "type 2",
             "see kubectl -n default scale deployment crash --replicas=2", "judged", "press Enter",
             "see Done: Scale, crash", "see 0 of 2 ready", "find .yaml mark");
@@ -116,7 +116,7 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
 
         await kubectl.OkAsync("delete", "pod", "unknown");
         await browser.DoAsync("open /o/core/pods/default/unknown", "see There is no such object now",
-            // Only the card about a pod that is there tells since when it is in trouble.
+            // Only the card of an existing pod shows when its problem started.
             "back-to since", "see as it was at", "see executable file not found in $PATH", "fits", "judged",
             "press 2", "see pod/unknown", "see as it was at", "click Play", "at /work");
 
@@ -160,7 +160,7 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
         await SeeAsync(browser, "It needed more memory than its limit allows.");
     }
 
-    // The times are for docs/figures.md; a busy machine does not fail the test.
+    // The timings are printed for the benchmark docs. A busy host does not fail the test.
     private async Task SeeAsync(Browser browser, params string[] reasons)
     {
         var clock = Stopwatch.StartNew();

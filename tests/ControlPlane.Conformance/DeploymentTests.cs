@@ -1,7 +1,6 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>A team's service, as kubectl runs one: created, scaled, rolled to a new version, looked at, rolled
-/// back.</summary>
+/// <summary>Creates, scales, updates, inspects and rolls back a Deployment with kubectl.</summary>
 public sealed class DeploymentTests(DevServer server) : IClassFixture<DevServer>
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);

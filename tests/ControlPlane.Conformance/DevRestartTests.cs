@@ -3,7 +3,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>Ctrl-C on <c>controlplane dev</c> and a second start on the same folder.</summary>
+/// <summary>Interrupts <c>controlplane dev</c> and restarts it on the same data directory.</summary>
 public sealed class DevRestartTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -17,7 +17,7 @@ public sealed class DevRestartTests
             await OkAsync(Job("never", "Never") + "---\n" + Job("on-failure", "OnFailure"), "apply", "-f", "-");
             await Eventually.BecomesAsync(PodsAsync,
                 pods => pods.Count(pod => (string?)pod["status"]?["phase"] == "Running") == 2, Patience);
-            // Running means started: the program needs a moment until it has left its mark.
+            // Running only means started. The process needs a moment to write its marker file.
             foreach (var job in new[] { "job/never", "job/on-failure" })
             {
                 await Eventually.BecomesAsync(() => OkAsync(null, "logs", job), log => log.Contains("begun"), Patience);
@@ -57,7 +57,7 @@ public sealed class DevRestartTests
                 .Select(pod => pod!)];
     }
 
-    // The second run finds what the first one left in the pod's own folder, and ends well.
+    // The second run finds the first run's marker in the pod's directory and succeeds.
     private static string Job(string name, string policy) =>
         $$"""
         apiVersion: batch/v1

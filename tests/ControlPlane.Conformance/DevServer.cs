@@ -2,7 +2,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary><c>controlplane dev</c> on free ports, shared by the tests of one class.</summary>
+/// <summary>A <c>controlplane dev</c> process on free ports, shared by the tests of one class.</summary>
 public sealed class DevServer : IAsyncLifetime
 {
     private BinaryProcess? _process;
@@ -14,7 +14,7 @@ public sealed class DevServer : IAsyncLifetime
 
     internal string KubeConfig => Scratch["kubeconfig"];
 
-    /// <summary><c>https://127.0.0.1:port</c>.</summary>
+    /// <summary>The API URL, <c>https://127.0.0.1:port</c>.</summary>
     internal string Url { get; private set; } = "";
 
     public async ValueTask InitializeAsync()

@@ -5,8 +5,9 @@ using k8s.Models;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>The official C# client of Kubernetes, with the kubeconfig and client certificate that <c>dev</c>
-/// writes.</summary>
+/// <summary>
+/// Tests the official Kubernetes C# client with the kubeconfig and client certificate that <c>dev</c> writes.
+/// </summary>
 public sealed class DotNetClientTests(DevServer server) : IClassFixture<DevServer>
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);

@@ -2,7 +2,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>A node is emptied for maintenance while an application has a disruption budget.</summary>
+/// <summary>Drains a node while an application has a disruption budget.</summary>
 public sealed class DrainTests(DevServer server) : IClassFixture<DevServer>
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(120);
@@ -71,7 +71,7 @@ public sealed class DrainTests(DevServer server) : IClassFixture<DevServer>
         Assert.Contains("only replica and cannot be evicted until its replacement", drained.Error);
         Assert.EndsWith($"node/{node} drained\n", drained.Output);
         Assert.DoesNotContain(node, await kubectl.OkAsync("get", "pods", "-o", Node));
-        // The time of the last change is in it: it has been available all the while.
+        // The condition includes its last transition time, so equality proves that it stayed available.
         Assert.Equal(before, await kubectl.OkAsync("get", "deployment", "web", "-o", Available));
     }
 }

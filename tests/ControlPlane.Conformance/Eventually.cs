@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>Waits for a state with a deadline, and says what the state was when it did not come.</summary>
+/// <summary>Polls for a state until a deadline, and reports the last state on timeout.</summary>
 internal static class Eventually
 {
     private const int PauseMsMin = 150, PauseMsMax = 1000;
@@ -18,9 +18,9 @@ internal static class Eventually
             Assert.True(
                 clock.Elapsed < deadline, $"not reached in {deadline.TotalSeconds} s; the last state was:\n{state}");
 
-            // Most questions start a process. Without a long pause they take a processor from all other tests.
+            // Most polls start a process. Without a long pause they would starve the other tests of CPU.
             var pauseMs = Math.Clamp(2 * (clock.Elapsed - askedAt).TotalMilliseconds, PauseMsMin, PauseMsMax);
-            // The last question comes at the deadline, so that a pause gives a late state no more time.
+            // Poll for the last time exactly at the deadline, so that a pause does not extend it.
             var leftMs = Math.Max(1, (deadline - clock.Elapsed).TotalMilliseconds);
             using var pause = new PeriodicTimer(TimeSpan.FromMilliseconds(Math.Min(pauseMs, leftMs)));
             await pause.WaitForNextTickAsync();

@@ -3,13 +3,14 @@ using System.Net.Sockets;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>kubectl's ways into a running pod. Its versions use three protocols: SPDY, WebSockets, and SPDY in
-/// WebSockets.</summary>
+/// <summary>
+/// Tests exec, cp and port-forward. kubectl versions use three protocols: SPDY, WebSockets, and SPDY over WebSockets.
+/// </summary>
 public sealed class ExecTests(DevServer server) : IClassFixture<DevServer>
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
 
-    /// <summary>One version of each protocol.</summary>
+    /// <summary>One kubectl version per protocol.</summary>
     public static TheoryData<string> Versions() => [.. Kubectl.NewestAndOldestSlowly(), Kubectl.Slow("1.30")];
 
     [Theory]

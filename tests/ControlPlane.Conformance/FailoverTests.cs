@@ -2,7 +2,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>Three real servers; the leader dies by <c>kill -9</c> while Jobs run.</summary>
+/// <summary>Kills the leader of three real servers with <c>kill -9</c> while Jobs are running.</summary>
 public sealed class FailoverTests
 {
     private const int JobCount = 40;
@@ -13,7 +13,7 @@ public sealed class FailoverTests
         using var scratch = new Scratch();
         await using var group = await ServerGroup.StartAsync(scratch, 3);
         var leader = await group.LeaderAsync(TimeSpan.FromSeconds(30));
-        // The agent is told of one server, the one that dies: it must have learnt of the others.
+        // The agent is given only the server that will be killed, so it must discover the others.
         group.StartAgent(leader, "--simulated-nodes", "5", "--simulated-run-seconds", "2");
         await group.Agent!.WaitForLineAsync("Ready: ", TimeSpan.FromSeconds(30));
         var survivor = (leader + 1) % 3;
@@ -27,7 +27,7 @@ public sealed class FailoverTests
         var names = await kubectl.OkAsync("get", "jobs", "-o", "name");
         Assert.Equal(JobCount, names.Split('\n', StringSplitOptions.RemoveEmptyEntries).Length);
         await kubectl.OkAsync("wait", "--for=condition=complete", "jobs", "--all", "--timeout=90s");
-        // The watch on the survivor went on through the change of leader.
+        // The watch on the survivor continued through the leader change.
         await watch.WaitForLineAsync($"job.batch/j{JobCount - 1}", TimeSpan.FromSeconds(30));
 
         group.Start(leader);

@@ -2,7 +2,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>The official JavaScript client of Kubernetes, under node.</summary>
+/// <summary>Tests the official Kubernetes JavaScript client on Node.js.</summary>
 public sealed class JavaScriptClientTests(DevServer server) : IClassFixture<DevServer>
 {
     private const string Package = "@kubernetes/client-node";
@@ -41,7 +41,7 @@ public sealed class JavaScriptClientTests(DevServer server) : IClassFixture<DevS
         var node = NodeClient.Find(Package);
         using var scratch = new Scratch();
         var kubeconfig = scratch["kubeconfig"];
-        // A port of its own, so that the informer finds the second server where the first one was.
+        // Use a fixed port, so that the informer finds the restarted server at the same address.
         string[] start = ["dev", "--data", scratch["data"], "--listen",
             $"127.0.0.1:{Scratch.FreePorts(1)[0]}", "--dashboard-listen", "127.0.0.1:0", "--kubeconfig", kubeconfig];
         await using var first = BinaryProcess.Start(scratch.Folder, start);

@@ -2,10 +2,10 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>An unmodified kubectl of a certain minor version, as it lies on the PATH.</summary>
+/// <summary>Runs an unmodified kubectl of a given minor version from the PATH.</summary>
 internal sealed class Kubectl
 {
-    /// <summary>The version of every test that needs only one.</summary>
+    /// <summary>The version for tests that need only one.</summary>
     public const string Newest = "1.33";
 
     private readonly string _path;
@@ -19,16 +19,18 @@ internal sealed class Kubectl
         _home = home;
     }
 
-    /// <summary>The newest version in every run, the older ones where slow tests run too.</summary>
+    /// <summary>The newest version in every run, and older ones only with the slow tests.</summary>
     public static TheoryData<string> Versions() => [new TheoryDataRow<string>(Newest), Slow("1.32")];
 
-    /// <summary>The newest version, and the oldest that works with this server.</summary>
+    /// <summary>The newest version and the oldest supported one.</summary>
     public static TheoryData<string> NewestAndOldest() => [new TheoryDataRow<string>(Newest), Slow("1.27")];
 
-    /// <summary>The same two, both where slow tests run: for a test that waits half a minute.</summary>
+    /// <summary>
+    /// The same two versions, both only with the slow tests. For tests that take about half a minute.
+    /// </summary>
     public static TheoryData<string> NewestAndOldestSlowly() => [Slow(Newest), Slow("1.27")];
 
-    /// <summary>kubectl of this version, or the test is skipped by name.</summary>
+    /// <summary>Finds this version of kubectl. Skips the test if it is missing.</summary>
     public static async Task<Kubectl> FindAsync(string version, string kubeconfig, Scratch scratch)
     {
         foreach (var folder in (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':').SelectMany(WithTarget))
@@ -47,7 +49,7 @@ internal sealed class Kubectl
         throw new InvalidOperationException();
     }
 
-    /// <summary>A row for the runs in which slow tests run too.</summary>
+    /// <summary>Returns a data row that runs only with the slow tests.</summary>
     public static TheoryDataRow<string> Slow(string version) => new(version)
     {
         Explicit = true,
@@ -68,7 +70,7 @@ internal sealed class Kubectl
     public async Task<string> OkWithInputAsync(string input, params string[] arguments) =>
         Succeeded(await RunAsync(arguments, input), arguments);
 
-    /// <summary>Runs with an editor that is a command taking the file's name, and expects success.</summary>
+    /// <summary>Runs with an editor command that takes the file name, and expects success.</summary>
     public async Task<string> OkWithEditorAsync(string editor, params string[] arguments)
     {
         var environment = Surroundings();
@@ -76,7 +78,7 @@ internal sealed class Kubectl
         return Succeeded(await BinaryProcess.RunAsync(_path, _home, environment, arguments), arguments);
     }
 
-    /// <summary>Runs and expects refusal.</summary>
+    /// <summary>Runs and expects failure.</summary>
     /// <returns>Standard error.</returns>
     public async Task<string> RefusedAsync(string input, params string[] arguments)
     {
@@ -86,11 +88,11 @@ internal sealed class Kubectl
         return finished.Error;
     }
 
-    /// <summary>Starts one that goes on, such as <c>get -w</c>.</summary>
+    /// <summary>Starts a long-running command, such as <c>get -w</c>.</summary>
     public BinaryProcess Start(params string[] arguments) =>
         BinaryProcess.Start(_path, _home, Surroundings(), arguments);
 
-    /// <summary>Starts one at a terminal, which util-linux's <c>script</c> plays.</summary>
+    /// <summary>Starts a command on a pseudo-terminal provided by util-linux's <c>script</c>.</summary>
     public BinaryProcess StartAtTerminal(string arguments) =>
         BinaryProcess.Start("script", _home, Surroundings(), ["-qefc", $"'{_path}' {arguments}", "/dev/null"]);
 
@@ -102,7 +104,7 @@ internal sealed class Kubectl
 
     private Dictionary<string, string> Surroundings() => new() { ["KUBECONFIG"] = _kubeconfig, ["HOME"] = _home };
 
-    // Versions often lie beside the link's target.
+    // Other versions are often installed next to the symlink's target.
     private static IEnumerable<string> WithTarget(string folder)
     {
         yield return folder;
@@ -116,7 +118,7 @@ internal sealed class Kubectl
     private static async Task<bool> IsVersionAsync(string path, string version)
     {
         var answer = await BinaryProcess.RunAsync(path, Path.GetTempPath(), null, ["version", "--client"]);
-        // Up to 1.27 the version stands in a longer text.
+        // Up to 1.27, the version is embedded in longer output.
         return answer.Output.Contains($"v{version}.");
     }
 }

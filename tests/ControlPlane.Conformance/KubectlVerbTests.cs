@@ -1,6 +1,6 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>The verbs a user types all day, each once, by unmodified kubectl.</summary>
+/// <summary>Exercises each everyday verb once with unmodified kubectl.</summary>
 public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer>
 {
     private const string Talker = """

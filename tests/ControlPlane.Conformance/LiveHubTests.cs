@@ -1,6 +1,6 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>The official JavaScript SignalR client, under node, follows the live hub.</summary>
+/// <summary>Tests the live hub with the official JavaScript SignalR client on Node.js.</summary>
 public sealed class LiveHubTests(DevServer server) : IClassFixture<DevServer>
 {
     [Theory]

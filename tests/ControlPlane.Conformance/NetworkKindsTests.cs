@@ -1,6 +1,6 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>Kinds for programs of the users: kubectl works with them, and says that they wait for one.</summary>
+/// <summary>Kinds that need a third-party controller: kubectl works with them and shows a warning.</summary>
 public sealed class NetworkKindsTests(DevServer server) : IClassFixture<DevServer>
 {
     [Theory]

@@ -2,15 +2,17 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>node with the npm packages of this folder's package.json.</summary>
+/// <summary>Runs Node.js with the npm packages from this directory's package.json.</summary>
 internal sealed class NodeClient
 {
     private readonly string _folder;
 
     private NodeClient(string folder) => _folder = folder;
 
-    /// <summary>node with a package installed (<c>npm ci</c> in tests/ControlPlane.Conformance), or the test is skipped
-    /// by name.</summary>
+    /// <summary>
+    /// Finds Node.js with a package installed (<c>npm ci</c> in tests/ControlPlane.Conformance). Skips the test if
+    /// either is missing.
+    /// </summary>
     public static NodeClient Find(string package)
     {
         var path = (Environment.GetEnvironmentVariable("PATH") ?? "")

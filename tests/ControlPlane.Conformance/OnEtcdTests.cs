@@ -2,8 +2,9 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>Two real servers that keep everything on an existing etcd. All other conversations run so with
-/// <c>CONTROLPLANE_TEST_STORE=etcd</c>.</summary>
+/// <summary>
+/// Two real servers on an external etcd. <c>CONTROLPLANE_TEST_STORE=etcd</c> runs all other tests that way too.
+/// </summary>
 public sealed class OnEtcdTests
 {
     [SlowFact(budgetSeconds: 240)]
@@ -32,7 +33,7 @@ public sealed class OnEtcdTests
         await kubectl.OkAsync("wait", "--for=condition=complete", "job/second", "job/third", "--timeout=60s");
 
         Assert.Equal(survivor, await group.LeaderAsync(TimeSpan.FromSeconds(30)));
-        await watch.WaitForLineAsync("job.batch/third", TimeSpan.FromSeconds(30)); // One watch through all of it.
+        await watch.WaitForLineAsync("job.batch/third", TimeSpan.FromSeconds(30)); // The same watch throughout.
     }
 
     private static string Job(string name) =>

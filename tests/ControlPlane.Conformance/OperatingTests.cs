@@ -2,8 +2,10 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>docs/operating.md as an operator types it: a cluster that grows, moves, is saved, restored and shrinks; a
-/// wiped server; a lost quorum.</summary>
+/// <summary>
+/// Runs the documented operating procedures: growing, transferring leadership, backup, restore and shrinking, and
+/// recovery from a wiped server and a lost quorum.
+/// </summary>
 public sealed class OperatingTests
 {
     [SlowFact(budgetSeconds: 400)]
@@ -59,7 +61,7 @@ public sealed class OperatingTests
         await using var group = await Operator.BeginAsync(scratch, 4);
         var list = group.List("s1", "s2", "s3");
         foreach (var name in new[] { "s2", "s3" }) group.Start(name, "--initial-cluster", list);
-        // Servers without data do not begin a cluster while one of them is away.
+        // Servers without data do not bootstrap a cluster while one of them is unreachable.
         await group.Server("s2").WaitForLineAsync(
             "start one server, only this once, with --initial-cluster-state new", TimeSpan.FromSeconds(30));
         group.Start("s1", "--initial-cluster", list, "--initial-cluster-state", "new");

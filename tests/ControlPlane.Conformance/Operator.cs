@@ -3,8 +3,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>An operator at a command line: servers of one cluster started one by one, and the commands that look after
-/// them.</summary>
+/// <summary>Starts the servers of one cluster individually and runs administrative commands against them.</summary>
 internal sealed class Operator : IAsyncDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
@@ -36,7 +35,7 @@ internal sealed class Operator : IAsyncDisposable
 
     public string List(params string[] names) => string.Join(',', names.Select(name => $"{name}={PeerAddress(name)}"));
 
-    /// <summary>Starts a server on its copy of the seed and waits until it serves.</summary>
+    /// <summary>Starts a server on its copy of the seed directory and waits until it is ready.</summary>
     public async Task StartAsync(string name, params string[] how)
     {
         Start(name, how);
@@ -63,7 +62,7 @@ internal sealed class Operator : IAsyncDisposable
 
     public async Task<int> ExitAsync(string name) => await _servers[name].WaitForExitAsync(Patience);
 
-    /// <summary>Runs a command against a server; it must succeed.</summary>
+    /// <summary>Runs a command against a server and expects success.</summary>
     public async Task<string> OkAsync(string server, params string[] command)
     {
         var finished = await RunAsync([.. command, "--kubeconfig", await KubeConfigAsync(server)]);
@@ -71,7 +70,7 @@ internal sealed class Operator : IAsyncDisposable
         return finished.Output;
     }
 
-    /// <summary>Runs a command against a server; it must be refused with 1. Returns what it said.</summary>
+    /// <summary>Runs a command against a server, expects exit code 1 and returns the error output.</summary>
     public async Task<string> RefusedAsync(string server, params string[] command)
     {
         var finished = await RunAsync([.. command, "--kubeconfig", await KubeConfigAsync(server)]);
@@ -79,7 +78,7 @@ internal sealed class Operator : IAsyncDisposable
         return finished.Error;
     }
 
-    /// <summary>Applies a manifest; the server must take it.</summary>
+    /// <summary>Applies a manifest and expects success.</summary>
     public async Task ApplyAsync(string server, string manifest)
     {
         var applied = await BinaryProcess.RunAsync(
@@ -88,11 +87,11 @@ internal sealed class Operator : IAsyncDisposable
         Assert.True(applied.ExitCode == 0, applied.ToString());
     }
 
-    /// <summary>Starts a command that goes on, such as <c>watch</c>. The caller disposes it.</summary>
+    /// <summary>Starts a long-running command, such as <c>watch</c>. The caller disposes it.</summary>
     public async Task<BinaryProcess> BeginAsync(string server, params string[] command) =>
         BinaryProcess.Start(_scratch.Folder, [.. command, "--kubeconfig", await KubeConfigAsync(server)]);
 
-    /// <summary>Starts an agent and waits until it is a node. The caller disposes it.</summary>
+    /// <summary>Starts an agent and waits until its node has registered. The caller disposes it.</summary>
     public async Task<BinaryProcess> StartAgentAsync(string server, params string[] how)
     {
         var agent = await BeginAsync(server, ["agent", "--data", _scratch["agent"], .. how]);
@@ -104,7 +103,7 @@ internal sealed class Operator : IAsyncDisposable
     public Task<Finished> RunAsync(params string[] command) =>
         BinaryProcess.RunAsync(BinaryProcess.BinaryPath, _scratch.Folder, null, command);
 
-    /// <summary>Name to role, as a server says.</summary>
+    /// <summary>Returns each member's role by name, as reported by a server.</summary>
     public async Task<Dictionary<string, string>> RolesAsync(string server)
     {
         var document = JsonDocument.Parse(await OkAsync(server, "member", "list", "-o", "json"));

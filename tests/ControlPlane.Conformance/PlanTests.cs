@@ -3,7 +3,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary><c>controlplane plan</c> beside what the scheduler then does.</summary>
+/// <summary>Compares <c>controlplane plan</c> with what the scheduler then does.</summary>
 public sealed class PlanTests
 {
     private const string Web = """
@@ -41,14 +41,14 @@ public sealed class PlanTests
         await Eventually.BecomesAsync(PlanAsync, plan => plan == "2 2, 1 waits: Insufficient cpu", Patience);
         Assert.Equal("", await RunAsync("get", "pods", "-o", "name"));
 
-        // The server warns of the template, and again of the pod that is made from it to ask. The user hears it once.
+        // The server warns about the template and again about the dry-run pod. The user sees the warning once.
         var before = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.Folder, null,
             ["plan", "-f", file, "--kubeconfig", scratch["data/kubeconfig"]]);
         Assert.Single(before.Error.Split('\n'), line => line.Contains(".hostUsers: has no effect"));
 
         await RunAsync("apply", "-f", file);
         await Eventually.BecomesAsync(RunningAsync, nodes => nodes == "2 2", Patience);
-        // Pods that run stay. The one that waits is not "there": the plan says why it waits.
+        // Running pods stay. The pending pod is not counted as scheduled, and the plan explains why it is pending.
         var plan = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.Folder, null,
             ["plan", "-f", file, "--kubeconfig", scratch["data/kubeconfig"]]);
         Assert.Contains("4 pods there already\n  1 pod would wait (web-", plan.Output);
@@ -114,7 +114,7 @@ public sealed class PlanTests
             "--dashboard-listen", "127.0.0.1:0", "--simulated-nodes", "1");
         await dev.WaitForLineAsync("export ", Patience);
 
-        // The node has 32 CPUs, and only the file's LimitRange makes a pod ask for 10.
+        // The node has 32 CPUs, and only the file's LimitRange makes a pod request 10.
         await Eventually.BecomesAsync(
             () => RunAsync(3, "plan", "-f", "-"), plan => plan.Contains("3 pods would run on sim-00000"), Patience);
         Assert.Contains("4 pods would wait", await RunAsync(4, "plan", "-f", "-"));

@@ -2,7 +2,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>Plug-ins that run beside a server, and one of them does all that it must not.</summary>
+/// <summary>Runs plug-ins on a server, including one that misbehaves in every way.</summary>
 public sealed class PluginHostTests(DevServer server) : IClassFixture<DevServer>
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
@@ -48,13 +48,13 @@ public sealed class PluginHostTests(DevServer server) : IClassFixture<DevServer>
         var name = deed.ToLowerInvariant();
         await ApplyAsync("Mischief", "test.dev/v1", $"{{deed: {deed}}}", name);
         await ListedAsync("mischief", told);
-        // The other plug-in and the server work meanwhile.
+        // The other plug-in and the server keep working.
         await AppearsAsync("Website", "example.dev/v1", "{html: x}", $"beside-{name}");
         await RunAsync(null, "delete", "mischief", name);
         await AppearsAsync("Mischief", "test.dev/v1", "{deed: Work}", $"after-{name}");
     }
 
-    /// <summary>Applies an object, as soon as its plug-in has installed the kind.</summary>
+    /// <summary>Applies an object as soon as its plug-in has installed the CRD.</summary>
     private Task ApplyAsync(string kind, string apiVersion, string spec, string name) => Eventually.BecomesAsync(
         () => BinaryProcess.RunAsync(
             BinaryProcess.BinaryPath, server.Scratch.Folder, null,
@@ -62,7 +62,7 @@ public sealed class PluginHostTests(DevServer server) : IClassFixture<DevServer>
             $"{{apiVersion: {apiVersion}, kind: {kind}, metadata: {{name: {name}}}, spec: {spec}}}"),
         result => result.ExitCode == 0, Patience);
 
-    /// <summary>Makes an object and waits for the ConfigMap that its plug-in makes of it.</summary>
+    /// <summary>Creates an object and waits for the ConfigMap that its plug-in creates for it.</summary>
     private async Task AppearsAsync(string kind, string apiVersion, string spec, string name)
     {
         await ApplyAsync(kind, apiVersion, spec, name);

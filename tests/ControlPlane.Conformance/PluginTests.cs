@@ -2,7 +2,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>A plug-in from the first command to a change of its code, as an author meets it.</summary>
+/// <summary>The plug-in author's workflow, from scaffolding to a code change.</summary>
 public sealed class PluginTests(DevServer server) : IClassFixture<DevServer>
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
@@ -23,7 +23,7 @@ public sealed class PluginTests(DevServer server) : IClassFixture<DevServer>
         {
             ["KUBECONFIG"] = server.KubeConfig,
             ["DOTNET_CLI_TELEMETRY_OPTOUT"] = "1",
-            // Looks at the files itself: a machine with many programs may have no notifications left.
+            // Poll for changes, because a busy host may have run out of inotify watches.
             ["DOTNET_USE_POLLING_FILE_WATCHER"] = "1",
         };
         await using var plugin = BinaryProcess.Start("dotnet", folder, environment, ["watch", "run", "website.cs"]);
@@ -43,7 +43,7 @@ public sealed class PluginTests(DevServer server) : IClassFixture<DevServer>
         }
         finally
         {
-            // `dotnet watch` leaves the program running when it is ended from outside.
+            // `dotnet watch` leaves its child running when it is killed.
             plugin.KillTree();
         }
 

@@ -2,7 +2,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>The examples of the Kubernetes documentation, unchanged, applied by unmodified kubectl.</summary>
+/// <summary>Applies unchanged examples from the Kubernetes documentation with unmodified kubectl.</summary>
 public sealed class PublishedExamplesTests(DevServer server) : IClassFixture<DevServer>
 {
     [Theory]
@@ -76,8 +76,8 @@ public sealed class PublishedExamplesTests(DevServer server) : IClassFixture<Dev
         return space;
     }
 
-    // The example's own command, outside of any cluster: Debian 12's perl fails beyond 1,000 digits unless it has GMP.
-    // The digits must be printed; a call whose result is not used ends with 0 all the same.
+    // Runs the example's command outside any cluster, because Debian 12's perl fails beyond 1,000 digits without GMP.
+    // The digits must be printed: a call whose result is unused exits with 0 regardless.
     private static async Task<bool> PerlKnowsPiAsync() => File.Exists("/usr/bin/perl") &&
         (await BinaryProcess.RunAsync("/usr/bin/perl", Path.GetTempPath(),
             null, ["-Mbignum=bpi", "-wle", "print bpi(2000)"])).Output.StartsWith("3.14159", StringComparison.Ordinal);

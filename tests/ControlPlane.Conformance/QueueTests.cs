@@ -3,7 +3,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>The minute of <c>docs/queues.md</c>: three environments on one cluster.</summary>
+/// <summary>Runs the walkthrough from the queues guide: three environments on one cluster.</summary>
 public sealed partial class QueueTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
@@ -22,7 +22,7 @@ public sealed partial class QueueTests
         await kubectl.OkAsync("apply", "-f", Path.Combine(scenario, "development.yaml"));
         await UntilAsync("development 8 4, production 0 0, staging 0 0");
         await kubectl.OkAsync("apply", "-f", scenario);
-        // Production takes what it wants, and staging its two thirds of the rest.
+        // Production gets its full demand, and staging gets two thirds of the rest.
         await UntilAsync("development 2 10, production 3 0, staging 3 1");
         await kubectl.OkAsync("scale", "deployment", "experiments", "-n", "development", "--replicas=0");
         await UntilAsync("development 0 0, production 3 0, staging 4 0");
@@ -38,7 +38,7 @@ public sealed partial class QueueTests
                 + "It uses 24, and the pod asks for 8."),
             Patience);
 
-        // Running and waiting pods of each queue.
+        // Waits for the running and pending pod counts of each queue.
         Task UntilAsync(string wanted) => Eventually.BecomesAsync(
             async () => string.Join(", ", Row().Matches(await kubectl.OkAsync("get", "queues"))
                 .Where(row => row.Groups[1].Value != "default")

@@ -1,6 +1,6 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>A namespace gets its bounds from kubectl, and kubectl tells how much of them is used.</summary>
+/// <summary>Creates a ResourceQuota with kubectl and checks its usage and enforcement.</summary>
 public sealed class QuotaTests(DevServer server) : IClassFixture<DevServer>
 {
     [Theory]

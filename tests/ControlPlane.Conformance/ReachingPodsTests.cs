@@ -12,8 +12,10 @@ using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>Exec, logs, port forwarding and proxies as client libraries use them. The pod shares the host's network, so
-/// a web server in this process stands in for the pod's.</summary>
+/// <summary>
+/// Tests exec, logs, port forwarding and proxies as client libraries use them. The pod shares the host's network, so a
+/// web server in this process acts as the pod's.
+/// </summary>
 public sealed class ReachingPodsTests(DevServer server) : IClassFixture<DevServer>, IAsyncLifetime
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
@@ -158,7 +160,7 @@ public sealed class ReachingPodsTests(DevServer server) : IClassFixture<DevServe
     {
         var socket = new ClientWebSocket();
         if (protocol.Length > 0) socket.Options.AddSubProtocol(protocol);
-        // Go's x/net/websocket must send one.
+        // Go's x/net/websocket always sends an Origin header.
         socket.Options.SetRequestHeader("Origin", "http://localhost");
         await socket.ConnectAsync(new($"wss://{_http.BaseAddress!.Authority}{path}"), _http, CancellationToken.None);
         return socket;

@@ -4,10 +4,12 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>A machine dies; its work must go on elsewhere. This test prints the time in docs/figures.md.</summary>
+/// <summary>
+/// Kills a node and checks that its work is rescheduled. Prints the recovery time for the benchmark docs.
+/// </summary>
 public sealed class RecoveryTests(ITestOutputHelper output)
 {
-    // What the quick start promises with these flags.
+    // The recovery time that the quick start states for these flags.
     private static readonly TimeSpan Promise = TimeSpan.FromSeconds(25);
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
 
@@ -43,7 +45,7 @@ public sealed class RecoveryTests(ITestOutputHelper output)
         output.WriteLine(
             $"{clock.Elapsed.TotalSeconds:0.0} s from kill -9 of the agent to its Job's pod running on another node");
 
-        // The killed agent left its process running. When it is back, it ends what was given to another node.
+        // The killed agent left its process running. After a restart, it stops the pod that was moved to another node.
         await using var back = await StartAgentAsync(lost);
         await Eventually.BecomesAsync(PodsAsync, pods => pods.Count == 1, Patience);
         await cluster.OkAsync("s1", "delete", "job", "work", "--cascade", "background");

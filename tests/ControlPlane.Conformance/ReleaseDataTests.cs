@@ -11,7 +11,9 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>Data that releases wrote keeps opening. <c>tests/releases/write-data</c> records it.</summary>
+/// <summary>
+/// Checks that data written by past releases still opens. <c>tests/releases/write-data</c> records it.
+/// </summary>
 public sealed class ReleaseDataTests
 {
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
@@ -67,7 +69,7 @@ public sealed class ReleaseDataTests
         }
         finally
         {
-            // Pods outlive their agent unless they are ended with it.
+            // Pods outlive their agent unless they are killed with it.
             agent.KillTree();
         }
     }
@@ -106,7 +108,7 @@ public sealed class ReleaseDataTests
     private static Task<Finished> RunAsync(Scratch scratch, params string[] command) => BinaryProcess.RunAsync(
         BinaryProcess.BinaryPath, scratch.Folder, null, [.. command, "--kubeconfig", "server/kubeconfig"]);
 
-    /// <summary>Reads each object that the release listed, and compares its UID. Events may have expired.</summary>
+    /// <summary>Reads each object that the release listed and compares its UID. Events may have expired.</summary>
     private static async Task<List<ResourceObject>> RequireObjectsAsync(Scratch scratch, ApiConnection connection)
     {
         var (client, discovery) = (new HttpResourceClient(connection), new ResourceDiscovery(connection));

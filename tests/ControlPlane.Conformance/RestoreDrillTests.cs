@@ -2,8 +2,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>The day one needs the backup: the store goes back in time while agent and watchers of the old one go
-/// on.</summary>
+/// <summary>Restores a backup while the old cluster's agent and watchers keep running.</summary>
 public sealed class RestoreDrillTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -19,7 +18,7 @@ public sealed class RestoreDrillTests
         await CompleteAsync(group, "before");
         await group.OkAsync("s1", "snapshot", "save", scratch["backup.snap"]);
 
-        // The clients get to know revisions that the backup does not have.
+        // The clients observe revisions that are newer than the backup.
         await CompleteAsync(group, "forgotten");
         await using var watcher = await group.BeginAsync("s1", "watch", "jobs");
         await watcher.WaitForLineAsync("forgotten", Patience);
@@ -32,13 +31,13 @@ public sealed class RestoreDrillTests
         Assert.True(restored.ExitCode == 0, restored.ToString());
         await group.StartAsync("s1");
 
-        // Twice, so that the second one finds the agent where the first one left it.
+        // Twice, so that the second Job starts from the agent's state after the first.
         await CompleteAsync(group, "after");
         await CompleteAsync(group, "later");
         Assert.DoesNotContain("forgotten", await group.OkAsync("s1", "get", "jobs"));
         await watcher.WaitForLineAsync("later", Patience);
 
-        // The same when a survivor of a lost group becomes a cluster of its own.
+        // The same applies after force-new-cluster on a surviving member.
         await group.StopAsync("s1");
         var forced = await group.RunAsync(
             "member", "force-new-cluster", "--data", group.Data("s1"), "--name", "s1", "--yes-i-accept-data-loss");
@@ -48,7 +47,7 @@ public sealed class RestoreDrillTests
         await watcher.WaitForLineAsync("alone", Patience);
     }
 
-    /// <summary>Creates a job and waits until a node has run it.</summary>
+    /// <summary>Creates a Job and waits until a node has run it.</summary>
     private static async Task CompleteAsync(Operator group, string job)
     {
         await group.ApplyAsync("s1", $"apiVersion: batch/v1\nkind: Job\nmetadata: {{name: {job}}}\nspec: {{template: "

@@ -184,7 +184,7 @@ public sealed class RootlessTests : IAsyncLifetime
         return result.Output;
     }
 
-    // The events are part of the text, so that a timeout shows them.
+    // Include the events in the output, so that a timeout shows them.
     private Task<string> UntilAsync(string text, params string[] arguments) => Eventually.BecomesAsync(
         async () => $"{await RunAsync(null, arguments)}\f{await RunAsync(null, "get", "events")}",
         output => output.Split('\f')[0].Contains(text), TimeSpan.FromSeconds(60));

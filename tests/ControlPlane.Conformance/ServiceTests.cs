@@ -1,7 +1,8 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>A team's service is found by others: kubectl exposes it, its pods are the endpoints, and new pods know
-/// where it is.</summary>
+/// <summary>
+/// Exposes a Deployment with kubectl and checks its endpoints and the Service environment variables of new pods.
+/// </summary>
 public sealed class ServiceTests(DevServer server) : IClassFixture<DevServer>
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);

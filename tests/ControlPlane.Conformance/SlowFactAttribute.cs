@@ -3,12 +3,13 @@ using Xunit.v3;
 
 namespace ControlPlane.Conformance;
 
-/// <summary>A test that <c>dotnet test</c> leaves out and CI runs afterwards (<c>-explicit only</c>).</summary>
+/// <summary>A test that <c>dotnet test</c> skips and CI runs separately (<c>-explicit only</c>).</summary>
 [AttributeUsage(AttributeTargets.Method)]
 public sealed class SlowFactAttribute : FactAttribute, ITraitAttribute
 {
-    /// <param name="budgetSeconds">The test is ended and fails after this time. Give several times of what it takes on
-    /// a quiet machine.</param>
+    /// <param name="budgetSeconds">
+    /// The timeout, after which the test fails. Use several times its duration on an idle host.
+    /// </param>
     public SlowFactAttribute(
         int budgetSeconds, [CallerFilePath] string? sourceFilePath = null, [CallerLineNumber] int sourceLineNumber = -1)
         : base(sourceFilePath, sourceLineNumber)

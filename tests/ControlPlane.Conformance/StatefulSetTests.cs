@@ -1,6 +1,6 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>A group of members with names of their own, as kubectl runs one.</summary>
+/// <summary>Rolls out and rolls back a StatefulSet with kubectl.</summary>
 public sealed class StatefulSetTests(DevServer server) : IClassFixture<DevServer>
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);

@@ -1,6 +1,6 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>What pods and nodes use, from the processes to kubectl.</summary>
+/// <summary>Tests pod and node metrics end to end, from the processes to <c>kubectl top</c>.</summary>
 public sealed class TopTests(DevServer server) : IClassFixture<DevServer>
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(60);
@@ -15,7 +15,7 @@ public sealed class TopTests(DevServer server) : IClassFixture<DevServer>
         await kubectl.OkAsync("-n", space, "run", "busy", "--image=one", "--labels=app=busy", "--command", "--",
             "/bin/sh", "-c", "while :; do i=0; while [ $i -lt 9999 ]; do i=$((i+1)); done; sleep 0.1; done");
 
-        // Before the pod runs there are no figures, and kubectl says so.
+        // kubectl reports an error until the pod runs and has metrics.
         await ShowsAsync(@"busy\s+[1-9]\d*m\s+\d+Mi", "top", "pod", "busy");
         await ShowsAsync(@"busy\s+busy\s+[1-9]\d*m\s+\d+Mi", "top", "pods", "-l", "app=busy", "--containers");
         await ShowsAsync(@"\S+\s+[1-9]\d*m\s+\d+%\s+[1-9]\d*Mi\s+\d+%", "top", "nodes");

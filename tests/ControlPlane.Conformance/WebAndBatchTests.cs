@@ -1,6 +1,6 @@
 namespace ControlPlane.Conformance;
 
-/// <summary>From docs/getting-started.md: a service, a pool of workers and a nightly job from one folder.</summary>
+/// <summary>Runs the getting-started example: a service, a worker pool and a nightly job from one directory.</summary>
 public sealed class WebAndBatchTests(DevServer server) : IClassFixture<DevServer>
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(120);
@@ -33,7 +33,7 @@ public sealed class WebAndBatchTests(DevServer server) : IClassFixture<DevServer
             () => RunAsync("get", "pdb", "web", "-o", "jsonpath={.status.disruptionsAllowed}"), left => left == "1",
             Deadline);
 
-        // The night's work, now.
+        // Trigger the nightly job now.
         Assert.Matches(@"report\s+30 2 \* \* \*\s+Europe/Berlin", await RunAsync("get", "cronjob", "report"));
         await RunAsync("create", "job", "report-now", "--from=cronjob/report");
         await RunAsync("wait", "--for=condition=complete", "job/report-now", "--timeout=110s");

@@ -102,7 +102,7 @@ public sealed class DifferentialTests(ITestOutputHelper output) : IAsyncDisposab
         return (real, ours);
     }
 
-    /// <returns>True: both servers accepted the write.</returns>
+    /// <returns>True if both servers accepted the write.</returns>
     private bool CompareOutcome(string label, Response real, Response ours)
     {
         Assert.True(ours.Code < 500, $"{label}: {ours}");
@@ -114,7 +114,7 @@ public sealed class DifferentialTests(ITestOutputHelper output) : IAsyncDisposab
         return real.IsSuccess && ours.IsSuccess;
     }
 
-    // An entry that no longer matches fails too, so that the file and the compatibility page stay true.
+    // A stale entry fails too, so that the file and the compatibility page stay accurate.
     private void AssertOnlyKnownDifferences()
     {
         var known = File.ReadLines(Path.Combine(AppContext.BaseDirectory, "Differential", "known-differences.txt"))

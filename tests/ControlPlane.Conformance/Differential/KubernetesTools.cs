@@ -2,8 +2,10 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Differential;
 
-/// <summary>Finds the programs of Kubernetes 1.34 and Helm, in the directory <c>$KUBE_BIN</c> or on the PATH.
-/// conda-forge has them as kubernetes-server, kubernetes-client and kubernetes-helm.</summary>
+/// <summary>
+/// Finds the Kubernetes 1.34 and Helm binaries in <c>$KUBE_BIN</c> or on the PATH. conda-forge has them as
+/// kubernetes-server, kubernetes-client and kubernetes-helm.
+/// </summary>
 internal static class KubernetesTools
 {
     public static string? Find(string name) =>
@@ -11,7 +13,7 @@ internal static class KubernetesTools
             .Split(':', StringSplitOptions.RemoveEmptyEntries)
             .Select(directory => Path.Combine(directory, name)).FirstOrDefault(File.Exists);
 
-    /// <summary>The path of a program. Skips the test by name if it is missing.</summary>
+    /// <summary>Returns the path of a binary. Skips the test if it is missing.</summary>
     public static string Require(string name)
     {
         var path = Find(name);
@@ -19,7 +21,7 @@ internal static class KubernetesTools
         return path;
     }
 
-    /// <summary>Runs a program against a cluster and asserts that it succeeds.</summary>
+    /// <summary>Runs a binary against a cluster and asserts that it succeeds.</summary>
     /// <returns>Its standard output.</returns>
     public static async Task<string> RunAsync(
         string name, string kubeconfig, Scratch scratch, string[] arguments, string? input = null)

@@ -7,7 +7,7 @@ namespace ControlPlane.Conformance.Differential;
 
 /// <summary>One change to one field of a document.</summary>
 /// <param name="Path">Field names and list indexes.</param>
-/// <param name="Value">The field's new JSON. Null: the field is removed.</param>
+/// <param name="Value">The field's new JSON, or null to remove the field.</param>
 internal sealed record Mutation(object[] Path, string? Value)
 {
     public JsonObject ApplyTo(JsonObject seed)
@@ -47,12 +47,12 @@ internal sealed record Mutation(object[] Path, string? Value)
 /// <summary>Derives mutations of a valid object from its schema. Kubernetes decides which of them are valid.</summary>
 internal static class Mutations
 {
-    /// <summary>Each field removed, emptied and given wrong values; each absent field given its empty value.</summary>
+    /// <summary>Removes, empties and corrupts each field, and sets each absent field to its empty value.</summary>
     public static IEnumerable<Mutation> ForCreate(JsonObject seed) => FieldsOf(seed).SelectMany(field =>
         (field.Value is null ? [EmptyOf(field.Schema)] : ValuesFor(field.Value, field.Schema))
         .Where(value => value != "").Distinct().Select(value => new Mutation(field.Path, value)));
 
-    /// <summary>Each scalar changed to another value of its sort.</summary>
+    /// <summary>Changes each scalar to another value of the same type.</summary>
     public static IEnumerable<Mutation> ForUpdate(JsonObject seed) => FieldsOf(seed)
         .Where(field => field.Value is JsonValue && field.Path[0] is not "metadata")
         .Select(field => new Mutation(field.Path, field.Value!.GetValueKind() switch
@@ -96,7 +96,7 @@ internal static class Mutations
         }),
     ];
 
-    // "" where the type has no empty value.
+    // Returns "" if the type has no empty value.
     private static string EmptyOf(SchemaNode schema) => schema.Type switch
     {
         SchemaType.String => "\"\"",

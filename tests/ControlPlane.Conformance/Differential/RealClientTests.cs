@@ -4,7 +4,7 @@ using ControlPlane.Tests.Agent.Images;
 
 namespace ControlPlane.Conformance.Differential;
 
-/// <summary>Programs of the Kubernetes ecosystem, unmodified, against our server.</summary>
+/// <summary>Runs unmodified Kubernetes ecosystem tools against our server.</summary>
 public sealed class RealClientTests
 {
     private const string ExistsPod = """
@@ -20,7 +20,7 @@ public sealed class RealClientTests
                 labelSelector: {matchExpressions: [{key: db, operator: Exists}]}
         """;
 
-    // Empty values, as Helm templates leave them.
+    // Contains empty values, as Helm templates produce them.
     private const string Workloads = """
         apiVersion: apps/v1
         kind: StatefulSet

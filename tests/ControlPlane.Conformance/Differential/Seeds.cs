@@ -13,7 +13,7 @@ internal static class Seeds
         "Differential/seeds.yaml",
     ];
 
-    /// <summary>Fresh copies of all seeds.</summary>
+    /// <summary>Returns fresh copies of all seeds.</summary>
     public static IEnumerable<JsonObject> All() => Files
         .SelectMany(file => YamlDocuments.Read(File.ReadAllText(Path.Combine(AppContext.BaseDirectory, file)), file))
         .Select(document => document.Root.AsObject());

@@ -29,7 +29,7 @@ internal sealed class ServerPair : IAsyncDisposable
     private readonly int[] _ports = Scratch.FreePorts(2);
     private Kubernetes? _client;
 
-    /// <summary>Starts both servers, or skips the test by name.</summary>
+    /// <summary>Starts both servers. Skips the test if kube-apiserver is missing.</summary>
     public Task StartAsync()
     {
         var apiServer = KubernetesTools.Require("kube-apiserver");
@@ -55,7 +55,7 @@ internal sealed class ServerPair : IAsyncDisposable
     public async Task CreateAsync(JsonObject document)
     {
         var (real, ours) = await SendAsync(HttpMethod.Post, ResourceOf(document).Path(Namespace), document);
-        // Our controllers may have been faster.
+        // Our controllers may have created it first.
         Assert.True(real.IsSuccess && (ours.IsSuccess || ours.Code == 409), $"{document}\nreal: {real}\nours: {ours}");
     }
 

@@ -3,10 +3,10 @@ using System.Text.RegularExpressions;
 
 namespace ControlPlane.Conformance.Differential;
 
-/// <summary>Compares what the two servers made of the same object, empty values included.</summary>
+/// <summary>Compares how the two servers stored the same object, including empty values.</summary>
 internal static partial class StoredForms
 {
-    /// <summary>The first field that differs, with both values. Null: the objects are equal.</summary>
+    /// <summary>Returns the first differing field with both values, or null if the objects are equal.</summary>
     public static string? FirstDifference(JsonObject real, JsonObject ours)
     {
         var (expected, actual) = (Leaves(real, "").ToDictionary(), Leaves(ours, "").ToDictionary());
@@ -18,7 +18,7 @@ internal static partial class StoredForms
                 + $" {actual.GetValueOrDefault(path, "absent")} here";
     }
 
-    // To a client, null, an empty list and absence are the same.
+    // Clients treat null, an empty list and an absent field the same.
     private static IEnumerable<KeyValuePair<string, string>> Leaves(JsonNode? node, string path) => node switch
     {
         null => [],

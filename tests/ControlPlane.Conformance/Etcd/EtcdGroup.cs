@@ -2,7 +2,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Etcd;
 
-/// <summary>Three real servers that serve etcd's clients, shared by the tests of one class.</summary>
+/// <summary>Three real servers with the etcd API enabled, shared by the tests of one class.</summary>
 public sealed class EtcdGroup : IAsyncLifetime
 {
     private ServerGroup? _servers;
@@ -11,7 +11,7 @@ public sealed class EtcdGroup : IAsyncLifetime
 
     internal ServerGroup Servers => _servers ?? throw new InvalidOperationException("not started");
 
-    /// <summary>All endpoints, as <c>--endpoints</c> takes them.</summary>
+    /// <summary>All endpoints, in the format of <c>--endpoints</c>.</summary>
     internal string Endpoints => string.Join(',', Enumerable.Range(0, Servers.Count).Select(Servers.EtcdEndpoint));
 
     public async ValueTask InitializeAsync() => _servers = await ServerGroup.StartAsync(Scratch, 3, onEtcd: false);

@@ -4,7 +4,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Etcd;
 
-/// <summary><c>--etcd-listen</c> and <c>--etcd-tls</c> as an operator meets them.</summary>
+/// <summary>Tests <c>--etcd-listen</c> and <c>--etcd-tls</c> from the command line.</summary>
 public sealed class EtcdListenTests
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -26,7 +26,7 @@ public sealed class EtcdListenTests
 
         var nobody = await etcdctl.RunAsync(["--cacert", Pki("ca.crt"), "--command-timeout=2s", "get", "a"]);
         Assert.NotEqual(0, nobody.ExitCode);
-        // Of the same authority, and a server's: that is not an administrator's.
+        // A server certificate from the same CA is not an administrator's.
         var other = await etcdctl.RunAsync(["--cacert", Pki("ca.crt"),
             "--cert", Pki("server.crt"), "--key", Pki("server.key"), "--command-timeout=2s", "get", "a"]);
         Assert.NotEqual(0, other.ExitCode);

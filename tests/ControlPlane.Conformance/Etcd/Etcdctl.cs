@@ -3,15 +3,15 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Conformance.Etcd;
 
-/// <summary>Debian's etcdctl, unmodified, talking to some servers.</summary>
+/// <summary>Runs Debian's unmodified etcdctl against a set of servers.</summary>
 internal sealed partial class Etcdctl(string path, string endpoints, Scratch scratch)
 {
-    // What etcdctl waits for by itself; the machine may be busy.
+    // Allows for etcdctl's own timeouts on a busy host.
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(40);
 
     public string Endpoints => endpoints;
 
-    /// <summary>etcdctl on the PATH, or the test is skipped by name.</summary>
+    /// <summary>Finds etcdctl on the PATH. Skips the test if it is missing.</summary>
     public static Etcdctl Find(string endpoints, Scratch scratch)
     {
         var path = (Environment.GetEnvironmentVariable("PATH") ?? "")
@@ -35,12 +35,13 @@ internal sealed partial class Etcdctl(string path, string endpoints, Scratch scr
         return finished.Output;
     }
 
-    /// <summary>Starts one that goes on, such as <c>watch</c>.</summary>
+    /// <summary>Starts a long-running command, such as <c>watch</c>.</summary>
     public BinaryProcess Start(params string[] arguments) =>
         BinaryProcess.Start(path, scratch.Folder, Surroundings(), arguments);
 
-    /// <summary>Both outputs without what differs from run to run, and without the log lines of the client's
-    /// library.</summary>
+    /// <summary>
+    /// Returns stdout and stderr with variable values masked and the client library's log lines removed.
+    /// </summary>
     public static string Masked(Finished finished, bool hidesNumbers)
     {
         var lines = (finished.Output + finished.Error)

@@ -1,8 +1,10 @@
 namespace ControlPlane.Conformance.Etcd;
 
-/// <summary>The stock etcdctl on three real servers: what it prints stands in <c>*.txt</c> beside this file (rewritten
-/// with <c>UPDATE_GOLDEN=1</c>); what waits for something is told here. Keys live under <c>t/</c>, beside the objects
-/// of the cluster.</summary>
+/// <summary>
+/// Runs stock etcdctl against three real servers. Expected output is in the <c>*.txt</c> files in this directory
+/// (regenerate with <c>UPDATE_GOLDEN=1</c>), and asynchronous cases are tested here. Keys are under <c>t/</c>,
+/// alongside the cluster's objects.
+/// </summary>
 public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(40);
@@ -18,7 +20,7 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
         var etcdctl = Etcdctl.Find(group.Endpoints, group.Scratch);
         var path = Path.Combine(AppContext.BaseDirectory, "Etcd", $"{name}.txt");
         var expected = await File.ReadAllTextAsync(path);
-        // Each server tells the others where its face is, once there is a leader to tell it to.
+        // Each server publishes its etcd endpoint once there is a leader.
         await Eventually.BecomesAsync(
             () => etcdctl.OkAsync("member", "list"), list => list.Split(", http://").Length == 4, Patience);
         var actual = await Transcript.ReplayAsync(expected, etcdctl);
@@ -56,7 +58,7 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
         await using var first = etcdctl.Start("lock", "t/lock");
         var held = await first.WaitForLineAsync("t/lock/", Patience);
         await using var second = etcdctl.Start("lock", "t/lock");
-        // The second has entered the queue and holds nothing.
+        // The second client is queued and does not hold the lock.
         await Eventually.BecomesAsync(() => etcdctl.OkAsync("get", "t/lock", "--prefix", "--keys-only"),
             keys => keys.Split("t/lock/").Length == 3, Patience);
         Assert.DoesNotContain("t/lock/", second.Output);
@@ -79,8 +81,8 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
     public async Task A_lease_that_is_kept_alive_lives_and_one_that_is_not_takes_its_key_along()
     {
         var etcdctl = Etcdctl.Find(group.Endpoints, group.Scratch);
-        // Seconds enough for a busy machine to start the next commands. The kept lease is the older one: when the other
-        // has ended, it has outlived its time.
+        // The TTL leaves a busy host time to start the next commands. The renewed lease is older, so it has outlived
+        // its TTL when the other one expires.
         var kept = Between(await etcdctl.OkAsync("lease", "grant", "10"), "lease ", " granted");
         await using var keeping = etcdctl.Start("lease", "keep-alive", kept);
         await keeping.WaitForLineAsync("keepalived", Patience);
@@ -120,7 +122,7 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
     {
         var etcdctl = Etcdctl.Find(group.Endpoints, group.Scratch);
         var revision = Between(await etcdctl.OkAsync("put", "t/hash", "1", "-w", "json"), "\"revision\":", ",");
-        // A read on each member first: then each has the revision.
+        // Read from each member first, so that each has applied the revision.
         for (var index = 0; index < group.Servers.Count; index++)
         {
             await etcdctl.At(group.Servers.EtcdEndpoint(index)).OkAsync("get", "t/hash");
@@ -180,7 +182,7 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
 
     private static async Task<(string Id, string Endpoint)> FollowerAsync(Etcdctl etcdctl)
     {
-        // Endpoint, id, version, size, whether it leads, whether it learns, term, index, applied, errors.
+        // Columns: endpoint, ID, version, size, is leader, is learner, term, index, applied index, errors.
         var lines = (await etcdctl.OkAsync("endpoint", "status"))
             .Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => line.Split(", ")).ToList();
         if (lines.All(fields => fields[4] != "true")) return ("", "");
@@ -196,7 +198,7 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
 
     private static string SourceFolder([System.Runtime.CompilerServices.CallerFilePath] string path = "")
     {
-        // The build writes /_/ for the repository's root, which lies above the output.
+        // The build maps the repository root to /_/, so search upward from the output directory.
         var root = new DirectoryInfo(AppContext.BaseDirectory);
         while (root is not null && !File.Exists(Path.Combine(root.FullName, "ControlPlane.sln"))) root = root.Parent;
         return Path.GetDirectoryName(

@@ -2,12 +2,16 @@ using System.Text;
 
 namespace ControlPlane.Conformance.Etcd;
 
-/// <summary>A text of commands and what they print. <c># …</c> is for the reader; <c>$ put a 1</c> is a command, and
-/// <c>~ …</c> one whose numbers differ from run to run; <c>&lt; …</c> is a line of its standard input; everything else
-/// is output. A command that fails ends with <c>exit 1</c>.</summary>
+/// <summary>
+/// A transcript of commands and their output. <c># …</c> is a comment, <c>$ put a 1</c> is a command, <c>~ …</c> is a
+/// command whose numbers vary between runs, and <c>&lt; …</c> is a line of standard input. Everything else is output. A
+/// failing command's output ends with <c>exit 1</c>.
+/// </summary>
 internal static class Transcript
 {
-    /// <summary>Runs the commands of <paramref name="text"/> and returns the text with what they print now.</summary>
+    /// <summary>
+    /// Runs the commands in <paramref name="text"/> and returns the transcript with their actual output.
+    /// </summary>
     public static async Task<string> ReplayAsync(string text, Etcdctl etcdctl)
     {
         var actual = new StringBuilder();
@@ -39,7 +43,7 @@ internal static class Transcript
         return actual.ToString();
     }
 
-    /// <summary>Words apart by spaces; double quotes hold one together, or are an empty one.</summary>
+    /// <summary>Splits a line on spaces. Double quotes group words or denote an empty argument.</summary>
     private static IEnumerable<string> Words(string line)
     {
         var parts = line.Split('"');

@@ -7,8 +7,10 @@ using ControlPlane.Tests.Agent.Registries;
 
 namespace ControlPlane.Conformance.Machines;
 
-/// <summary>A server, a registry, and agents that join by token. Each agent has a network, mounts and processes of its
-/// own, as on a machine of its own: all its pods die with it.</summary>
+/// <summary>
+/// A server, a registry and agents that join by token. Each agent has its own network, mount and PID namespaces, like a
+/// separate host, so its pods die with it.
+/// </summary>
 internal sealed class MachinePool : IAsyncDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
@@ -20,10 +22,10 @@ internal sealed class MachinePool : IAsyncDisposable
 
     public Scratch Scratch { get; } = new();
 
-    /// <summary>Agents take it for Docker Hub.</summary>
+    /// <summary>The registry that agents use in place of Docker Hub.</summary>
     public FakeRegistry Registry { get; } = new();
 
-    /// <summary>Further flags of the server, each after a space.</summary>
+    /// <summary>Additional server flags, each preceded by a space.</summary>
     public string ServerFlags { get; set; } = "";
 
     public string KubeConfig => Scratch["kubeconfig"];
@@ -32,11 +34,11 @@ internal sealed class MachinePool : IAsyncDisposable
 
     private string Switch => $"pool{_port}";
 
-    /// <summary>The address of <c>machine-N</c>, in a range that is set aside for tests (RFC 2544).</summary>
+    /// <summary>Returns the address of <c>machine-N</c>, in the range reserved for testing (RFC 2544).</summary>
     public string AddressOf(int number) => $"198.18.{_port % 256}.{number}";
 
-    /// <summary>Starts everything, or skips the test by name.</summary>
-    /// <param name="kinds">For each machine a kind that <c>machine.sh</c> knows.</param>
+    /// <summary>Starts everything. Skips the test if a prerequisite is missing.</summary>
+    /// <param name="kinds">One host type per machine, as defined in <c>machine.sh</c>.</param>
     public async Task StartAsync(params string[] kinds)
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "only root can make networks and run images");
@@ -63,7 +65,7 @@ internal sealed class MachinePool : IAsyncDisposable
         foreach (var machine in _machines.Values) await machine.WaitForLineAsync("Ready: ", Patience);
     }
 
-    /// <summary>Runs a script on a machine, in its folder.</summary>
+    /// <summary>Runs a script in a machine's directory.</summary>
     /// <returns>Its output.</returns>
     public async Task<string> OnAsync(string machine, string script)
     {

@@ -3,7 +3,7 @@ using ControlPlane.Tests.Agent.Images;
 
 namespace ControlPlane.Conformance.Machines;
 
-/// <summary>The first tutorials of Kubernetes, with kubectl and a real nginx, on several machines.</summary>
+/// <summary>Runs the introductory Kubernetes tutorials with kubectl and a real nginx on several hosts.</summary>
 public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
 {
     private const string AskOften = "for i in $(seq 30); do curl -sm 2 any; done | cut -d. -f1 | sort -u | wc -l";
@@ -13,7 +13,8 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
 
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
 
-    // The README's. A service needs only the first 8 seconds of it, after which the node counts as lost.
+    // The time stated in the README. A Service needs only the first 8 seconds, after which the node is marked
+    // unreachable.
     private static readonly TimeSpan RecoveryTime = TimeSpan.FromSeconds(20);
 
     private readonly MachinePool _pool = new();
@@ -125,7 +126,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
     [Trait("Suite", "Long")]
     public async Task A_rolling_update_under_constant_requests_fails_none_in_ranges_of_ones_own()
     {
-        // Each machine gets another of the two pod ranges, and the first has a firewall.
+        // Each host gets a different one of the two pod ranges, and the first host has a firewall.
         _pool.ServerFlags = " --cluster-cidr 172.20.0.0/26,172.21.0.0/26 --node-cidr-mask-size 26"
             + " --service-cluster-ip-range 172.30.0.0/24";
         await StartAsync(TestImage.FindProgram("iptables-nft") is null ? "usual" : "firewall", "usual");
@@ -204,7 +205,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
     private async Task ReachIntoPodsAsync(Kubectl kubectl, string store)
     {
         await UseTerminalAsync(kubectl, $"exec -it {_client} -- sh");
-        // The input stays open: at its end containerd ends the output too.
+        // Keep stdin open, because containerd closes the output when the input ends.
         await using var debug = kubectl.Start($"debug {store} -i --image=tools --target=nginx -- sh".Split(' '));
         debug.WriteLine("echo $(cat /proc/1/comm) serves $(curl -s localhost); exit");
         await debug.WaitForLineAsync($"nginx serves {store}.store", Patience);

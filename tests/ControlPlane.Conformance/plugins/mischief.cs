@@ -4,7 +4,7 @@
 
 return await Plugin.RunAsync(args);
 
-// A plug-in that does all that a plug-in must not. Its objects say which.
+// A deliberately misbehaving plug-in. Each object selects one kind of misbehavior.
 [Resource("test.dev/v1", "mischiefs")]
 public sealed record Mischief : Custom<Mischief, MischiefSpec, MischiefStatus>;
 

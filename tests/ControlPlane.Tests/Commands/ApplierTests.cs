@@ -99,7 +99,7 @@ public sealed class ApplierTests : IDisposable
     private static JsonObject Sent(int parallelism) =>
         (JsonObject)JsonNode.Parse($$$"""{"apiVersion":"batch/v1","kind":"Job","metadata":{"name":"pi","namespace":"demo"},"spec":{"parallelism":{{{parallelism}}} } }""")!;
 
-    // As the server keeps it: the user's file with the annotation, and what the server filled in.
+    // The object as stored: the user's manifest with the annotation and server-populated fields.
     private static string Stored(int parallelism, long revision)
     {
         var stored = LastApplied.Annotate(Sent(parallelism));

@@ -5,7 +5,7 @@ using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Controllers;
 
-/// <summary>The world exactly as the API has it: a cache that is never late.</summary>
+/// <summary>A world that reads directly from the API, like a cache that is never stale.</summary>
 internal sealed class ApiWorld(TestApi api, DateTimeOffset now) : World
 {
     public override DateTimeOffset Now => now;

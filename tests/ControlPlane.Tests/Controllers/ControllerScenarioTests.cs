@@ -3,8 +3,10 @@ using ControlPlane.Tests.Scenarios;
 
 namespace ControlPlane.Tests.Controllers;
 
-/// <summary>Runs every text file under this folder; <see cref="Scenario"/> tells the form,
-/// <see cref="ControllerStage"/> the commands.</summary>
+/// <summary>
+/// Runs every scenario file under this directory. See <see cref="Scenario"/> for the format and
+/// <see cref="ControllerStage"/> for the commands.
+/// </summary>
 public sealed class ControllerScenarioTests
 {
     private const string Folder = "tests/ControlPlane.Tests/Controllers";

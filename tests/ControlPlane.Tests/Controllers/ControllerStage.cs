@@ -40,9 +40,10 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Controllers;
 
-/// <summary>Plays scenarios of reconcilers: after every command they are called, in one thread, until they want nothing
-/// more; every change of an object is one line. Times are seconds since the start, uids and names are the same in every
-/// run.</summary>
+/// <summary>
+/// Runs reconciler scenarios. After each command, the reconcilers are called on one thread until they converge, and
+/// each object change is printed as one line. Times are seconds since the start. UIDs and names are deterministic.
+/// </summary>
 internal sealed class ControllerStage : IStage
 {
     private const string Namespace = "ns";
@@ -55,7 +56,7 @@ internal sealed class ControllerStage : IStage
     private readonly Dictionary<string, string> _addresses = [];
     private readonly Dictionary<string, ScaleMemory> _memories = [];
 
-    // Pods whose agents confirm a deletion at once, by uid.
+    // The UIDs of pods whose agents confirm a deletion immediately.
     private readonly HashSet<string> _confirmed = [];
     private int _changeCount;
 
@@ -65,7 +66,7 @@ internal sealed class ControllerStage : IStage
         _start = _time.GetUtcNow();
     }
 
-    /// <summary>What happened since the last call.</summary>
+    /// <summary>Returns the output since the last call.</summary>
     public string TakeOutput()
     {
         var output = _seen.ToString();
@@ -73,15 +74,17 @@ internal sealed class ControllerStage : IStage
         return output;
     }
 
-    /// <summary>One command and all that follows from it.</summary>
-    /// <remarks><c>create RESOURCE JSON</c>, <c>patch RESOURCE NAME JSON</c>, <c>delete RESOURCE NAME
-    /// [PROPAGATION]</c>, <c>wait SECONDS</c>,
-    /// <c>start TIME</c> (before anything else: the clock begins there), <c>pass MINUTES</c> (one after the other),
-    /// <c>run PODS</c> (those that do not run yet), <c>succeed PODS</c>, <c>fail PODS EXITCODE</c>, <c>gone PODS</c>
-    /// (its agent confirms a deletion, now or as soon as it is asked for), <c>collect</c> (the garbage collector looks at every object),
-    /// <c>measure MILLICORES</c> (every pod that runs uses so much, and every autoscaler looks; any other text is the
-    /// reason why there are no figures), <c>quota COUNT</c> (pods beyond it are refused). A pod's NAME is one of PODS. PODS: <c>all</c> that have not
-    /// finished, <c>one</c> of them, <c>index=N</c>, or a pod's own name.</remarks>
+    /// <summary>Runs one command and reconciles until convergence.</summary>
+    /// <remarks>
+    /// Commands: <c>create RESOURCE JSON</c>, <c>patch RESOURCE NAME JSON</c>, <c>delete RESOURCE NAME
+    /// [PROPAGATION]</c>, <c>wait SECONDS</c>, <c>start TIME</c> (sets the clock, and must come first), <c>pass
+    /// MINUTES</c> (one minute at a time), <c>run PODS</c> (those not yet running), <c>succeed PODS</c>, <c>fail PODS
+    /// EXITCODE</c>, <c>gone PODS</c> (the agent confirms a deletion, now or as soon as it is requested),
+    /// <c>collect</c> (runs the garbage collector on every object), <c>measure MILLICORES</c> (sets the usage of every
+    /// running pod and syncs every autoscaler, or with any other string, fails the metrics with that reason), <c>quota
+    /// COUNT</c> (rejects pods beyond it). A pod's NAME is one of PODS. PODS is <c>all</c> unfinished pods, <c>one</c>
+    /// of them, <c>index=N</c> or a pod name.
+    /// </remarks>
     public void Run(string line)
     {
         var words = line.Split(' ', 4);
@@ -252,7 +255,7 @@ internal sealed class ControllerStage : IStage
 
     private bool Reconcile<T>(IReconciler<T> reconciler, T resource, string component, bool isHeld) where T : class, IResource<T>
     {
-        // Read again: an earlier reconciler of the same round may have changed or removed it.
+        // Re-read, because an earlier reconciler in this round may have changed or deleted it.
         if (_api.Find<T>(resource.Metadata.Namespace, resource.Metadata.Name) is not { } current) return false;
         var world = isHeld ? new HeldWorld(new ApiWorld(_api, _time.GetUtcNow())) : (World)new ApiWorld(_api, _time.GetUtcNow());
         return CarryOut(component, reconciler.Reconcile(current, world)) is PlanOutcome.Refused;
@@ -268,7 +271,7 @@ internal sealed class ControllerStage : IStage
         var executor = new PlanExecutor(_api, recorder, component);
         var outcome = executor.CarryOutAsync(plan, CancellationToken.None).GetAwaiter().GetResult();
         WriteChanges();
-        // A quota's refusal is told by an event. Any other is a mistake in what a reconciler writes.
+        // A quota rejection is reported by an event. Any other rejection is a bug in the reconciler.
         if (outcome is PlanOutcome.Refused { Status.Code: not 403 } refused)
         {
             _seen.AppendLine($"! {refused.Subject}: {refused.Status.Message}");
@@ -343,7 +346,7 @@ internal sealed class ControllerStage : IStage
     private void Write(WatchEvent change)
     {
         var item = change.Object!;
-        // Telling of a change is not one: a reconciler that says again what it said is at rest.
+        // Events do not count as changes: a reconciler that only repeats an event has converged.
         if (item.Resource.Kind.Kind != "Event") _changeCount++;
         var sign = change.Type switch { WatchEventType.Added => '+', WatchEventType.Deleted => '-', _ => '~' };
         var text = change.Type == WatchEventType.Deleted && item.Resource.Kind.Kind != "Event" ? "" : item.Resource.Kind.Kind switch
@@ -412,7 +415,7 @@ internal sealed class ControllerStage : IStage
 
         foreach (var (name, value) in document["status"] as JsonObject ?? [])
         {
-            // What a machine is made of says nothing about controllers.
+            // These fields are irrelevant to controllers.
             if (name is "nodeInfo" or "daemonEndpoints" or "lastPhaseTransitionTime") continue;
             facts.Add($"{name}={Text(value)}");
         }
@@ -434,7 +437,7 @@ internal sealed class ControllerStage : IStage
         _ => value.ToString(),
     };
 
-    /// <summary>A world after a refused create.</summary>
+    /// <summary>A world in which creates are on hold after a rejection.</summary>
     private sealed class HeldWorld(World world) : World
     {
         public override DateTimeOffset Now => world.Now;

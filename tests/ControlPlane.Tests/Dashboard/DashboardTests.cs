@@ -24,7 +24,7 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Dashboard;
 
-/// <summary>A real web server on loopback, and a browser's requests to it.</summary>
+/// <summary>Sends browser requests to a real web server on loopback.</summary>
 public sealed class DashboardTests
 {
     [Fact]
@@ -59,7 +59,7 @@ public sealed class DashboardTests
         Assert.True(other.IsSession(session));
         Assert.False(stranger.IsSession(session));
         Assert.Null(stranger.Redeem(one.IssueLink()));
-        // Neither is good for the other's purpose.
+        // Links and sessions are not interchangeable.
         Assert.Null(one.Redeem(session));
         Assert.False(one.IsSession(one.IssueLink()));
 
@@ -104,7 +104,7 @@ public sealed class DashboardTests
         var text = "";
         while (!text.Contains(wanted, StringComparison.Ordinal))
         {
-            // A new stream begins with the whole page, and an empty line ends that.
+            // A new stream starts with the whole page, followed by an empty line.
             using var live = new StreamReader(await board.Browser.GetStreamAsync($"/live?at={address}"));
             for (text = ""; await live.ReadLineAsync(patience.Token) is { Length: > 0 } line;) text += line;
         }
@@ -138,7 +138,7 @@ public sealed class DashboardTests
     [Fact]
     public async Task A_page_shows_a_deleted_pod_as_it_was_at_a_time()
     {
-        // Addresses count in whole seconds.
+        // Times in URLs have a resolution of one second.
         var time = new FakeTimeProvider(new(2026, 12, 21, 12, 0, 0, TimeSpan.Zero));
         await using var board = await Board.StartAsync(time);
         await board.LogInAsync(board.Login.IssueLink());
@@ -161,7 +161,7 @@ public sealed class DashboardTests
                 text += await live.ReadLineAsync(patience.Token) ?? throw new IOException("the stream ended");
             }
 
-            // The past cannot be changed.
+            // Historical pages are read-only.
             Assert.DoesNotContain("data-do", text);
         }
 
@@ -291,7 +291,7 @@ public sealed class DashboardTests
         }
     }
 
-    /// <summary>Its shells wait for input.</summary>
+    /// <summary>A stub whose shells only wait for input.</summary>
     private sealed class QuietServer : IServerAccess
     {
         public Task<IReadOnlyList<StatusTable>> ReadFactsAsync(CancellationToken cancellationToken) =>
@@ -304,14 +304,14 @@ public sealed class DashboardTests
             browser.ReceiveAsync(new byte[1], cancellationToken);
     }
 
-    /// <summary>For pages without logs.</summary>
+    /// <summary>A stub for tests that read no logs.</summary>
     private sealed class NoLogs : IPodLogs
     {
         public IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(
             PodLogQuery query, CancellationToken cancellationToken) => AsyncEnumerable.Empty<ReadOnlyMemory<byte>>();
     }
 
-    /// <summary>For pages without buttons for nodes.</summary>
+    /// <summary>A stub for tests that drain no nodes.</summary>
     private sealed class NoDrain : INodeDrain
     {
         public Task<string> PlanAsync(string node, CancellationToken cancellationToken) =>
@@ -350,7 +350,7 @@ public sealed class DashboardTests
         public Task<HttpResponseMessage> DoAsync(string at, string body) => Browser.PostAsync(
             $"/do?at={at}", new StringContent(body.Replace('\'', '"'), Encoding.UTF8, "application/json"));
 
-        /// <summary>Follows a login link as the page does.</summary>
+        /// <summary>Redeems a login link, as the page does.</summary>
         public async Task LogInAsync(string ticket)
         {
             using var answer = await Browser.PostAsync("/login", new StringContent(ticket));

@@ -2,7 +2,6 @@ using ControlPlane.Dashboard.Cluster;
 
 namespace ControlPlane.Tests.Dashboard;
 
-/// <summary>The table from time to revision.</summary>
 public sealed class RevisionTimesTests
 {
     private static readonly DateTimeOffset Start = new(2026, 12, 21, 12, 0, 0, TimeSpan.Zero);
@@ -32,7 +31,7 @@ public sealed class RevisionTimesTests
         Assert.Equal((10, 2), Find(0));
         Add(616, 5, oldest: 4);
         Assert.Equal((615, 4), Find(0));
-        // All that is known is forgotten but the present.
+        // Every revision except the current one has been compacted.
         Add(617, 9, oldest: 9);
         Assert.Equal((617, 9), Find(0));
     }

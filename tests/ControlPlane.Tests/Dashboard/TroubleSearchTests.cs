@@ -12,7 +12,7 @@ using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Dashboard;
 
-/// <summary>The first page of the dashboard, as texts.</summary>
+/// <summary>Tests the problems on the overview page, formatted as text.</summary>
 public sealed class TroubleSearchTests
 {
     private const string Containers = "'containers':[{'name':'c','image':'i'}]";

@@ -40,7 +40,8 @@ public sealed class FollowAppliedTests : IDisposable
         _logs.Of("pi-x").Writer.TryWrite("3.14159\n");
         await _out.Until("| 3.14159");
 
-        // The ends of job and pod are known before the last words have been read; they are still told after them.
+        // The Job and pod finish before the last log lines are read. Their completion is still printed after those
+        // lines.
         SetStatus(job, """
             {"succeeded":1,"startTime":"2026-01-01T00:00:00Z","completionTime":"2026-01-01T00:00:03Z",
             "conditions":[{"type":"SuccessCriteriaMet","status":"True"},{"type":"Complete","status":"True"}]}
@@ -161,7 +162,7 @@ public sealed class FollowAppliedTests : IDisposable
 
     private static JsonObject Parse(string json) => (JsonObject)JsonNode.Parse(json)!;
 
-    /// <summary>The printed lines, without the times; can be waited for.</summary>
+    /// <summary>Collects the printed lines without their timestamps, and supports waiting for one.</summary>
     private sealed class Transcript : StringWriter
     {
         private readonly Lock _lock = new();
@@ -175,7 +176,7 @@ public sealed class FollowAppliedTests : IDisposable
 
         public IReadOnlyList<string> Lines()
         {
-            // "   0.1s  " comes before each line.
+            // Each line has a prefix such as "   0.1s  ".
             lock (_lock)
             {
                 return [.. ToString().Split('\n', StringSplitOptions.RemoveEmptyEntries)
@@ -198,7 +199,7 @@ public sealed class FollowAppliedTests : IDisposable
         }
     }
 
-    /// <summary>Logs that a test writes.</summary>
+    /// <summary>A log source that tests write to.</summary>
     private sealed class PodLogs : ILogSource
     {
         private readonly ConcurrentDictionary<string, Channel<string>> _logs = new();

@@ -3,14 +3,14 @@ using ControlPlane.Hosting;
 
 namespace ControlPlane.Tests.Hosting;
 
-/// <summary>One row gives a setting its flag, its variable, its name in a file and its help.</summary>
+/// <summary>One definition provides a setting's flag, environment variable, config key and help text.</summary>
 public sealed class SettingsTests
 {
     [Fact]
     public void The_flag_wins_over_the_environment_and_the_environment_over_the_file()
     {
         var table = new SettingTable();
-        // A name of this test's own, because the environment belongs to the whole process.
+        // Use a unique name, because the environment is shared by the whole process.
         var setting = table.Add("order-of-settings-test", "WORD", "Any word.");
         var file = Path.GetTempFileName();
         File.WriteAllText(file, "order-of-settings-test: filed\n");

@@ -5,7 +5,7 @@ using ControlPlane.Terminals;
 
 namespace ControlPlane.Tests.Plugins;
 
-/// <summary>The file and the package that <c>controlplane plugin new</c> writes.</summary>
+/// <summary>Tests the file and the package that <c>controlplane plugin new</c> writes.</summary>
 public sealed class PluginTemplateTests
 {
     [Theory]

@@ -15,14 +15,14 @@ using PkiFolder = ControlPlane.Security.PkiFolder;
 
 namespace ControlPlane.Tests.Security;
 
-/// <summary>A server that runs for a year.</summary>
+/// <summary>Simulates a server that runs for a year.</summary>
 public sealed class CertificateRenewalTests : IDisposable
 {
     private const int Days = 340;
 
     private readonly string _folder = Directory.CreateTempSubdirectory("renewal").FullName;
 
-    // It begins in the past and ends today, because handshakes go by the machine's clock.
+    // The clock starts in the past and ends today, because TLS handshakes use the system clock.
     private readonly FakeTimeProvider _time = new(DateTimeOffset.UtcNow.AddDays(-Days));
 
     public void Dispose() => Directory.Delete(_folder, true);
@@ -56,7 +56,7 @@ public sealed class CertificateRenewalTests : IDisposable
         {
             using var presented = await PresentedAsync(port, identity);
             Assert.True(presented.NotAfter > DateTime.Now.AddDays(Days));
-            // It is still known by the names that it was made for.
+            // The certificate keeps its original names.
             Assert.True(presented.MatchesHostname("known.example"));
         }
 
@@ -65,7 +65,7 @@ public sealed class CertificateRenewalTests : IDisposable
         Assert.NotEqual(oldAdmin, identity.Admin);
         Assert.Contains("kubeconfigs with the administrator's old one work until", Assert.Single(notices));
         Assert.False(identity.TryRenew(out _));
-        // The next start finds what this one has renewed.
+        // The next start loads the renewed certificate.
         Assert.Equal(identity.Server, PkiFolder.OpenOrCreate(_folder, [], _time).Server);
     }
 

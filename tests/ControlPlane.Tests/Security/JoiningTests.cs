@@ -179,7 +179,7 @@ public sealed class JoiningTests : IAsyncLifetime
         using var connection = new ApiConnection(joined.Config);
         using var stopping = new CancellationTokenSource();
         var renewed = new TaskCompletionSource<string>();
-        // More than two thirds of the certificate's year.
+        // More than two thirds of the certificate's one-year lifetime.
         _time.Advance(TimeSpan.FromDays(300));
         var keeping = joined.KeepAsync(connection, new LineLogger(text => renewed.TrySetResult(text)), stopping.Token);
         Assert.StartsWith("the certificate of worker-1 was renewed",

@@ -19,8 +19,9 @@ using PkiFolder = ControlPlane.Security.PkiFolder;
 
 namespace ControlPlane.Tests.Security;
 
-/// <summary>A stranger presents a certificate that says where its issuer can be downloaded. That address is
-/// silent.</summary>
+/// <summary>
+/// An untrusted peer presents a certificate with an AIA issuer URL that never responds. It must not be fetched.
+/// </summary>
 public sealed class StrangerTests : IDisposable
 {
     private static readonly IPEndPoint AnyPort = new(IPAddress.Loopback, 0);
@@ -127,7 +128,7 @@ public sealed class StrangerTests : IDisposable
         Assert.Contains("must trust the registry's authority", refusal.Message);
     }
 
-    /// <returns>The exception that the call ended with.</returns>
+    /// <returns>The exception that the call threw.</returns>
     private async Task<Exception?> CallStrangeServerAsync(Func<int, Task> call)
     {
         using var server = new TcpListener(AnyPort);

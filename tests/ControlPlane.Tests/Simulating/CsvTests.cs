@@ -4,7 +4,7 @@ using ControlPlane.Simulating;
 
 namespace ControlPlane.Tests.Simulating;
 
-/// <summary>Traces as spreadsheets, R and pandas export them.</summary>
+/// <summary>Tests traces as exported by spreadsheets, R and pandas.</summary>
 public sealed class CsvTests : IDisposable
 {
     private const string Header = "sn,cpu_milli,memory_mib,gpu,model\n";

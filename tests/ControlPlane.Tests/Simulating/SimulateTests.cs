@@ -15,7 +15,7 @@ public sealed class SimulateTests : IDisposable
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
-    // Two GPUs for pods that ask for six tenths of one: each GPU holds one, whatever the order.
+    // Two GPUs, and pods that request 0.6 of one. Each GPU holds one pod in any order.
     [Fact]
     public async Task Allocation_is_counted_when_as_much_was_asked_for_as_there_is()
     {
@@ -34,7 +34,7 @@ public sealed class SimulateTests : IDisposable
         Assert.Equal(100, (double)report["allocationPercent"]!["at130"]!);
     }
 
-    // Each pod takes a whole node. At 200 %, one comes for every half that ends.
+    // Each pod uses a whole node. At 200% load, two pods arrive for each one that finishes.
     [Theory]
     [InlineData("50", 0)]
     [InlineData("200", 50)]
@@ -54,7 +54,7 @@ public sealed class SimulateTests : IDisposable
         Assert.Equal(50, (double)report["fragmentationPercent"]!);
     }
 
-    // Two teams with two GPUs each, one after the other.
+    // Two teams that need two GPUs each, at different times.
     [Fact]
     public async Task A_shared_pool_needs_fewer_nodes_when_teams_are_busy_at_different_times()
     {

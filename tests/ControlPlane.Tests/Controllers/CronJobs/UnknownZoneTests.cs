@@ -7,7 +7,7 @@ namespace ControlPlane.Tests.Controllers.CronJobs;
 
 public sealed class UnknownZoneTests
 {
-    // The API refuses a zone that it does not know. Another server may have had newer zones.
+    // The API rejects unknown time zones, but another server may have had a newer time zone database.
     [Fact]
     public void A_zone_that_only_another_server_knows_is_told_and_starts_nothing()
     {

@@ -12,8 +12,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Tests.Controllers.Definitions;
 
-/// <summary>The controllers treat objects of custom kinds like any others, and delete them with their
-/// definition.</summary>
+/// <summary>The controllers treat custom objects like built-in ones, and delete them with their CRD.</summary>
 public sealed class DefinitionDeletionTests : IAsyncLifetime
 {
     private readonly TestApi _api = new(TimeProvider.System);
@@ -56,8 +55,8 @@ public sealed class DefinitionDeletionTests : IAsyncLifetime
         var kind = Define("Site");
         var below = _api.Create(ConfigMap.Resource, Owned("below", Create(kind, "owner")));
 
-        // Only the garbage collector lets this one go: when it has, it has seen the owner too. Of a kind that came and
-        // went before it looked, it could prove nothing, as in Kubernetes.
+        // Only the garbage collector can finalize this object, so its deletion proves that the collector has seen the
+        // owner. As in Kubernetes, the collector cannot handle a kind that it never observed.
         var first = Create(kind, "first", """{"finalizers":["foregroundDeletion"]}""");
         _api.Delete(first.Key);
         await _api.Until(() => _api.Find(first.Key) is null ? _api : null, "the kind is followed");
@@ -75,7 +74,7 @@ public sealed class DefinitionDeletionTests : IAsyncLifetime
         _api.Delete(first.Key);
         await _api.Until(() => _api.Find(first.Key) is null ? _api : null, "the kind is followed");
 
-        // The informer that knows the owner never hears of its end, and the next one lists after it.
+        // The informer that cached the owner never sees its deletion, and the next informer lists after it.
         var never = new TaskCompletionSource().Task;
         _api.DelayOf = resource => resource == kind ? never : Task.CompletedTask;
         _api.Delete(owner.Key);

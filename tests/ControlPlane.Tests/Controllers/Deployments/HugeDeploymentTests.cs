@@ -35,7 +35,7 @@ public sealed class HugeDeploymentTests
         Assert.Equal(int.MaxValue, _api.All<ReplicaSet>().Single().Replicas);
         Assert.Equal(5000, _api.All(Pod.Resource).Count);
 
-        // A new template, and in the middle of its rollout another size: both sets are scaled in proportion.
+        // Change the template, then scale during the rollout. Both sets are scaled proportionally.
         Patch("""{"spec":{"template":{"spec":{"containers":[{"name":"c","image":"two"}]}}}}""");
         await ReconcileAsync();
         Patch("""{"spec":{"replicas":2147483646}}""");

@@ -16,8 +16,10 @@ using ControlPlane.Tests.Controllers.Scheduling;
 
 namespace ControlPlane.Tests.Controllers.History;
 
-/// <summary>Templates as version 0.1 stored them, beside the same templates in canonical form. No server takes part:
-/// it would canonicalize both.</summary>
+/// <summary>
+/// Compares templates as version 0.1 stored them with their canonical form. No server is used, because it would
+/// canonicalize both.
+/// </summary>
 public sealed class StoredTemplateTests
 {
     private const string Old = "{'metadata':{'labels':{'app':'a'},'annotations':{}},'spec':{'hostNetwork':true,"
@@ -36,7 +38,7 @@ public sealed class StoredTemplateTests
         { Canonical, Old, false },
         { Old, Canonical, false },
         { Canonical.Replace("i:1", "i:2"), Old, true },
-        // A pointer in Go: false is not the same as absent.
+        // The field is a pointer in Go, so false differs from absent.
         { Canonical.Replace("'hostNetwork'", "'enableServiceLinks':false,'hostNetwork'"), Old, true },
     };
 
@@ -84,7 +86,7 @@ public sealed class StoredTemplateTests
             create.First().Document["data"]!["spec"]!["template"]!.ToJsonString());
     }
 
-    // Everything but writes of status, annotations and events.
+    // Returns all steps except writes of status, annotations and events.
     private static IEnumerable<PlanStep> Changes(Plan plan) => plan.Steps.Where(step =>
         step is PlanStep.Create or PlanStep.Delete
         || (step is PlanStep.Patch patch && (patch.Body["spec"] ?? patch.Body["revision"]) is not null));

@@ -2,12 +2,12 @@ using ControlPlane.Controllers.HorizontalPodAutoscalers;
 
 namespace ControlPlane.Tests.Controllers.HorizontalPodAutoscalers;
 
-/// <summary>How many pods a metric asks for, with the cases of Kubernetes' documentation.</summary>
+/// <summary>Tests replica proposals with the cases from the Kubernetes documentation.</summary>
 public sealed class ReplicaProposalTests
 {
     private static readonly MetricGoal Half = new(IsPercentage: true, 50);
 
-    // Each pod requests 100: "80" uses so much, "?" has no figures, "-" is not ready.
+    // Each pod requests 100. "80" is its usage, "?" has no metrics, and "-" is not ready.
     [Theory]
     [InlineData("100 100", 4, "twice the goal is twice the pods")]
     [InlineData("54 54", 2, "a tenth is no reason for a change")]

@@ -2,7 +2,7 @@ using ControlPlane.Controllers.HorizontalPodAutoscalers;
 
 namespace ControlPlane.Tests.Controllers.HorizontalPodAutoscalers;
 
-/// <summary>An autoscaler grows fast and shrinks slowly, with Kubernetes' own settings.</summary>
+/// <summary>With the Kubernetes defaults, an autoscaler scales up quickly and down slowly.</summary>
 public sealed class ScaleMemoryTests
 {
     private static readonly TimeSpan Step = TimeSpan.FromSeconds(15);

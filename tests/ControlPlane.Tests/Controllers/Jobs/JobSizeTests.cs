@@ -35,8 +35,7 @@ public sealed class JobSizeTests
         Assert.Contains("5000 of them may wait for a node", told.Message);
     }
 
-    /// <summary>Calls the reconciler until it makes no more pods, at most 30 times; answers how many there
-    /// are.</summary>
+    /// <summary>Reconciles until no more pods are created, at most 30 times, and returns the pod count.</summary>
     private async Task<int> ReconcileUntilQuietAsync()
     {
         var recorder = new EventRecorder(_api, _time, NullLogger.Instance);

@@ -13,7 +13,7 @@ public sealed class JobTallyTests
     {
         var job = new Job { Spec = new() { CompletionMode = "Indexed", Completions = 2 } };
 
-        // The first was being deleted, counted as failed, and succeeded in its last seconds: a successor is at work.
+        // The first pod was counted as failed while terminating and then succeeded. Its replacement is running.
         var tally = JobTally.Of(job, [Succeeded(0, isTracked: false), Succeeded(1, isTracked: true)], true);
 
         Assert.False(tally.Completed.Contains(0));

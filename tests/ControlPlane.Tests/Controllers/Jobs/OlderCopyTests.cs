@@ -21,7 +21,7 @@ public sealed class OlderCopyTests
             """{"metadata":{"name":"j"},"spec":{"completions":1,"template":{"spec":{"restartPolicy":"Never","containers":[{"name":"c","image":"i"}]}}}}""")!);
         var older = api.Find<Job>("ns", "j")!;
 
-        // The other leader's pod has succeeded, was counted, and has been deleted since.
+        // The other leader's pod has succeeded, been counted and been deleted.
         var counted = (JsonObject)JsonNode.Parse("""{"status":{"succeeded":1}}""")!;
         api.Patch(new(Job.Resource, "ns", "j"), counted, "status");
         var outcome = await ReconcileAsync(api, older, time);

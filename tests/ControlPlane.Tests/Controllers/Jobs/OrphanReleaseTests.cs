@@ -9,7 +9,7 @@ public sealed class OrphanReleaseTests
     [Fact]
     public void A_pod_whose_job_is_not_in_the_cache_keeps_its_finalizer_until_it_is_deleted()
     {
-        // The cache of Jobs may be behind. A pod that is let go too early is never counted, and its index runs again.
+        // The Job cache may be stale. A pod that is released too early is never counted, and its index runs again.
         var world = new ApiWorld(new TestApi(TimeProvider.System), DateTimeOffset.UnixEpoch);
         var pod = new Pod
         {

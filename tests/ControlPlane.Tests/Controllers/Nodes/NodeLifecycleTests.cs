@@ -81,7 +81,7 @@ public sealed class NodeLifecycleTests
     {
         AddNodes(100);
         for (var i = 0; i < 100; i++) AddPod($"p{i:00}", $"n{i}", tolerationSeconds: 30);
-        // Leases are renewed at different times, so the first nodes are given up before the others are missed.
+        // Leases are renewed at different times, so eviction starts on the first nodes before the others time out.
         await SweepAfter(40, silent: 5);
         await SweepAfter(1, silent: 5);
         Assert.Equal(2, GivenUpCount());
@@ -90,7 +90,7 @@ public sealed class NodeLifecycleTests
         await SweepAfter(1000, silent: 60);
         Assert.DoesNotContain(_api.All<Pod>(), pod => pod.Metadata.IsBeingDeleted);
 
-        // The network is back, but for three nodes: their time begins anew.
+        // The network recovers except for three nodes, whose toleration period restarts.
         foreach (var node in _api.All<Node>().Skip(3)) SetReady(node.Metadata.Name, "True");
         await SweepAfter(1, silent: 3);
         Assert.Equal(1, GivenUpCount());
@@ -117,7 +117,7 @@ public sealed class NodeLifecycleTests
         AddNodes(6);
         await SweepAfter(40, silent: 3);
         Assert.Equal(1, GivenUpCount());
-        // Nothing but the nodes themselves remembers: a second look at the same moment is a new leader's.
+        // The only state is on the nodes, so a second sweep at the same instant is equivalent to a new leader's.
         await SweepAfter(0, silent: 3);
         Assert.Equal(1, GivenUpCount());
         await SweepAfter(1, silent: 3);
@@ -140,7 +140,7 @@ public sealed class NodeLifecycleTests
         Assert.Equal("DeletionByTaintManager", evicted.Status.Conditions.Find("DisruptionTarget")!.Reason);
         Assert.False(_api.Find<Pod>("ns", "patient")!.IsReady);
 
-        // A pod that came without the usual toleration has the usual time.
+        // A pod without the default toleration gets the default period.
         await SweepAfter(290, silent: 1);
         Assert.Equal(["short", "silent"], _api.All<Pod>().Where(pod => pod.Metadata.IsBeingDeleted).Select(pod =>
             pod.Metadata.Name));
@@ -157,7 +157,7 @@ public sealed class NodeLifecycleTests
         Assert.Equal(["short"],
             _api.All<Pod>().Where(pod => pod.Metadata.IsBeingDeleted).Select(pod => pod.Metadata.Name));
 
-        // A taint from the end of time, as a user may write it by hand.
+        // A user can write a taint with a timestamp in the far future.
         _api.Patch(new(Node.Resource, null, "n1"),
             Parse("""{"spec":{"taints":[{"key":"mine","effect":"NoExecute","timeAdded":"9999-12-31T23:59:59Z"}]}}"""));
         _api.Create(Pod.Resource, Parse(

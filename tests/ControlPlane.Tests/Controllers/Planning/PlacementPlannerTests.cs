@@ -33,7 +33,7 @@ public sealed class PlacementPlannerTests
         Assert.Empty(plan[1].Victims);
     }
 
-    // Twenty searches are one look of the scheduler; a plan is complete.
+    // One scheduler pass is limited to twenty searches, but a plan must cover every pod.
     [Fact]
     public void A_plan_tries_every_pod()
     {

@@ -130,7 +130,7 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
         Assert.True(accepted >= tried / 5, $"only {accepted} of {tried} variants were valid; extend the generator");
     }
 
-    // The kind's example. Without one, the smallest object that the server accepts.
+    // Returns the kind's example or, if it has none, the smallest object that the server accepts.
     private async Task<JsonObject> BaseAsync(ResourceDescriptor resource, VariantGenerator generator)
     {
         JsonObject? example;
@@ -139,7 +139,7 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
             example = (JsonObject?)Examples.Value.Find(one => one.Text("kind") == resource.Kind.Kind)?.DeepClone();
         }
 
-        // It may be written in another version, whose extra fields the server prunes.
+        // The example may use another API version, whose extra fields the server prunes.
         example?.Remove("apiVersion");
         for (var attempt = 0; example is null && attempt < 50; attempt++)
         {
@@ -233,7 +233,7 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
         await ScheduleProbeAsync("last");
     }
 
-    // In another namespace than the variants, whose quotas and limit ranges could reject it.
+    // Uses a separate namespace, because the variants' quotas and limit ranges could reject the probe.
     private async Task ScheduleProbeAsync(string name)
     {
         var pod = Given.PodDocument(name, Given.Asking("1m", "'nodeSelector':{'kubernetes.io/hostname':'n1-00001'}"),

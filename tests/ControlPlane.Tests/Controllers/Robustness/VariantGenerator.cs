@@ -12,8 +12,10 @@ internal enum FieldState
     Present,
 }
 
-/// <summary>Derives objects from a valid one by changing one field of its schema. It knows no validation rules: the
-/// server's field errors tell it what else the object needs.</summary>
+/// <summary>
+/// Derives objects from a valid one by changing one schema field. It has no validation rules of its own and uses the
+/// server's field errors to repair the object.
+/// </summary>
 internal sealed partial class VariantGenerator(SchemaNode root, Random random)
 {
     private const int DepthMax = 12;
@@ -21,7 +23,7 @@ internal sealed partial class VariantGenerator(SchemaNode root, Random random)
     private static readonly string[] Texts =
         ["web", "/data", "10.1.2.3", "example.com/a", "10.1.0.0/16", "1", "metadata.name", "limits.cpu", "Always"];
 
-    /// <summary>The path of every field of the schema, parents first.</summary>
+    /// <summary>Returns the path of every schema field, parents first.</summary>
     public List<SchemaField[]> Paths()
     {
         var paths = new List<SchemaField[]>();
@@ -59,8 +61,8 @@ internal sealed partial class VariantGenerator(SchemaNode root, Random random)
         return parent;
     }
 
-    /// <summary>Changes the field that an error names, in the hope that the server accepts the result.</summary>
-    /// <param name="isFixed">Whether a member of an object must stay absent or empty.</param>
+    /// <summary>Changes the field that an error names, in an attempt to make the object valid.</summary>
+    /// <param name="isFixed">Returns whether an object's member must stay absent or empty.</param>
     /// <returns>False if there is nothing to try.</returns>
     public bool Repair(JsonObject document, FieldError error, Func<JsonObject, string, bool> isFixed)
     {
@@ -75,7 +77,7 @@ internal sealed partial class VariantGenerator(SchemaNode root, Random random)
         else if (FirstObject(parent[field.Name], field.Node) is { } inner
             && ItemOf(field.Node) is { Type: SchemaType.Object, OrderedFields.Length: > 0 } schema)
         {
-            // An error on a whole object concerns a union: it has too many members, or none.
+            // An error on a whole object indicates a union with too many members or none.
             var members = inner.Select(member => member.Key).Where(name => !isFixed(inner, name)).ToArray();
             var added = Pick(schema.OrderedFields.ToArray());
             if (members.Length > 0 && random.Next(3) == 0) inner.Remove(Pick(members));

@@ -9,7 +9,9 @@ using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Controllers.Runtime;
 
-/// <summary><see cref="Plan.Call"/>: a ConfigMap names a host, and a Secret of its name gets the address.</summary>
+/// <summary>
+/// Tests <see cref="Plan.Call"/>: a ConfigMap names a host, and a Secret with the same name receives its address.
+/// </summary>
 public sealed class CallTests : IAsyncLifetime
 {
     private static readonly ConcurrentQueue<string> Asked = [];

@@ -19,7 +19,7 @@ using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Controllers.Runtime;
 
-/// <summary>The whole runtime on the in-memory server, in real time but waiting only for states.</summary>
+/// <summary>Runs the whole runtime against the in-memory server, in real time but without fixed sleeps.</summary>
 public sealed class ControllerRuntimeTests : IAsyncLifetime
 {
     private readonly TestApi _api = new(TimeProvider.System);
@@ -140,7 +140,7 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
         _api.Create(ConfigMap.Resource, Parse("""{"metadata":{"name":"any"}}"""));
         var taken = await deaf.NineAttempts.WaitAsync(TimeSpan.FromSeconds(30), TestContext.Current.CancellationToken);
 
-        // The pauses are 5 ms, 10 ms, 20 ms and so on. Without them nine attempts take one or two.
+        // The backoff is 5 ms, 10 ms, 20 ms and so on. Without it, nine attempts take only a millisecond or two.
         Assert.True(taken > TimeSpan.FromMilliseconds(100), $"nine attempts in {taken.TotalMilliseconds} ms");
     }
 
@@ -168,7 +168,7 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
         _running = new ControllerRuntime(_api, options, logger: new LineLogger(_log.Enqueue), others: [.. others])
             .RunAsync(_leadership.Token);
 
-    // A kubelet in one line: what is created has succeeded.
+    // A minimal kubelet that marks every new pod as succeeded.
     private async Task RunPodsAsync()
     {
         await foreach (var change in _api.WatchAsync(Pod.Resource, ListQuery.All, _api.Revision, _leadership.Token))
@@ -180,7 +180,7 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
 
     private static JsonObject Parse(string json) => (JsonObject)JsonNode.Parse(json)!;
 
-    /// <summary>Does not ask whether it may create.</summary>
+    /// <summary>A reconciler that ignores <c>MayCreate</c>.</summary>
     private sealed class Deaf : IReconciler<ConfigMap>
     {
         private readonly TaskCompletionSource<TimeSpan> _nine = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -191,7 +191,7 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
 
         public static Interest Interest => Interest.In<ConfigMap>();
 
-        /// <summary>The time from the first to the ninth.</summary>
+        /// <summary>The time from the first attempt to the ninth.</summary>
         public Task<TimeSpan> NineAttempts => _nine.Task;
 
         public Plan Reconcile(ConfigMap resource, World world)

@@ -13,7 +13,9 @@ using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Controllers.Runtime;
 
-/// <summary><see cref="Plan.Own"/> on the in-memory server: a ConfigMap says which pods and secrets it has.</summary>
+/// <summary>
+/// Tests <see cref="Plan.Own"/> on the in-memory server, with a ConfigMap that declares its pods and Secrets.
+/// </summary>
 public sealed class OwnedChildrenTests : IAsyncLifetime
 {
     private readonly TestApi _api = new(TimeProvider.System);

@@ -27,7 +27,7 @@ public sealed class ReconcilerControllerTests
         var running = runtime.RunAsync(patience.Token);
         Assert.Equal(new(null, 0), await looks.Reader.ReadAsync(patience.Token));
 
-        // The pod is there before the label, and its watch is late.
+        // The pod is created before the label is set, and its watch is delayed.
         var late = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         api.DelayOf = resource => resource == Pod.Resource ? late.Task : Task.CompletedTask;
         api.Create(Pod.Resource, Given.Parse("{'metadata':{'name':'p','ownerReferences':[{'apiVersion':'batch/v1',"
@@ -35,7 +35,7 @@ public sealed class ReconcilerControllerTests
             + "'spec':{'containers':[{'name':'c','image':'i'}]}}"));
         api.Patch(job.Key, Given.Parse("{'metadata':{'labels':{'seen':'yes'}}}"));
 
-        // Either it waits for the pods, or it looks without them, which is the mistake.
+        // The controller either waits for the pod cache or reconciles without the pod, which is the bug.
         var look = looks.Reader.ReadAsync(patience.Token).AsTask();
         await Task.WhenAny(look, api.Questions.Reader.ReadAsync(patience.Token).AsTask());
         late.SetResult();
@@ -46,7 +46,7 @@ public sealed class ReconcilerControllerTests
 
     private sealed record Look(string? Label, int PodCount);
 
-    /// <summary>Tells what it sees, and changes nothing.</summary>
+    /// <summary>Records what it observes and changes nothing.</summary>
     private sealed class Watcher(ChannelWriter<Look> looks) : IReconciler<Job>
     {
         public static string Name => "watcher";

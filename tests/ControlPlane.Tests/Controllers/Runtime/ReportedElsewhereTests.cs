@@ -9,7 +9,7 @@ using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Controllers.Runtime;
 
-/// <summary>Bugs that users of other frameworks for operators report: none of them happens here.</summary>
+/// <summary>Regression tests for bugs that have been reported against other operator frameworks.</summary>
 public sealed class ReportedElsewhereTests : IAsyncLifetime
 {
     private readonly TestApi _api = new(TimeProvider.System);
@@ -102,7 +102,7 @@ public sealed class ReportedElsewhereTests : IAsyncLifetime
             var count = Counts.AddOrUpdate(pod.Metadata.Name, 1, (_, before) => before + 1);
             return pod.Metadata.Name switch
             {
-                // The status is written by the first look; the others come by time alone.
+                // The first reconcile writes the status. The others are triggered only by the timer.
                 "again" => Become(pod, count < 5 ? "Running" : "Succeeded").ReconcileAgain(Soon),
                 "throws" when count < 3 => throw new InvalidOperationException("not yet"),
                 "once" => Alone(pod),
@@ -113,7 +113,7 @@ public sealed class ReportedElsewhereTests : IAsyncLifetime
         private static Plan Alone(Pod pod)
         {
             if (Interlocked.Increment(ref _running) > 1) HasOverlapped = true;
-            // Others get the processor meanwhile.
+            // Give other workers a chance to overlap.
             Thread.Yield();
             Interlocked.Decrement(ref _running);
             return pod.Metadata.Annotations?.GetValueOrDefault("change") == "last" ? Become(pod, "Succeeded") : new();

@@ -8,7 +8,7 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 
-/// <summary>A pod goes where its data lies.</summary>
+/// <summary>A pod is scheduled on the node that holds its data.</summary>
 public sealed class ClaimPlacesTests
 {
     private const string Claiming =
@@ -71,7 +71,7 @@ public sealed class ClaimPlacesTests
         Assert.Equal(other, PlaceOne(isNew: false));
     }
 
-    // The chosen node, or why there is none.
+    // Returns the chosen node, or the reason why there is none.
     private string PlaceOne(bool isNew = true)
     {
         if (isNew) _state.Apply(Given.Added(Given.Pod("p", Claiming)));

@@ -62,13 +62,13 @@ public sealed class ClusterStateTests
         var before = Add(Given.Pod("a", Given.Asking("1")));
         var pod = PlaceAll().Single();
         _state.Settle(pod, SchedulingPhase.Doubted);
-        // A change from before the binding comes late. The binding may be stored all the same.
+        // A change from before the binding arrives late. The binding may still have been stored.
         _state.Apply(Given.Changed(before, Given.Pod("a", Given.Asking("1"), revision: 2)));
         Assert.Equal((3000, 0), (FreeCpu("n"), _state.Waiting.Count()));
 
         _state.SettleDoubt(pod, spec is null ? null : Given.Pod("a", spec, revision: 4));
         Assert.Equal((freeCpuMilli, waitingCount), (FreeCpu("n"), _state.Waiting.Count()));
-        // What the watch has not brought yet is older than the answer.
+        // A change that the watch delivers afterward is older than the live read.
         if (spec is not null) _state.Apply(Given.Changed(before, Given.Pod("a", Given.Asking("1"), revision: 3)));
         Assert.Equal((freeCpuMilli, waitingCount), (FreeCpu("n"), _state.Waiting.Count()));
     }
@@ -97,7 +97,7 @@ public sealed class ClusterStateTests
         Assert.Empty(PlaceAll());
         Add(Given.Namespace("late", "small"));
         Assert.Equal("a", PlaceAll().Single().Pod.Name);
-        // The limit counts what runs also after the pods have been sorted anew.
+        // The limit still counts running pods after they are reassigned to queues.
         Add(Given.Queue("other", "{}"));
         Assert.Empty(PlaceAll());
         _state.Apply(Given.Changed(Given.Namespace("late", "small"), Given.Namespace("late", "other")));
@@ -253,14 +253,14 @@ public sealed class ClusterStateTests
                 System.Text.Encoding.UTF8.GetBytes(pod.ToJsonString())));
         }
 
-        // Best fit alone would take the smaller node.
+        // Best fit alone would choose the smaller node.
         var small = Given.Pod("small", Given.Asking("1")).ToDocument();
         small["status"]!["nominatedNodeName"] = "b";
         Add(new ResourceObject(ControlPlane.Api.Kinds.Pods.Pod.Resource, "ns", "small", "small", 1,
             System.Text.Encoding.UTF8.GetBytes(small.ToJsonString())));
         Assert.Equal(["first on b", "small on b"],
             PlaceAll().Select(pod => $"{pod.Pod.Name} on {pod.NodeName}").Order(StringComparer.Ordinal));
-        // Where it is full, any other node will do.
+        // If the nominated node is full, any other node can be used.
         Add(Given.Node("c", cpu: 4));
         Assert.Equal("c", PlaceAll().Single().NodeName);
     }
@@ -309,7 +309,7 @@ public sealed class ClusterStateTests
         Assert.Equal(["last"], PlaceAll().Select(pod => pod.Pod.Name));
     }
 
-    // What a new leader reads is what the last one bound.
+    // A new leader must read the same GPU assignment that the previous one bound.
     [Fact]
     public void A_part_of_a_gpu_is_of_the_gpu_that_the_binding_names()
     {
@@ -351,7 +351,7 @@ public sealed class ClusterStateTests
         var whole = _state.Waiting.Single();
         _state.Nominate(whole, _state.Nodes.RowOf("n"));
         foreach (var pod in _state.PodsOn("n").Where(pod => pod != whole)) _state.SetVictim(pod, true);
-        // Looking again and again must not look like new room, or the loop would never rest.
+        // Repeated checks must not look like new capacity, or the loop would never become idle.
         var room = _state.Nodes.RoomVersion;
         Assert.Empty(_state.TakeNominated());
         Assert.Equal(room, _state.Nodes.RoomVersion);

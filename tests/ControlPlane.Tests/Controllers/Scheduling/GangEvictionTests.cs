@@ -35,7 +35,7 @@ public sealed class GangEvictionTests
         Assert.Equal("alone", Victims());
     }
 
-    // One of its pods is as important as the one that waits, or must not be disrupted.
+    // One of the group's pods has the same priority as the pending pod, or is protected by a budget.
     [Fact]
     public void A_group_that_ends_as_a_whole_stays_when_one_of_its_pods_must()
     {
@@ -54,7 +54,7 @@ public sealed class GangEvictionTests
         Add(Member("g", 2, "b", cpu: 2));
         Add(Given.Pod("high", Given.Asking("2", "'priority':1")));
         Add(Given.Pod("high-too", Given.Asking("2", "'priority':1")));
-        // The second finds the room that the first has made.
+        // The second pod fits in the capacity that the first one's preemption freed.
         Assert.Equal("g-0 g-1 g-2", Victims());
         Assert.Equal(2, _state.Unsettled(SchedulingPhase.Nominated).Count);
     }

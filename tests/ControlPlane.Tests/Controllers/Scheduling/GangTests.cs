@@ -26,7 +26,7 @@ public sealed class GangTests
         Add(Member("g", 2, cpu: 1));
         Add(Member("g", 3, cpu: 3));
         Assert.Equal("g-0 g-1 g-2", PlaceAll());
-        // From now on each pod is placed by itself.
+        // From now on, each pod is placed individually.
         Add(Member("g", 4, cpu: 1));
         Assert.Equal("g-4", PlaceAll());
 
@@ -59,7 +59,7 @@ public sealed class GangTests
         Assert.False(Keep());
         _state.Apply(Given.Deleted(first));
         Assert.Empty(_state.TakeKept());
-        // One core of the first node is a gap; the others are kept.
+        // One core of the first node is available for backfill. The others are reserved.
         Add(Given.Pod("small", Given.Asking("1")));
         Add(Given.Pod("other", Given.Asking("1")));
         Assert.Equal("other", PlaceAll());
@@ -75,7 +75,7 @@ public sealed class GangTests
             Add(Given.Node(name, cpu: 2, labels: $"{{'rack':'{rack}'}}"));
         }
 
-        // The pods are seen before their group.
+        // The pods are observed before their group.
         for (var pod = 0; pod < 3; pod++) Add(Member("g", pod, cpu: 1));
         Add(Given.PodGroup("g", minCount: 3, topology: "rack"));
         Assert.Equal("g-0 g-1 g-2", PlaceAll());
@@ -87,7 +87,7 @@ public sealed class GangTests
         Add(Member("g", 3, cpu: 1));
         Assert.Equal("", PlaceAll());
 
-        // No rack has room for these, even if nothing ran there.
+        // These would not fit in any rack, even an empty one.
         Add(Given.PodGroup("h", minCount: 5, topology: "rack"));
         for (var pod = 0; pod < 5; pod++) Add(Member("h", pod, cpu: 1));
         Assert.Equal("", PlaceAll());
@@ -127,8 +127,10 @@ public sealed class GangTests
         Assert.Equal("high", PlaceAll());
     }
 
-    /// <summary>Gangs and single pods come and go at random. No gang ever runs in part, and in the end each has had its
-    /// turn: they do not wait for each other.</summary>
+    /// <summary>
+    /// Gangs and single pods arrive and finish at random. No gang ever runs partially, and every gang eventually runs,
+    /// so there is no deadlock.
+    /// </summary>
     [Fact]
     public void No_gang_runs_in_part_and_none_waits_for_ever()
     {
@@ -183,7 +185,7 @@ public sealed class GangTests
     [Fact]
     public void Groups_of_a_group_find_one_zone_and_a_rack_each_in_whatever_order_they_are_made()
     {
-        // Zone a has the room in all, but not rack by rack.
+        // Zone a has enough capacity in total, but not per rack.
         (string Rack, int Cpu)[] racks = [("a1", 3), ("a2", 1), ("a3", 1), ("b1", 3), ("b2", 2)];
         ResourceObject[] items =
         [
@@ -279,7 +281,7 @@ public sealed class GangTests
         return group;
     }
 
-    // As the loop does it.
+    // Mirrors the scheduling loop.
     private void Settle(List<ScheduledPod> running)
     {
         _state.Refresh();

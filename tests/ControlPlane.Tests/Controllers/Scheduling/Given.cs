@@ -7,21 +7,21 @@ using ControlPlane.Client.Informers;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 
-/// <summary>Pods and nodes as a server would hand them out. JSON may use single quotes.</summary>
+/// <summary>Builds pods and nodes as a server would return them. JSON may use single quotes.</summary>
 internal static class Given
 {
     private static readonly DateTimeOffset Start = new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
     public static PodSpec Spec(string json) => Pod("p", spec: json).As<Pod>().Spec;
 
-    /// <param name="age">Seconds after the start at which it was created.</param>
+    /// <param name="age">The creation time, in seconds after the start.</param>
     public static ResourceObject Pod(string name, string spec = "{}", string? uid = null, int age = 0, string? phase = null, string @namespace = "ns", long revision = 1, string labels = "{}") =>
         Make(ControlPlane.Api.Kinds.Pods.Pod.Resource, @namespace, name, uid ?? $"uid-of-{name}", revision, PodDocument(name, spec, age, phase, labels));
 
     public static ResourceObject Node(string name, int cpu = 4, int pods = 110, string spec = "{}", string labels = "{}", string? uid = null, long revision = 1) =>
         Make(ControlPlane.Api.Kinds.Nodes.Node.Resource, null, name, uid ?? $"uid-of-{name}", revision, NodeDocument(name, cpu, pods, spec, labels));
 
-    /// <param name="queue">The queue that its label names. Null: none.</param>
+    /// <param name="queue">The value of its queue label, or null for none.</param>
     public static ResourceObject Namespace(string name, string? queue = null) => Make(
         ControlPlane.Api.Kinds.Namespaces.Namespace.Resource, null, name, $"uid-of-{name}", 1,
         NamespaceDocument(name, queue));
@@ -39,8 +39,8 @@ internal static class Given
         ControlPlane.Api.Kinds.Queues.Queue.Resource, null, name, $"uid-of-{name}", 1,
         new() { ["metadata"] = new JsonObject { ["name"] = name }, ["spec"] = Parse(spec) });
 
-    /// <param name="topology">The label of which all nodes of the group must have one value. Null: none.</param>
-    /// <param name="endsTogether">More important pods take the place of all its pods at once.</param>
+    /// <param name="topology">The topology key that confines the group, or null for none.</param>
+    /// <param name="endsTogether">Whether preemption evicts all of its pods together.</param>
     public static ResourceObject PodGroup(
         string name, int minCount, string? topology = null, bool endsTogether = false, string? parent = null) =>
         Group(ControlPlane.Api.Kinds.PodGroups.PodGroup.Resource,
@@ -74,7 +74,7 @@ internal static class Given
         },
     };
 
-    /// <summary>The spec of a pod with one container that asks for this much CPU.</summary>
+    /// <summary>Returns the spec of a pod with one container that requests this much CPU.</summary>
     public static string Asking(string cpu, string more = "") => $"{{'containers':[{{'name':'c','image':'i','resources':{{'requests':{{'cpu':'{cpu}'}}}}}}]{(more.Length == 0 ? "" : ",")}{more}}}";
 
     public static CacheChange Added(ResourceObject item) => new(null, item);

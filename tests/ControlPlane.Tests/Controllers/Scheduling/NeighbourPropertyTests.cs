@@ -3,7 +3,7 @@ using ControlPlane.Controllers.Scheduling;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 
-/// <summary>Hard rules between pods, compared with a plain look at every pod on every node.</summary>
+/// <summary>Compares required inter-pod constraints with a brute-force check of every pod on every node.</summary>
 public sealed class NeighbourPropertyTests
 {
     private static readonly string[] Apps = ["a", "b", "c"];
@@ -58,14 +58,14 @@ public sealed class NeighbourPropertyTests
             }
         }
 
-        // Every rule was obeyed and was in the way.
+        // Every rule type was both satisfied and blocking at least once.
         Assert.Equal(8, outcomes.Count);
     }
 
     private static bool IsAllowed(Guest guest, Host host, List<Host> hosts, List<Guest> placed)
     {
         if (placed.Count(other => other.Host == host) >= host.Cpu) return false;
-        // Those that want to be alone, where they are.
+        // Check the anti-affinity of the pods that are already placed.
         if (placed.Any(other => other.Rule == Rule.Away && other.Meant == guest.App
             && DomainOf(other.Host!, other.Topology) == DomainOf(host, other.Topology)))
         {

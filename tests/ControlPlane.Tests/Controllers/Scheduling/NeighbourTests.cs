@@ -4,8 +4,9 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 
-/// <summary>Affinities between pods, spreads and wishes, as people write them, on six nodes in three zones: a1 a2 b1 b2
-/// c1 c2.</summary>
+/// <summary>
+/// Tests inter-pod affinity, topology spread and preferences on six nodes in three zones: a1 a2 b1 b2 c1 c2.
+/// </summary>
 public sealed class NeighbourTests
 {
     private const string Required = "requiredDuringSchedulingIgnoredDuringExecution";
@@ -51,7 +52,7 @@ public sealed class NeighbourTests
     {
         Wait("lost", "lost", Near("cache", "zone"));
         for (var pod = 0; pod < 3; pod++) Wait($"cache-{pod}", "cache", Near("cache", "zone"), cpu: "4");
-        // The third finds its zone full; the one that needs a cache finds no room beside them either.
+        // The third pod's zone is full, and the pod that needs a cache does not fit there either.
         Assert.Equal("a1 a2", Place());
         Assert.Equal("0/6 nodes are available: 2 Insufficient cpu, 4 node(s) didn't match pod affinity rules.",
             Why("lost"));
@@ -80,7 +81,7 @@ public sealed class NeighbourTests
     {
         for (var pod = 0; pod < 8; pod++) Wait($"web-{pod}", "web", Spread("zone", "DoNotSchedule"), cpu: "2");
         Assert.Equal("a1 a1 a2 b1 b1 b2 c1 c1", Place());
-        // Zone b is full with three of them: no other can have more than four.
+        // Zone b is full with three pods, so no other zone can have more than four.
         Add(Given.Pod("full", Given.Asking("4", "'nodeName':'b2'")));
         for (var pod = 0; pod < 4; pod++) Wait($"more-{pod}", "web", Spread("zone", "DoNotSchedule"));
         Assert.Equal("a2 c2 c2", Place());
@@ -110,7 +111,7 @@ public sealed class NeighbourTests
 
         Wait("new-0", "web", Spread("zone", "DoNotSchedule", ByRevision), labels: "'rev':'2'");
         Assert.Equal("a1", Place());
-        // Of revision 1, zone a has two and the others none: it must go elsewhere.
+        // For revision 1, zone a has two pods and the others have none, so this pod must go elsewhere.
         Wait("old-z", "web", Spread("zone", "DoNotSchedule", ByRevision), labels: "'rev':'1'");
         Assert.Equal("b1", Place());
     }
@@ -137,7 +138,7 @@ public sealed class NeighbourTests
         Wait("near", "x", Wish("podAffinity", "y"));
         Add(Given.Pod("y", Given.Asking("1", "'nodeName':'b2'"), labels: "{'app':'y'}"));
         Assert.Equal("b2", Place());
-        // Its neighbour would like to be near to such pods as well, and those near to it.
+        // Preferred affinity is symmetric, so the existing pod attracts this one.
         Wait("y2", "y", "");
         Assert.Equal("b2", Place());
         Wait("far", "x", Wish("podAntiAffinity", "y"));
@@ -195,8 +196,8 @@ public sealed class NeighbourTests
 
     private void Add(ResourceObject item) => _state.Apply(Given.Added(item));
 
-    /// <summary>Places what can be placed, round by round as the scheduling loop does.</summary>
-    /// <returns>The nodes that were given pods.</returns>
+    /// <summary>Places pods round by round, like the scheduling loop.</summary>
+    /// <returns>The nodes that received pods.</returns>
     private string Place(int placementsMax = 100)
     {
         var nodes = new List<string>();

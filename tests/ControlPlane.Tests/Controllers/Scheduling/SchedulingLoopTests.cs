@@ -33,7 +33,7 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
         _stop.Dispose();
     }
 
-    // Messages as a real server wrote them, without its sentence about preemption, which is not offered.
+    // The messages are those of a real kube-scheduler, without its sentence about preemption.
     [Fact]
     public async Task Pods_that_cannot_be_scheduled_say_why_and_are_bound_once_they_can()
     {
@@ -92,7 +92,7 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
         AddPod("p", Given.Asking("1"));
         Start();
         await UntilAsked("bind pods/ns/p to n", 1);
-        // Not at once: without time nothing happens.
+        // No retry happens until the clock advances.
         AddPod("gated", "{'schedulingGates':[{'name':'g'}],'containers':[{'name':'c','image':'i'}]}");
         Assert.Equal(1, AskedCount("bind"));
         await WhileTimePasses(() => _api.Find<Pod>("ns", "p")!.IsBound);
@@ -162,7 +162,7 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
             _api.Find(new(Queue.Resource, null, queue))!.ToDocument()["status"]?.ToJsonString() ?? "";
     }
 
-    // As a real server did it: a pod that may not push others waits, one that may takes the place of the least.
+    // As on a real cluster: a non-preempting pod stays pending, and a preempting one evicts the lowest-priority pod.
     [Fact]
     public async Task A_polite_pod_waits_and_a_more_important_one_takes_the_place_of_the_least()
     {
@@ -245,7 +245,7 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
     public async Task Two_thousand_pods_are_bound_and_no_node_is_overcommitted()
     {
         for (var node = 0; node < 200; node++) AddNode($"n{node:d3}", cpu: 4);
-        // 2,000 pods of a quarter and of half a core: 750 of 800 cores.
+        // 2,000 pods that request a quarter or half of a core: 750 of 800 cores.
         for (var pod = 0; pod < 2000; pod++) AddPod($"p{pod:d4}", Given.Asking($"{250 + 250 * (pod % 2)}m"));
         Start();
         await _api.Until(() => _api.All<Pod>().All(pod => pod.IsBound) ? "" : null, "every pod bound");
@@ -266,13 +266,14 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
         for (var node = 0; node < 3; node++)
         {
             AddNode($"m{node}", cpu: 1);
-            // Bound means that the loop has seen the node. It may have seen the pod before it, and told of that too.
+            // A binding proves that the loop has seen the node. It may have seen the pod first and reported it as
+            // pending too.
             AddPod($"small{node}", Given.Asking("1"));
             await UntilBound($"small{node}");
         }
 
         Assert.Equal(150, AskedCount("patch status of pods/ns/p"));
-        // Nothing changes any more: it must be the clock that makes them look.
+        // Nothing else changes, so the timer must trigger the update.
         await WhileTimePasses(() => _api.All<Pod>().Count(pod =>
             MessageOf(pod)?.StartsWith("0/4 nodes are available: 4 Insufficient cpu.") == true) == 150);
         Assert.Equal(300, AskedCount("patch status of pods/ns/p"));
@@ -335,7 +336,7 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
         () => _api.All<Event>().FirstOrDefault(told => told.InvolvedObject.Name == pod && told.Type == type && told.Reason == reason && told.Message == message),
         $"event {type} {reason} of {pod}: {message}");
 
-    /// <summary>Waits until a pod is being stopped, and ends it as its agent would.</summary>
+    /// <summary>Waits until a pod is terminating and removes it, as its agent would.</summary>
     private async Task UntilEnded(string pod)
     {
         await _api.Until(
@@ -345,7 +346,7 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
 
     private Task<string> UntilAsked(string words, int count) => _api.Until(() => AskedCount(words) >= count ? "" : null, $"asked: {words}");
 
-    /// <summary>Lets time pass, a pause of the loop at a time, until something holds.</summary>
+    /// <summary>Advances the clock by one retry interval at a time until a condition holds.</summary>
     private async Task WhileTimePasses(Func<bool> holds)
     {
         using var deadline = new CancellationTokenSource(TimeSpan.FromSeconds(60));
