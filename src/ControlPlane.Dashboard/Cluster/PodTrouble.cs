@@ -72,7 +72,7 @@ internal sealed record PodTrouble(string What, string Reason, string? Output, st
     private static string? LastWords(ContainerStateTerminated ended, IEnumerable<Event> warnings)
     {
         if (!string.IsNullOrWhiteSpace(ended.Message)) return ended.Message;
-        var code = $" exit code {ended.ExitCode}: ";
+        var code = $" code {ended.ExitCode}: ";
         return Find(warnings, "Failed") is { } told && told.IndexOf(code, StringComparison.Ordinal) is >= 0 and var at
             ? told[(at + code.Length)..] : null;
     }
