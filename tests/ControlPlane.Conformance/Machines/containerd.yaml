@@ -3,7 +3,7 @@ kind: ConfigMap
 metadata: {name: settings}
 data: {script: "echo told; (sleep 1; kill 1) >/dev/null 2>&1 &"}
 ---
-# It asks for a plain process, and must get a container all the same.
+# This pod requests the process runtime and must still get a container.
 apiVersion: v1
 kind: Pod
 metadata: {name: strict, annotations: {controlplane.dev/runtime: process}}
@@ -30,7 +30,7 @@ spec:
       allowPrivilegeEscalation: false
       readOnlyRootFilesystem: true
 ---
-# containerd listens for the lack of memory only once the container runs.
+# containerd subscribes to OOM events only once the container is running.
 apiVersion: v1
 kind: Pod
 metadata: {name: greedy}

@@ -1,4 +1,4 @@
-# A pod with the network of its machine that finds another pod by name.
+# A hostNetwork pod that resolves another pod by name.
 apiVersion: v1
 kind: Pod
 metadata: {name: from-machine}

@@ -1,17 +1,17 @@
-# The first process of a machine of MachinePool: sets it up, and keeps its agent running.
+# The init process of a MachinePool host: sets the host up and keeps its agent running.
 # usage: machine.sh KIND FOLDER REGISTRY AGENT...
 kind=$1 folder=$PWD/$2 registry=$3
 shift 3
 mkdir "$folder"
 runtime=auto
 
-# Starts a program again when it is killed. Its pid stands in NAME.pid.
+# Restarts a process when it is killed. Its PID is stored in NAME.pid.
 keep() {
   name=$1; shift
   while :; do "$@" & echo $! > "$folder/$name.pid"; wait $! || [ $? = 137 ]; done
 }
 
-# Runs a program to which socket(AF_NETLINK, _, NETLINK_NETFILTER) says EPROTONOSUPPORT, as a kernel without it does.
+# Runs a command for which socket(AF_NETLINK, _, NETLINK_NETFILTER) fails with EPROTONOSUPPORT, as on a kernel without it.
 without_nf_tables='
 import ctypes, os, struct, sys
 load, unless, answer = 0x20, 0x15, 0x06

@@ -1,4 +1,4 @@
-# As in Kubernetes, a pod is told to stop while the nodes still remove it from the service: preStop covers that time.
+# As in Kubernetes, a pod gets SIGTERM while nodes are still removing it from the Service. preStop covers that window.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {name: web}

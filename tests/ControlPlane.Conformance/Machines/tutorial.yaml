@@ -14,7 +14,7 @@ kind: Service
 metadata: {name: store}
 spec: {clusterIP: None, selector: {app: store}, ports: [{name: http, port: 80}]}
 ---
-# One pod on each machine. The init container notes each start on the pod's own disk, which nginx serves.
+# One pod per host. The init container records each start on the pod's volume, which nginx serves.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: store}

@@ -1,6 +1,6 @@
-// Looks at the dashboard as a person does, in a real Chromium.
+// Drives the dashboard in a real Chromium.
 // usage: node dashboard.mjs CHROMIUM LOGIN-LINK FOLDER
-// Reads commands from the test on standard input, one a line after its number, and answers each with
+// Reads commands from the test on standard input, one per line after its number, and responds to each with
 // `done NUMBER COMMAND in N ms` or `FAILED NUMBER COMMAND: why`.
 //   see TEXT            waits until the page shows it
 //   open PATH           opens a page
@@ -15,7 +15,7 @@
 //   back-to TEXT        moves the time back until the page shows it
 //   fits                nothing is wider than a phone
 //   judged              axe-core finds nothing serious, in light and in dark
-//   picture NAME        keeps a picture in FOLDER
+//   picture NAME        saves a screenshot in FOLDER
 import { createRequire } from "node:module";
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
@@ -27,7 +27,7 @@ const browser = await chromium.launch({
   executablePath,
   args: ["--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync"],
 });
-// axe-core is put into the page, which the page's own rules forbid.
+// Bypass the page's CSP so that axe-core can be injected.
 const context = await browser.newContext({ viewport: { width: 1280, height: 900 }, bypassCSP: true });
 const page = await context.newPage();
 const mistakes = [];
@@ -54,7 +54,7 @@ const commands = {
     while (!(await page.getByText(text).first().isVisible())) {
       if (Date.now() > deadline) throw new Error("it was never there");
       for (let second = 0; second < 3; second++) await page.keyboard.press("ArrowLeft");
-      // A page of the past is shown whole, and then stays as it is.
+      // A historical page is rendered in one update and does not change afterward.
       await page.waitForFunction(() => document.getElementById("moment").textContent.includes("as it was"), null, patience);
       await page.getByText(text).first().waitFor({ timeout: 1_000 }).catch(() => {});
     }

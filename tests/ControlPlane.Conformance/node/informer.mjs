@@ -1,6 +1,6 @@
-// The official JavaScript client's informer on ConfigMaps: a list, then a watch, started again when the connection fails.
+// The official JavaScript client's informer on ConfigMaps: a list, then a watch, restarted when the connection fails.
 // usage: node informer.mjs KUBECONFIG NAMESPACE
-// Prints `add|update|delete name`, `connect` and `error …`; `show` on standard input prints what the informer holds, `end` ends it.
+// Prints `add|update|delete name`, `connect` and `error …`; `show` on standard input prints what the informer holds, `end` exits.
 import { createInterface } from "node:readline";
 import { CoreV1Api, KubeConfig, makeInformer } from "@kubernetes/client-node";
 

@@ -1,6 +1,6 @@
 // The official JavaScript client: typed create, read, replace, the three patches, lists, logs, deletion and errors.
 // usage: node kubernetes-crud.mjs KUBECONFIG NAMESPACE
-// Prints one line a step, `step: what the server answered`; the test reads them. Any surprise ends it with an error.
+// Prints one line per step, `step: result`, for the test to read. Exits with an error on any unexpected result.
 import { Writable } from "node:stream";
 import { BatchV1Api, CoreV1Api, KubeConfig, Log, PatchStrategy, setHeaderOptions } from "@kubernetes/client-node";
 

@@ -1,6 +1,6 @@
 // The official JavaScript client follows ConfigMaps through the live hub: a snapshot first, then changes, then a resume without gap or repeat.
 // usage: node watch-hub.mjs URL CA CERT KEY NAMESPACE json|messagepack
-// Prints one line an event: `TYPE name resourceVersion`, and reads commands from the test on standard input: `reconnect`, `end`.
+// Prints one line per event: `TYPE name resourceVersion`, and reads commands from the test on standard input: `reconnect`, `end`.
 import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { HttpTransportType, HubConnectionBuilder, LogLevel } from "@microsoft/signalr";
@@ -10,7 +10,7 @@ import WebSocket from "ws";
 const [url, ca, cert, key, namespace, protocol] = process.argv.slice(2);
 const identity = { ca: readFileSync(ca), cert: readFileSync(cert), key: readFileSync(key) };
 
-// A browser would present a cookie or a token; under node the certificate of the kubeconfig is at hand.
+// A browser would present a cookie or a token; on Node.js, use the kubeconfig's client certificate.
 class CertifiedWebSocket extends WebSocket {
   constructor(address, protocols, options) {
     super(address, protocols, { ...options, ...identity });
