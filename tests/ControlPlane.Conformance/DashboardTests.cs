@@ -74,8 +74,8 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
 
     private static readonly string[] Reasons =
     [
-        "configmap \"settings\" not found", "executable file not found in $PATH", "It ended with exit code 3.",
-        "no database", "Readiness probe of container c failed: cold", "exceeded quota: small", "asks for 4k",
+        "configmap \"settings\" not found", "executable file not found in $PATH", "It exited with code 3.",
+        "no database", "Readiness probe of container c failed: cold", "exceeded quota: small", "requests 4k",
     ];
 
     [SlowFact(budgetSeconds: 400)]
@@ -83,7 +83,7 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
     {
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
         await using var browser = await Browser.OpenAsync(server.Process, server.Scratch);
-        await browser.DoAsync("see Nothing needs you");
+        await browser.DoAsync("see No problems");
         await ApplyExampleAsync("customresourcedefinition");
         await ApplyExampleAsync("nightly-cronjob");
         await kubectl.OkWithInputAsync(Troubled, "apply", "-f", "-");
@@ -93,10 +93,10 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
             // The second tab, its filter and the first search result.
             "press 2", "at /work", "see website/hello", "see next in", "press /", "type crash",
             "at /work?q=crash", "see 1 of ", "fits", "judged",
-            "press Enter", "at /o/apps/deployments/default/crash", "see started again", "see begins",
+            "press Enter", "at /o/apps/deployments/default/crash", "see restarted", "see begins",
             "see replicaset/crash-", "see YAML", "press y",
             // An action asks for confirmation and shows the equivalent shell command.
-            "press /", "type scale crash", "press Enter", "see How many pods?", "type 2",
+            "press /", "type scale crash", "press Enter", "find #number", "type 2",
             "see kubectl -n default scale deployment crash --replicas=2", "judged", "press Enter",
             "see Done: Scale, crash", "see 0 of 2 ready", "find .yaml mark");
 
@@ -110,15 +110,15 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
             "press 3", "at /nodes", "see 1 of 1 ready", "hover deployment/probed", "find .cell.lit",
             "click queue", "at /nodes?by=queue", "see default: 1", "fits", "judged",
             "click used", "see of its CPU",
-            "press /", "type drain node", "press Enter", "see would wait", "press Escape",
+            "press /", "type drain node", "press Enter", "see would be pending", "press Escape",
             "open /queues", "see production", "see toobig", "find svg.line", "fits", "judged",
-            "press 5", "at /cluster", "see FailedScheduling", "see (this one)", "see authority", "fits", "judged");
+            "press 5", "at /cluster", "see FailedScheduling", "see (this server)", "see cluster CA", "fits", "judged");
 
         await kubectl.OkAsync("delete", "pod", "unknown");
-        await browser.DoAsync("open /o/core/pods/default/unknown", "see There is no such object now",
+        await browser.DoAsync("open /o/core/pods/default/unknown", "see This object does not exist",
             // Only the card of an existing pod shows when its problem started.
-            "back-to since", "see as it was at", "see executable file not found in $PATH", "fits", "judged",
-            "press 2", "see pod/unknown", "see as it was at", "click Play", "at /work");
+            "back-to since", "see as of", "see executable file not found in $PATH", "fits", "judged",
+            "press 2", "see pod/unknown", "see as of", "click Play", "at /work");
 
         Task ApplyExampleAsync(string name) =>
             kubectl.OkAsync("apply", "-f", Path.Combine(AppContext.BaseDirectory, "examples", $"{name}.yaml"));
@@ -139,11 +139,11 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
             "--dashboard-listen", $"127.0.0.1:{Scratch.FreePorts(1)[0]}"];
         await using var first = BinaryProcess.Start(scratch.Folder, dev);
         await using var browser = await Browser.OpenAsync(first, scratch);
-        await browser.DoAsync("see Nothing needs you");
+        await browser.DoAsync("see No problems");
 
         first.KillHard();
         await first.WaitForExitAsync(TimeSpan.FromSeconds(60));
-        await browser.DoAsync("see connection lost", "see Nothing needs you");
+        await browser.DoAsync("see connection lost", "see No problems");
         await using var second = BinaryProcess.Start(scratch.Folder, dev);
         await second.WaitForLineAsync("Dashboard: ", TimeSpan.FromSeconds(60));
         await browser.DoAsync("find #state:text-is('live')");
@@ -157,7 +157,7 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
               hostNetwork: true
               containers: [{name: c, image: "{{address}}/greedy", resources: {limits: {memory: 20Mi} } }]
             """, "apply", "-f", "-");
-        await SeeAsync(browser, "It needed more memory than its limit allows.");
+        await SeeAsync(browser, "It exceeded its memory limit");
     }
 
     // The timings are printed for the benchmark docs. A busy host does not fail the test.

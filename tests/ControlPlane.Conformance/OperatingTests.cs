@@ -23,13 +23,13 @@ public sealed class OperatingTests
         Assert.Contains("'nowhere' is not host:port",
             await group.RefusedAsync("s1", "member", "add", "s9", "--peer-address", "nowhere"));
         await group.StartAsync("s2", "--join", group.List("s1"));
-        Assert.Contains("member s2 votes", await group.OkAsync("s1", "member", "promote", "s2", "--wait", "30"));
+        Assert.Contains("s2 promoted", await group.OkAsync("s1", "member", "promote", "s2", "--wait", "30"));
         await group.OkAsync("s2", "member", "add", "s3", "--peer-address", group.PeerAddress("s3"));
         await group.StartAsync("s3", "--join", group.List("s1", "s2"));
         await group.OkAsync("s3", "member", "promote", "s3", "--wait", "30");
         Assert.Equal(3, (await group.RolesAsync("s3")).Count);
 
-        Assert.Contains("s3 leads", await group.OkAsync("s1", "move-leader", "s3"));
+        Assert.Contains("s3 is now the leader", await group.OkAsync("s1", "move-leader", "s3"));
         Assert.Equal("leader", (await group.RolesAsync("s2"))["s3"]);
         Assert.Contains("there is no member s9", await group.RefusedAsync("s1", "move-leader", "s9"));
 

@@ -51,7 +51,7 @@ public sealed class PlanTests
         // Running pods stay. The pending pod is not counted as scheduled, and the plan explains why it is pending.
         var plan = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.Folder, null,
             ["plan", "-f", file, "--kubeconfig", scratch["data/kubeconfig"]]);
-        Assert.Contains("4 pods there already\n  1 pod would wait (web-", plan.Output);
+        Assert.Contains("4 pods already scheduled\n  1 pod would be pending (web-", plan.Output);
 
         async Task<string> PlanAsync()
         {
@@ -117,13 +117,13 @@ public sealed class PlanTests
         // The node has 32 CPUs, and only the file's LimitRange makes a pod request 10.
         await Eventually.BecomesAsync(
             () => RunAsync(3, "plan", "-f", "-"), plan => plan.Contains("3 pods would run on sim-00000"), Patience);
-        Assert.Contains("4 pods would wait", await RunAsync(4, "plan", "-f", "-"));
+        Assert.Contains("4 pods would be pending", await RunAsync(4, "plan", "-f", "-"));
         Assert.DoesNotContain("team", await RunAsync(0, "get", "namespaces"));
 
         await RunAsync(4, "apply", "-f", "-");
         await Eventually.BecomesAsync(() => RunAsync(0, "explain-pending", "-A"),
-            text => text.Contains("Together they ask for cpu 40. 3 of 4 would fit now."), Patience);
-        Assert.StartsWith("No pod in namespace default waits for a node.\n4 other pods wait in team",
+            text => text.Contains("Together they request cpu 40. 3 of 4 would fit now."), Patience);
+        Assert.StartsWith("No pod in namespace default is unscheduled.\n4 other pods are pending in team",
             await RunAsync(0, "explain-pending"));
 
         async Task<string> RunAsync(int podCount, params string[] command)

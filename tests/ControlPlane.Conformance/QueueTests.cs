@@ -35,7 +35,7 @@ public sealed partial class QueueTests
         await Eventually.BecomesAsync(
             () => kubectl.OkAsync("describe", "pods", "-n", "production"),
             pods => pods.Contains("queue \"production\" has reached its limit of cpu: 24. "
-                + "It uses 24, and the pod asks for 8."),
+                + "It uses 24, and the pod requests 8."),
             Patience);
 
         // Waits for the running and pending pod counts of each queue.

@@ -39,8 +39,8 @@ public sealed class EtcdListenTests
         await using var server = BinaryProcess.Start(scratch.Folder,
             "server", "--name", "s1", "--data",
                 scratch["s1"], "--listen", "127.0.0.1:0", "--etcd-listen", "127.0.0.1:0", "--etcd-tls", "false");
-        Assert.Contains("Secrets too, without a certificate",
-            await server.WaitForLineAsync("warning: --etcd-tls false opens the whole store", Patience));
+        Assert.Contains("including Secrets, without a certificate",
+            await server.WaitForLineAsync("warning: --etcd-tls false exposes the whole store", Patience));
         await server.WaitForLineAsync("etcd: http://", Patience);
     }
 
@@ -55,7 +55,7 @@ public sealed class EtcdListenTests
         var refused = await BinaryProcess.RunAsync(
             BinaryProcess.BinaryPath, scratch.Folder, null, [.. usual, "--etcd-listen", $"{taken.LocalEndpoint}"]);
         Assert.Equal(1, refused.ExitCode);
-        Assert.Contains($"cannot serve etcd's clients on {taken.LocalEndpoint}", refused.Error);
+        Assert.Contains($"cannot serve the etcd API on {taken.LocalEndpoint}", refused.Error);
 
         var wrong = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath,
             scratch.Folder, null, [.. usual, "--etcd-listen", "127.0.0.1:0", "--etcd-tls", "maybe"]);

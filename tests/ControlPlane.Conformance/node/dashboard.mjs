@@ -55,7 +55,7 @@ const commands = {
       if (Date.now() > deadline) throw new Error("it was never there");
       for (let second = 0; second < 3; second++) await page.keyboard.press("ArrowLeft");
       // A historical page is rendered in one update and does not change afterward.
-      await page.waitForFunction(() => document.getElementById("moment").textContent.includes("as it was"), null, patience);
+      await page.waitForFunction(() => document.getElementById("moment").textContent.includes("as of"), null, patience);
       await page.getByText(text).first().waitFor({ timeout: 1_000 }).catch(() => {});
     }
   },

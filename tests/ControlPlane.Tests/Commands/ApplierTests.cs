@@ -64,9 +64,9 @@ public sealed class ApplierTests : IDisposable
 
     [Theory]
     [InlineData("apiVersion: batch/v1\nkind: Job\nmetadata:\n  generateName: x-\n",
-        "x.yaml:3: metadata.name is missing; apply needs a fixed name: replace generateName by name")]
+        "x.yaml:3: metadata.name is missing; apply needs a fixed name: replace generateName with name")]
     [InlineData("apiVersion: batch/v1\nkind: Job\nmetadata:\n  name: x\n  namespace: other\n",
-        "x.yaml:5: the file says namespace \"other\", the command line \"demo\"")]
+        "x.yaml:5: the file specifies namespace \"other\", the command line \"demo\"")]
     public async Task What_cannot_be_applied_is_refused_before_anything_is_sent(string yaml, string expected)
     {
         var refusal = await Assert.ThrowsAsync<ManifestException>(() => ApplyAsync(yaml));

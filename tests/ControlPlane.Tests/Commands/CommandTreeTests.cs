@@ -10,19 +10,20 @@ public sealed class CommandTreeTests
 
     [Theory]
     [InlineData("aply -f x", "error: unknown command \"aply\"; did you mean \"apply\"?\nSee 'controlplane --help'.\n")]
-    [InlineData("", "error: a command is missing; there are: apply, get, describe, explain-pending, plan, simulate, delete, logs, watch, dashboard, token, member, move-leader, snapshot, completion, version\nSee 'controlplane --help'.\n")]
+    [InlineData("", "error: missing command; available commands: apply, get, describe, explain-pending, plan, simulate, delete, logs, watch, dashboard, token, member, move-leader, snapshot, completion, version\nSee 'controlplane --help'.\n")]
     [InlineData("get pods --outptu json",
         "error: unknown option \"--outptu\"; did you mean \"--output\"?\nSee 'controlplane get --help'.\n")]
     [InlineData("get pods -o xml",
         "error: --output: \"xml\" is not one of wide, yaml, json, name\nSee 'controlplane get --help'.\n")]
     [InlineData("logs x --tail many", "error: --tail: \"many\" is not a number\nSee 'controlplane logs --help'.\n")]
     [InlineData("logs x --since soon",
-        "error: --since: \"soon\" is not a length of time; write for example 30s, 5m or 1h30m\n")]
-    [InlineData("logs x --tail -5", "error: --tail: -5 lines cannot be; give 0 or more\n")]
+        "error: --since: \"soon\" is not a duration; use a value such as 30s, 5m or 1h30m\n")]
+    [InlineData("logs x --tail -5", "error: --tail: -5 is invalid; must be 0 or more\n")]
     [InlineData("edit job/pi",
-        "error: controlplane has no command \"edit\". kubectl has, and works with this cluster: kubectl edit job/pi\n")]
-    [InlineData("delete", "error: say what to delete: either RESOURCE NAME or -f FILE\n")]
-    [InlineData("apply", "error: say what to apply: a file, a folder, or - for standard input\n")]
+        "error: controlplane has no command \"edit\". Use kubectl, which works with this cluster: "
+        + "kubectl edit job/pi\n")]
+    [InlineData("delete", "error: specify what to delete: either RESOURCE NAME or -f FILE\n")]
+    [InlineData("apply", "error: nothing to apply: specify a file, a directory, or - for standard input\n")]
     public async Task Wrong_usage_is_explained_and_ends_with_2(string line, string expected)
     {
         Assert.Equal(ExitCode.WrongUsage, await RunAsync(line));

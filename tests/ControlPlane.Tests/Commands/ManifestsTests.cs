@@ -38,8 +38,8 @@ public sealed class ManifestsTests
 
     [Theory]
     [InlineData("apiVersion: v1\nkind: Pod\nmetadata:\n  name:\u00a0x\n", "replace the no-break space")]
-    [InlineData("metadata:\n  name: x\nkind: Job\n", "standard input:1: apiVersion is missing or not text; add it")]
-    [InlineData("apiVersion: v1\nkind: 5\n", "standard input:2: kind is missing or not text")]
+    [InlineData("metadata:\n  name: x\nkind: Job\n", "standard input:1: apiVersion is missing or not a string; add it")]
+    [InlineData("apiVersion: v1\nkind: 5\n", "standard input:2: kind is missing or not a string")]
     [InlineData("- a\n", "standard input:1: not an object")]
     [InlineData("apiVersion: v1\nkind: List\nitems: [5]\n", "an item of the list is not an object")]
     public async Task What_no_object_can_lack_is_asked_for(string yaml, string expected)

@@ -18,18 +18,18 @@ public sealed class PendingTextTests
         pods.Add(PodOf("foreign", "{'schedulerName':'mine'}", age: 111));
         pods.Add(PodOf("new", age: 119));
         Assert.Equal("""
-            4 pods of ReplicaSet web have waited for up to 110s (web-0, web-1, web-2, ...):
+            4 pods of ReplicaSet web have been pending for up to 110s (web-0, web-1, web-2, ...):
               no room
-            alone has waited for 60s:
+            alone has been pending for 60s:
               no room
-            web-9 has waited for 20s:
+            web-9 has been pending for 20s:
               another reason
-            gated has waited for 10s:
-              It is held back until its scheduling gates are removed: a.b/c, d.
-            foreign has waited for 9s:
-              It waits for the scheduler "mine", which is not part of this server.
-            new has waited for 1s:
-              The scheduler has not looked at it yet.
+            gated has been pending for 10s:
+              It is blocked until its scheduling gates are removed: a.b/c, d.
+            foreign has been pending for 9s:
+              It uses the scheduler "mine", which is not part of this server.
+            new has been pending for 1s:
+              The scheduler has not processed it yet.
 
             """, PendingText.Of(pods, hasNamespace: false, Now), ignoreLineEndingDifferences: true);
     }
@@ -44,10 +44,11 @@ public sealed class PendingTextTests
     [Fact]
     public void All_is_well_only_when_no_pod_waits_anywhere()
     {
-        Assert.Equal("Every pod has a node.\n", PendingText.Summary(false, [PodOf("a", "{'nodeName':'n'}")], "in x"));
-        Assert.Equal("No pod in x waits for a node.\n2 other pods wait in ns; see: controlplane explain-pending -A\n",
+        Assert.Equal("All pods are scheduled.\n", PendingText.Summary(false, [PodOf("a", "{'nodeName':'n'}")], "in x"));
+        Assert.Equal(
+            "No pod in x is unscheduled.\n2 other pods are pending in ns; see: controlplane explain-pending -A\n",
             PendingText.Summary(false, [PodOf("a"), PodOf("b")], "in x"));
-        Assert.Equal("No pod in x waits for a node.\n", PendingText.Summary(false, null, "in x"));
+        Assert.Equal("No pod in x is unscheduled.\n", PendingText.Summary(false, null, "in x"));
     }
 
     private static Pod Waiting(string name, string reason, string? owner = null, int age = 0)

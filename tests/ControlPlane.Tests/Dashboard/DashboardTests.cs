@@ -114,7 +114,7 @@ public sealed class DashboardTests
 
     [Theory]
     [InlineData("/o/core/secrets/ns/s", "(not shown)")]
-    [InlineData("/o/core/secrets/ns/gone", "There is no such object now.")]
+    [InlineData("/o/core/secrets/ns/gone", "This object does not exist.")]
     public async Task An_object_is_shown_as_it_is_but_not_the_values_of_a_secret(string address, string wanted)
     {
         await using var board = await Board.StartAsync();
@@ -150,7 +150,7 @@ public sealed class DashboardTests
         time.Advance(TimeSpan.FromSeconds(2));
 
         var address = $"/o/core/pods/{pod.Metadata.Namespace}/{pod.Metadata.Name}";
-        foreach (var (at, wanted) in new[] { ("", "There is no such object now"), ($"?at={then}", pod.Metadata.Uid) })
+        foreach (var (at, wanted) in new[] { ("", "This object does not exist"), ($"?at={then}", pod.Metadata.Uid) })
         {
             using var live = new StreamReader(
                 await board.Browser.GetStreamAsync($"/live?at={Uri.EscapeDataString(address + at)}"));

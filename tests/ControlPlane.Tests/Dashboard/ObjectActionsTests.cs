@@ -22,7 +22,7 @@ public sealed class ObjectActionsTests
         var cron = _api.Create(CronJob.Resource, Given.Parse(
             "{'metadata':{'name':'backup'},'spec':{'schedule':'0 3 * * *',"
             + "'jobTemplate':{'metadata':{'labels':{'team':'a'}},'spec':{" + Work + "}}}}"));
-        Assert.Equal(["Run now", "Pause", "Delete"], LabelsOf(cron));
+        Assert.Equal(["Run now", "Suspend", "Delete"], LabelsOf(cron));
         var made = _api.Create(Job.Resource, Assert.IsType<Created>(ActionOf(cron, "run").Change).Document);
         Assert.StartsWith("backup-", made.Name);
         Assert.Equal("a", made.ToDocument().Text("metadata", "labels", "team"));
@@ -34,7 +34,7 @@ public sealed class ObjectActionsTests
     {
         var job = _api.Create(Job.Resource,
             Given.Parse("{'metadata':{'name':'" + new string('j', 63) + "'},'spec':{" + Work + "}}"));
-        Assert.Equal(["Pause", "Delete"], LabelsOf(job));
+        Assert.Equal(["Suspend", "Delete"], LabelsOf(job));
         job = _api.Patch(job.Key, Given.Parse("{'status':{'startTime':'2026-01-01T00:00:00Z','failed':1,'conditions':["
             + "{'type':'FailureTarget','status':'True'},{'type':'Failed','status':'True'}]}}"), "status");
         Assert.Equal(["Run again", "Delete"], LabelsOf(job));
@@ -49,7 +49,7 @@ public sealed class ObjectActionsTests
     public void A_node_is_closed_opened_and_drained()
     {
         var node = _api.Create(Node.Resource, Given.Parse("{'metadata':{'name':'n'}}"));
-        Assert.Equal(["Close for new pods", "Drain", "Delete"], LabelsOf(node));
+        Assert.Equal(["Cordon", "Drain", "Delete"], LabelsOf(node));
         node = _api.Patch(node.Key, Given.Parse("{'spec':{'unschedulable':true}}"));
         Assert.Equal("kubectl uncordon n", ActionOf(node, "close").Command);
         var opening = Assert.IsType<Patched>(ActionOf(node, "close").Change);

@@ -40,7 +40,7 @@ public sealed class TroubleSearchTests
                 """);
         }
 
-        AssertTroubles("ServiceDown deployments.apps/ns/web does not start: "
+        AssertTroubles("ServiceDown deployments.apps/ns/web cannot start: "
             + "CreateContainerConfigError: configmap x not found");
     }
 
@@ -52,7 +52,7 @@ public sealed class TroubleSearchTests
             {'metadata':{'name':'backup'},'spec':{'schedule':'0 * * * *','jobTemplate':{'spec':{ {{Template}} } } } }
             """);
         Run("backup-1", "Failed");
-        AssertTroubles("JobFailed cronjobs.batch/ns/backup failed: It was too slow. 1 try failed.");
+        AssertTroubles("JobFailed cronjobs.batch/ns/backup failed: It was too slow. 1 attempt failed.");
         Run("backup-2", "Complete");
         AssertTroubles();
 
@@ -86,10 +86,10 @@ public sealed class TroubleSearchTests
              'involvedObject':{'kind':'Pod','namespace':'ns','name':'ends','uid':'{{pod.Uid}}'} }
             """);
         AssertTroubles(
-            "NodeLost nodes/n does not answer: It is silent. No pod runs there.",
-            "Waiting pods/ns/ends ends again and again: "
-                + "It ended with exit code 3. It was started again once. | no database",
-            "Waiting pods/ns/waits waits for a node: no room");
+            "NodeLost nodes/n is unreachable: It is silent. It has no pods.",
+            "Waiting pods/ns/ends is crash-looping: "
+                + "It exited with code 3. It has restarted once. | no database",
+            "Waiting pods/ns/waits cannot be scheduled: no room");
     }
 
     [Fact]

@@ -97,7 +97,7 @@ public sealed class FollowAppliedTests : IDisposable
                 "bad-x         failed with exit code 3",
                 "job/bad       BackoffLimitExceeded: no more",
                 "job/bad       failed: BackoffLimitExceeded: Job has reached the specified backoff limit",
-                "job/bad       look closer with: controlplane describe job/bad -n ns",
+                "job/bad       for details, run: controlplane describe job/bad -n ns",
             ],
             _out.Lines());
     }

@@ -12,7 +12,7 @@ public sealed class AgentFolderTests
         {
             using (AgentFolder.Take(folder.FullName))
             {
-                Assert.Contains("another agent works in",
+                Assert.Contains("another agent is using",
                     Assert.Throws<CommandException>(() => AgentFolder.Take(folder.FullName)).Message);
             }
 

@@ -30,11 +30,11 @@ public sealed class PluginTemplateTests
     [InlineData("a--b")]
     [InlineData("9lives")]
     public void Another_name_is_refused(string name) =>
-        Assert.Contains("cannot name a kind", Assert.Throws<UsageException>(() => PluginTemplate.For(name)).Message);
+        Assert.Contains("is not a valid name", Assert.Throws<UsageException>(() => PluginTemplate.For(name)).Message);
 
     [Fact]
     public void A_kind_of_the_program_is_refused() => Assert.Contains(
-        "Service exists already", Assert.Throws<UsageException>(() => PluginTemplate.For("service")).Message);
+        "Service already exists", Assert.Throws<UsageException>(() => PluginTemplate.For("service")).Message);
 
     [Fact]
     public void The_package_is_unpacked_once_and_replaced_when_it_differs()

@@ -63,7 +63,7 @@ public sealed class CertificateRenewalTests : IDisposable
         await stopping.CancelAsync();
         await renewing;
         Assert.NotEqual(oldAdmin, identity.Admin);
-        Assert.Contains("kubeconfigs with the administrator's old one work until", Assert.Single(notices));
+        Assert.Contains("kubeconfigs with the old administrator certificate work until", Assert.Single(notices));
         Assert.False(identity.TryRenew(out _));
         // The next start loads the renewed certificate.
         Assert.Equal(identity.Server, PkiFolder.OpenOrCreate(_folder, [], _time).Server);

@@ -132,7 +132,8 @@ public sealed class JoiningTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_token_of_the_old_form_is_rejected_with_the_upgrade_steps() => Assert.Contains("old form",
+    public void A_token_of_the_old_form_is_rejected_with_the_upgrade_steps() => Assert.Contains(
+        "old, non-expiring format",
         Assert.Throws<CommandException>(() => JoinToken.Parse($"{new string('a', 64)}.{new string('b', 32)}")).Message);
 
     [Fact]

@@ -70,7 +70,8 @@ public sealed class SimulateTests : IDisposable
         Assert.Equal((4, 2), ((int)report["static"]!["nodes"]!, (int)report["shared"]!["nodes"]!));
         Assert.Equal((43.75, 87.5), ((double)report["static"]!["usedPercent"]!, (double)report["shared"]!["usedPercent"]!));
         var drawn = System.Xml.Linq.XDocument.Load(picture);
-        Assert.Equal("A pool for each team: 4 GPUs", drawn.Descendants().First(node => node.Name.LocalName == "text").Value);
+        Assert.Equal(
+            "One pool per team: 4 GPUs", drawn.Descendants().First(node => node.Name.LocalName == "text").Value);
 
         var only = await JsonAsync(nodes, pods, "--compare", "shared");
         Assert.Null(only["static"]);
@@ -91,10 +92,10 @@ public sealed class SimulateTests : IDisposable
     [InlineData("a,8000,8192,1,T4", "p,-1,1,0,0,,",
         "pods.csv:2: cpu_milli: \"-1\" is not a whole number from 0 to 1000000000000")]
     [InlineData("a,8000,8192,1,T4", "p,1,1,2,500,,",
-        "pods.csv:2: gpu_milli: \"500\" is a part of one GPU, but num_gpu is 2")]
+        "pods.csv:2: gpu_milli: \"500\" is a fraction of one GPU, but num_gpu is 2")]
     [InlineData("a,8000,8192,1,T4", "p,1,1,0,0,,",
-        "the nodes have GPUs, but no pod of the trace asks for one; give nodes without GPUs")]
-    [InlineData("", "p,1,1,0,0,,", "nodes.csv: there is nothing below the headings")]
+        "the nodes have GPUs, but no pod of the trace requests one; use nodes without GPUs")]
+    [InlineData("", "p,1,1,0,0,,", "nodes.csv: there are no rows below the header")]
     public async Task Wrong_input_is_named_by_file_line_field_and_value(string node, string pod, string expected)
     {
         Assert.Equal(ExitCode.Failed, await RunAsync([NodeHeadings, node], [PodHeadings, pod]));
@@ -106,7 +107,7 @@ public sealed class SimulateTests : IDisposable
     {
         Assert.Equal(ExitCode.Failed, await RunAsync(["sn,cpu_milli", "a,1"], [PodHeadings]));
         Assert.EndsWith(
-            "nodes.csv:1: there is no column \"memory_mib\" (there are: sn, cpu_milli)\n", _error.ToString());
+            "nodes.csv:1: there is no column \"memory_mib\" (found: sn, cpu_milli)\n", _error.ToString());
     }
 
     private async Task<JsonNode> JsonAsync(string[] nodes, string[] pods, params string[] more)

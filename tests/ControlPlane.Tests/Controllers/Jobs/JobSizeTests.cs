@@ -32,7 +32,7 @@ public sealed class JobSizeTests
 
         Assert.Equal(5700, await ReconcileUntilQuietAsync());
         var told = Assert.Single(_api.All<Event>(), item => item.Reason == "PodsHeldBack");
-        Assert.Contains("5000 of them may wait for a node", told.Message);
+        Assert.Contains("at most 5000 can be pending", told.Message);
     }
 
     /// <summary>Reconciles until no more pods are created, at most 30 times, and returns the pod count.</summary>

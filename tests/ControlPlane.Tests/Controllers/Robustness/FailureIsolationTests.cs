@@ -33,7 +33,7 @@ public sealed class FailureIsolationTests : IAsyncDisposable
         await _stop.CancelAsync();
         await _running;
         _stop.Dispose();
-        Assert.DoesNotContain(_log, line => line.Contains("all start anew"));
+        Assert.DoesNotContain(_log, line => line.Contains("restarting all controllers"));
     }
 
     [Fact]
@@ -52,7 +52,7 @@ public sealed class FailureIsolationTests : IAsyncDisposable
         Start(_api);
         foreach (var name in (string[])["a", "c", "d"]) await UntilBound(name);
         Assert.EndsWith(": planted", (await UntilFailed("bad")).Message);
-        Assert.Contains(_log, line => line.Contains("pods/ns/bad: failed, tried again in 1 s"));
+        Assert.Contains(_log, line => line.Contains("pods/ns/bad: failed, retrying in 1 s"));
         Assert.All(_api.All<Event>().Where(item => item.Reason == "ReconcileFailed"),
             item => Assert.Equal("bad", item.InvolvedObject.Name));
 
@@ -144,7 +144,8 @@ public sealed class FailureIsolationTests : IAsyncDisposable
             + $"[{{'key':'metadata.name','operator':'In','values':['n']}}]}}]}}}}}},{Port}}}"));
         var condition = await _api.Until(
             () => _api.Find<Pod>("ns", "daemon")!.Status.Conditions.Find("PodScheduled"), "the pod is reported");
-        Assert.EndsWith(" n has room but didn't have free ports for the requested pod ports.", condition.Message);
+        Assert.EndsWith(
+            " n has enough capacity but didn't have free ports for the requested pod ports.", condition.Message);
     }
 
     private void Start(IResourceClient client)

@@ -113,7 +113,7 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
         _api.Create(ConfigMap.Resource, Parse("""{"metadata":{"name":"good"}}"""));
         await _api.Until(() => _api.Find<ConfigMap>("ns", "good")!.Metadata.Annotations?.ContainsKey("seen") == true ? _api : null, "the good one is worked on");
         await _api.Until(() => _api.All<Event>().FirstOrDefault(item => item.Reason == "ReconcileFailed"), "the bad one is told");
-        Assert.Contains(_log, line => line.StartsWith("grumpy: ns/bad: failed, tried again in", StringComparison.Ordinal)
+        Assert.Contains(_log, line => line.StartsWith("grumpy: ns/bad: failed, retrying in", StringComparison.Ordinal)
             && line.EndsWith(": I do not like it", StringComparison.Ordinal));
     }
 

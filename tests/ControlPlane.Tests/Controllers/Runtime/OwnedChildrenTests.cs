@@ -119,7 +119,7 @@ public sealed class OwnedChildrenTests : IAsyncLifetime
 
     private void Hear(string line)
     {
-        if (line.Contains("pods/ns/site was refused")) _refused.TrySetResult();
+        if (line.Contains("pods/ns/site was rejected")) _refused.TrySetResult();
     }
 
     private ResourceObject Make(string data) =>

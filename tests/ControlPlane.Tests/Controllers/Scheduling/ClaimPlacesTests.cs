@@ -42,7 +42,7 @@ public sealed class ClaimPlacesTests
         Put(PersistentVolumeClaim.Resource, "data",
             "{'metadata':{'annotations':{'volume.kubernetes.io/selected-node':'lost'}}}");
         Assert.Equal("0/3 nodes are available: 3 node(s) had volume node affinity conflict"
-            + " (persistentvolumeclaim \"data\" lies on node lost).", PlaceOne());
+            + " (persistentvolumeclaim \"data\" is stored on node lost).", PlaceOne());
     }
 
     [Fact]

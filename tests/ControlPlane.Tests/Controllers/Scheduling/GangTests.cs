@@ -254,7 +254,7 @@ public sealed class GangTests
         AddPart("g", 1);
         var link = Add(Given.Composite("top", 1, parent: "run"));
         Add(Given.Composite("run", 1, parent: "top"));
-        Assert.Equal(("", "CompositePodGroup \"run\" is a part of itself."), (PlaceAll(), Reason()));
+        Assert.Equal(("", "CompositePodGroup \"run\" is its own ancestor."), (PlaceAll(), Reason()));
         _state.Apply(Given.Deleted(link));
         Assert.Equal(("", "CompositePodGroup \"top\" does not exist."), (PlaceAll(), Reason()));
         Add(Given.Composite("top", 1));
@@ -269,7 +269,7 @@ public sealed class GangTests
         Add(Given.Composite("run", 1, parent: "l0"));
         for (var level = 0; level < 3; level++) Add(Given.Composite($"l{level}", 1, parent: $"l{level + 1}"));
         Add(Given.Composite("l3", 1));
-        Assert.Equal(("", "PodGroup \"g\" lies deeper than 4 levels of groups."), (PlaceAll(), Reason()));
+        Assert.Equal(("", "PodGroup \"g\" is nested more than 4 levels deep."), (PlaceAll(), Reason()));
     }
 
     private string Reason() => PendingReason.Of(_state, _state.Waiting.First(), []).Text;

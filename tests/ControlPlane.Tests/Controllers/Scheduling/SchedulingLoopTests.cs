@@ -46,13 +46,13 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
             + "[{'labelSelector':{},'topologyKey':'none'}]}},'topologySpreadConstraints':[{'maxSkew':1,"
             + "'topologyKey':'nozone','whenUnsatisfiable':'DoNotSchedule','labelSelector':{}}],'containers':[{'name':'c','image':'i'}]}");
         const string Big = "0/5 nodes are available: 5 Insufficient cpu. "
-            + "It would run on fake-0 with cpu 4 (asks for 100, the largest node has 4).";
+            + "It would run on fake-0 with cpu 4 (requests 100, the largest node has 4).";
         await UntilRefused("big", Big);
         await UntilRefused("sel", "0/5 nodes are available: 5 node(s) didn't match Pod's node affinity/selector. "
-            + "fake-0 has room but didn't match Pod's node affinity/selector.");
+            + "fake-0 has enough capacity but didn't match Pod's node affinity/selector.");
         await UntilRefused("port", "0/5 nodes are available: "
             + "5 node(s) didn't match pod topology spread constraints (missing required label). "
-            + "fake-0 has room but didn't match pod topology spread constraints (missing required label).");
+            + "fake-0 has enough capacity but didn't match pod topology spread constraints (missing required label).");
         await UntilTold("big", "Warning", "FailedScheduling", Big);
 
         Patch("gated", new() { ["spec"] = new JsonObject { ["schedulingGates"] = new JsonArray() } });
@@ -80,7 +80,7 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
         Assert.NotEqual((await UntilBound("p1")).Spec.NodeName, (await UntilBound("p2")).Spec.NodeName);
         await UntilRefused("p3",
             "0/2 nodes are available: 2 node(s) didn't have free ports for the requested pod ports. "
-            + "a has room but didn't have free ports for the requested pod ports.");
+            + "a has enough capacity but didn't have free ports for the requested pod ports.");
     }
 
     [Fact]
@@ -153,7 +153,7 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
         const string Production = """{"used":{"cpu":"3","pods":"3"},"waiting":{},"share":"75%","entitlement":"75%"}""";
         await WhileTimePasses(() => StatusOf("production") == Production);
         await WhileTimePasses(() => MessageOf(_api.Find<Pod>("try", "build-2")!)
-            == "queue \"development\" has reached its limit of cpu: 1500m. It uses 1, and the pod asks for 1.");
+            == "queue \"development\" has reached its limit of cpu: 1500m. It uses 1, and the pod requests 1.");
         await WhileTimePasses(() => MessageOf(_api.Find<Pod>("lost", "a")!)
             == "namespace \"lost\" belongs to queue \"gone\", which does not exist. "
                 + "Create the queue, or change the namespace's label controlplane.dev/queue.");
@@ -209,7 +209,7 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
         await UntilTold(last, "Normal", "Preempted", $"Preempted by pod {web.Metadata.Uid} on node n: "
             + "queue \"development\" uses more than its share, and queue \"production\" less");
         await WhileTimePasses(() => _api.All<Pod>().Any(pod => MessageOf(pod)?.EndsWith(
-            "Queue \"development\" has its share of the cluster, and other queues want the rest.")
+            "Queue \"development\" has its share of the cluster, and other queues need the rest.")
             == true));
         Assert.Equal(4, _api.All<Pod>().Count(pod => pod is { IsBound: true, Metadata.IsBeingDeleted: false }));
     }
@@ -262,7 +262,7 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
         Start();
         for (var pod = 0; pod < 150; pod++) await UntilRefused($"p{pod:d3}",
             "0/1 nodes are available: 1 Insufficient cpu. "
-            + "It would run on n with cpu 1 (asks for 2, the largest node has 1).");
+            + "It would run on n with cpu 1 (requests 2, the largest node has 1).");
         for (var node = 0; node < 3; node++)
         {
             AddNode($"m{node}", cpu: 1);
