@@ -32,7 +32,7 @@ return await Arguments.RunAsync(async () => args switch
     _ => RunMeasured(args),
 });
 
-// BenchmarkDotNet answers a filter that matches nothing with an empty summary and 0; count the reports instead.
+// BenchmarkDotNet reports success for a filter that matches nothing, so count the reports instead.
 static int RunMeasured(string[] arguments) =>
     BenchmarkSwitcher.FromAssembly(typeof(Program).Assembly).Run(arguments).Sum(summary => summary.Reports.Length) > 0
         ? 0 : 1;

@@ -3,19 +3,22 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Abuse;
 
-/// <summary>Requests that cost a server much and their sender little, against the real binary: how much memory they
-/// take, and how long another client waits meanwhile. Fails when either is more than it may be.</summary>
-/// <remarks><c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- abuse [--only
-/// unread]</c></remarks>
+/// <summary>
+/// Sends requests that are cheap for the client and expensive for the server to the real binary. Measures the server's
+/// memory and another client's latency, and fails if either exceeds its limit.
+/// </summary>
+/// <remarks>
+/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- abuse [--only unread]</c>
+/// </remarks>
 internal static class AbuseScenario
 {
-    // What may stay, and what may be taken for the moment.
+    // The limit on memory that is still held after a case.
     private const long GrowthBytesMax = 500_000_000;
-    // With what it holds before, a server must survive each case in a container of 2 GB.
+    // The limit on peak growth, so that a server survives each case in a 2 GB container.
     private const long PeakBytesMax = 1_600_000_000;
     private const double WaitSecondsMax = 1;
 
-    // The time after a case in which memory may come back.
+    // The time after a case in which the server can release memory.
     private static readonly TimeSpan Rest = TimeSpan.FromSeconds(15);
 
     public static async Task<int> RunAsync(string[] words)
@@ -39,12 +42,12 @@ internal static class AbuseScenario
             throw new WrongWordException($"--only \"{only}\": give one of {string.Join(", ", names)}");
         }
 
-        // Forty config maps of a megabyte, which lists and watches are about.
+        // Create forty 1 MB ConfigMaps for the list and watch cases.
         for (var i = 0; i < 40; i++) await abuses.PutLargeAsync(i);
         await Task.Delay(Rest);
         var before = server.ResidentBytes();
         Console.WriteLine($"the server holds {Mega(before)} MB, 40 of them in config maps");
-        Console.WriteLine($"{"what",-58} {"answers",-22} {"peak MB",8} {"after MB",8} {"others wait s",13}");
+        Console.WriteLine($"{"what",-58} {"responses",-22} {"peak MB",8} {"after MB",8} {"others wait s",13}");
         var isFine = true;
         await using var bystander = new Bystander(server, scratch.Folder, url, scratch["data/pki"]);
         foreach (var (name, what, run) in abuses.All)
@@ -55,7 +58,7 @@ internal static class AbuseScenario
             var answers = await run();
             if (server.HasExited)
             {
-                throw new InvalidOperationException($"the server ended with {server.ExitCode}: {server.Output}");
+                throw new InvalidOperationException($"the server exited with {server.ExitCode}: {server.Output}");
             }
 
             var (slowest, peak) = await bystander.TakeAsync();

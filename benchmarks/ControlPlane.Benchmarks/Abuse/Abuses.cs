@@ -4,19 +4,19 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Abuse;
 
-/// <summary>The requests. Each case answers with the status codes it got, and how often.</summary>
+/// <summary>The abusive requests. Each case returns the status codes that it received, with counts.</summary>
 internal sealed class Abuses(ApiConnection connection, string kubeconfig, Scratch scratch)
 {
     private const string ConfigMaps = "/api/v1/namespaces/default/configmaps";
 
-    // A client gives up after this long.
+    // The client timeout.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(100);
 
     public IEnumerable<(string Name, string What, Func<Task<string>> Run)> All =>
     [
         ("repeats", "253 KB, one key 20,000 times under a long one",
             () => PostAsync(1, RepeatedKeys(), "application/json")),
-        ("aliases", "514 KB of YAML, one text and 60,000 aliases",
+        ("aliases", "514 KB of YAML, one string and 60,000 aliases",
             () => PostAsync(1, Aliases(250_000, 60_000), "application/yaml")),
         ("apply", "the same in controlplane apply", ApplyAsync),
         ("unknown", "2.4 MB, 200,000 unknown fields", () => PostAsync(1, Fields(200_000), "application/json")),
@@ -33,8 +33,10 @@ internal sealed class Abuses(ApiConnection connection, string kubeconfig, Scratc
         ("watches", "20 watches whose callers never read, 300 changes of 1 MB", UnreadWatchesAsync),
     ];
 
-    /// <summary>Opens the connections of a case. A hundred handshakes at once keep two cores busy for a second or two,
-    /// and most of that is their clients' own work on the same machine.</summary>
+    /// <summary>
+    /// Opens the connections before a case. A hundred concurrent TLS handshakes keep two cores busy for a second or
+    /// two, mostly in the clients on the same host.
+    /// </summary>
     public Task ConnectAsync() => Task.WhenAll(Enumerable.Range(0, 100)
         .Select(_ => connection.GetStatusAsync("/api/v1/namespaces/default", CancellationToken.None)));
 
@@ -137,10 +139,10 @@ internal sealed class Abuses(ApiConnection connection, string kubeconfig, Scratc
     private static string Containers(int count) =>
         $"{{\"metadata\":{{\"name\":\"a\"}},\"spec\":{{\"containers\":[{Repeat("{\"image\":\"i\"}", count)}]}}}}";
 
-    // Small values, which take the most memory and time for a byte.
+    // Small values, which cost the most memory and time per byte.
     private static string Values(int size, int count)
     {
-        // Quotes, colon, comma and the six digits of the key.
+        // Subtract the quotes, colon, comma and six-digit key.
         var value = new string('v', size / count - 12);
         return $"{{\"metadata\":{{\"name\":\"a\"}},\"data\":{{"
             + $"{string.Join(',', Enumerable.Range(0, count).Select(i => $"\"{i:000000}\":\"{value}\""))}}}}}";

@@ -6,9 +6,10 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Abuse;
 
-/// <summary>Another client of the same server, which asks for a little all the while, on a new connection each time. It
-/// is a process of its own, so that it waits for the server and not for the requests of this one. The server's memory
-/// is noted here too.</summary>
+/// <summary>
+/// A second client that continuously sends small requests, each on a new connection. It runs in its own process, so
+/// that its latency reflects the server and not the load generator. This class also samples the server's memory.
+/// </summary>
 internal sealed class Bystander : IAsyncDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
@@ -29,7 +30,7 @@ internal sealed class Bystander : IAsyncDisposable
             {
                 if (server.HasExited)
                 {
-                    throw new InvalidOperationException($"the server ended with {server.ExitCode}: {server.Output}");
+                    throw new InvalidOperationException($"the server exited with {server.ExitCode}: {server.Output}");
                 }
 
                 _peakBytes = Math.Max(_peakBytes, server.ResidentBytes());
@@ -38,7 +39,7 @@ internal sealed class Bystander : IAsyncDisposable
         });
     }
 
-    /// <summary>The client's side: prints the seconds that each request took, until it is killed.</summary>
+    /// <summary>Runs the client process, which prints each request's latency in seconds until it is killed.</summary>
     public static async Task<int> AskAsync(string url, string pkiFolder)
     {
         while (true)
@@ -46,7 +47,7 @@ internal sealed class Bystander : IAsyncDisposable
             var clock = Stopwatch.StartNew();
             while (!await IsAnsweredAsync(url, pkiFolder))
             {
-                // Not served is as bad as served late, so the clock goes on.
+                // Retry on the same clock, so that failures count as latency.
             }
 
             Console.WriteLine(clock.Elapsed.TotalSeconds.ToString("0.000", CultureInfo.InvariantCulture));
@@ -54,8 +55,8 @@ internal sealed class Bystander : IAsyncDisposable
         }
     }
 
-    /// <summary>Everything seen since the last call, and the request that is under way.</summary>
-    /// <exception cref="TimeoutException">The other client is not served any more.</exception>
+    /// <summary>Waits for the in-flight request, and returns the maximums since the last call.</summary>
+    /// <exception cref="TimeoutException">The server no longer serves this client.</exception>
     public async Task<(double SlowestSeconds, long PeakBytes)> TakeAsync()
     {
         var clock = Stopwatch.StartNew();
@@ -91,7 +92,7 @@ internal sealed class Bystander : IAsyncDisposable
         }
         catch (Exception exception) when (exception is OperationCanceledException or HttpRequestException)
         {
-            // A connection is given up after a second.
+            // The connect timeout is one second.
             return false;
         }
     }

@@ -7,8 +7,10 @@ using ControlPlane.Replica;
 
 namespace ControlPlane.Benchmarks.Clusters;
 
-/// <summary>A plain HTTPS connection of the administrator to one server: what any client could do, with nothing of ours
-/// in between.</summary>
+/// <summary>
+/// A plain HTTPS connection to one server with the administrator's certificate. Does not use this project's client
+/// library.
+/// </summary>
 internal sealed class ApiConnection : IDisposable
 {
     private readonly HttpClient _http;
@@ -24,7 +26,7 @@ internal sealed class ApiConnection : IDisposable
             MaxConnectionsPerServer = connectionCountMax,
             SslOptions = new SslClientAuthenticationOptions
             {
-                // Made once, not for each connection.
+                // Created once instead of per connection.
                 ClientCertificateContext = SslStreamCertificateContext.Create(identity, null, offline: true),
                 CertificateChainPolicy = Trust.Only([authority]),
             },
@@ -41,16 +43,22 @@ internal sealed class ApiConnection : IDisposable
     }
 
     /// <summary>Creates an object.</summary>
-    /// <exception cref="InvalidOperationException">The server refused it; the message holds its answer.</exception>
+    /// <exception cref="InvalidOperationException">
+    /// The server rejected it. The message contains the response.
+    /// </exception>
     public Task CreateAsync(string path, string json, CancellationToken cancellationToken) =>
         WriteAsync(HttpMethod.Post, path, json, "application/json", cancellationToken);
 
-    /// <summary>Changes an object by a merge patch.</summary>
-    /// <exception cref="InvalidOperationException">The server refused it; the message holds its answer.</exception>
+    /// <summary>Applies a merge patch.</summary>
+    /// <exception cref="InvalidOperationException">
+    /// The server rejected it. The message contains the response.
+    /// </exception>
     public Task PatchAsync(string path, string json, CancellationToken cancellationToken) =>
         WriteAsync(HttpMethod.Patch, path, json, "application/merge-patch+json", cancellationToken);
 
-    /// <summary>Answers when the headers have arrived; the body is read by the caller, or not at all.</summary>
+    /// <summary>
+    /// Sends a request and completes when the headers arrive. The caller may read or ignore the body.
+    /// </summary>
     public Task<HttpResponseMessage> SendAsync(
         HttpMethod method, string path, HttpContent? body, CancellationToken cancellationToken) =>
         _http.SendAsync(new HttpRequestMessage(method, path) { Content = body },
@@ -68,7 +76,7 @@ internal sealed class ApiConnection : IDisposable
         return await JsonDocument.ParseAsync(stream, default, cancellationToken);
     }
 
-    /// <summary>The number of objects in a collection, without transferring them.</summary>
+    /// <summary>Returns the number of objects in a collection without listing them.</summary>
     public async Task<long> CountAsync(string path, CancellationToken cancellationToken)
     {
         using var page = await GetAsync(path + "?limit=1", cancellationToken);
@@ -77,7 +85,7 @@ internal sealed class ApiConnection : IDisposable
             .GetArrayLength() + (metadata.TryGetProperty("remainingItemCount", out var rest) ? rest.GetInt64() : 0);
     }
 
-    /// <summary>The events of a watch, one JSON document each, from <paramref name="resourceVersion"/> on.</summary>
+    /// <summary>Watches from <paramref name="resourceVersion"/> and yields each event as JSON.</summary>
     public async IAsyncEnumerable<JsonElement> WatchAsync(string path, string resourceVersion,
         [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancellationToken)
     {

@@ -4,15 +4,19 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Clusters;
 
-/// <summary>Creates, reads and patches ConfigMaps through the API of one server; prints operations a second and the
-/// server's CPU time for each. With a second program, both take turns, so that they can be compared.</summary>
-/// <remarks><c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- api [--against PATH]
-/// [--clients 64] [--seconds 1] [--turns 20]</c></remarks>
+/// <summary>
+/// Creates, reads and patches ConfigMaps on one server, and prints the throughput and server CPU time per operation.
+/// Given a second binary, alternates between the two for comparison.
+/// </summary>
+/// <remarks>
+/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- api [--against PATH] [--clients 64]
+/// [--seconds 1] [--turns 20]</c>
+/// </remarks>
 internal sealed class ApiScenario(BinaryProcess server, ApiConnection api, int clients) : IAsyncDisposable
 {
     private const string Path = "/api/v1/namespaces/default/configmaps";
 
-    // They compile the server's code, and are not counted.
+    // JIT warm-up rounds, which are not counted.
     private const int WarmingTurns = 6;
 
     private static readonly string[] Works = ["create", "get", "patch"];
@@ -39,7 +43,7 @@ internal sealed class ApiScenario(BinaryProcess server, ApiConnection api, int c
                 loads.Add(($"{work,-7}{(program == own ? "this" : "against")}", perSecond, cpu));
             }
 
-            // The speed of a shared machine drifts, so the two take short turns and each goes first as often.
+            // The speed of a shared host drifts, so alternate in short rounds and swap the order each time.
             Array.Reverse(programs);
         }
 

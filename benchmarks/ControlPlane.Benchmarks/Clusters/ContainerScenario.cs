@@ -8,9 +8,11 @@ using ControlPlane.Tests.Agent.Registries;
 
 namespace ControlPlane.Benchmarks.Clusters;
 
-/// <summary>Pods of nginx beside containers of the same image in containerd and runc.</summary>
-/// <remarks><c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- containers [--pods 100]</c>, as
-/// root, with nginx, containerd, runc and wrk installed.</remarks>
+/// <summary>Compares nginx pods with containers of the same image under containerd and runc.</summary>
+/// <remarks>
+/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- containers [--pods 100]</c>, as root, with
+/// nginx, containerd, runc and wrk installed.
+/// </remarks>
 internal sealed class ContainerScenario(Scratch scratch, string image, int count, CancellationToken stop)
 {
     private const string Pods = "/api/v1/namespaces/default/pods", Services = "/api/v1/namespaces/default/services";
@@ -73,7 +75,7 @@ internal sealed class ContainerScenario(Scratch scratch, string image, int count
                 (name == "c0" ? $"{ctr} image pull --plain-http {image} && " : "")
                 + $"{ctr} run -d --log-uri file:///dev/null {image} {name}"));
 
-            // Its settings and files are those that containerd made.
+            // Reuse the OCI bundle that containerd created.
             var bundle = scratch["state/io.containerd.runtime.v2.task/benchmark/c0"];
             var settings = JsonNode.Parse(await File.ReadAllTextAsync($"{bundle}/config.json", stop))!;
             (settings["root"]!["path"], settings["linux"]!["cgroupsPath"]) = ($"{bundle}/rootfs", "");
@@ -88,7 +90,7 @@ internal sealed class ContainerScenario(Scratch scratch, string image, int count
         }
     }
 
-    /// <param name="keepers">Finds the processes that stand beside the containers, as <c>pgrep -f</c> does.</param>
+    /// <param name="keepers">A <c>pgrep -f</c> pattern that matches the containers' shim processes.</param>
     private async Task MeasureAsync(string keepers, Func<string, Task> start)
     {
         Console.WriteLine($"  the first, with its pull  {await MillisecondsAsync(() => start("c0")):0} ms");
@@ -100,7 +102,7 @@ internal sealed class ContainerScenario(Scratch scratch, string image, int count
         var sizes = await ShellAsync($"for p in $(pgrep -f '{keepers}'); do "
             + "[ $p = $$ ] || grep -s ^Pss: /proc/$p/smaps_rollup; done; true");
         var kibibytes = Regex.Matches(sizes, @"\d+").Select(kib => int.Parse(kib.Value, CultureInfo.InvariantCulture));
-        Console.WriteLine($"  the process beside each   {kibibytes.Order().ElementAt(count / 2)} KiB (median PSS)");
+        Console.WriteLine($"  shim per container        {kibibytes.Order().ElementAt(count / 2)} KiB (median PSS)");
     }
 
     private static async Task OneByOneAsync(Func<string, Task> start)
@@ -112,7 +114,7 @@ internal sealed class ContainerScenario(Scratch scratch, string image, int count
 
     private async Task LoadAsync(string way, string address)
     {
-        // The last starts leave work behind.
+        // Let the background work of the last starts finish.
         await Task.Delay(TimeSpan.FromSeconds(3), stop);
         var report = await ShellAsync($"wrk -t 1 -c 16 -d 5s http://{address}/");
         Console.WriteLine($"  requests {way,-16} {Regex.Match(report, @"Requests/sec:\s*(\d+)").Groups[1]} a second");

@@ -4,11 +4,15 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Clusters;
 
-/// <summary>The dashboard of a large cluster in which pods come and go: the time until Chromium has drawn the first
-/// page, and what viewers cost the server.</summary>
-/// <remarks><c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- dashboard [--nodes 5000] [--pods
-/// 50000] [--viewers 30] [--seconds 20] [--chromium /usr/bin/chromium]</c>, in the root of the repository, after
-/// <c>npm ci</c> in tests/ControlPlane.Conformance.</remarks>
+/// <summary>
+/// Measures the dashboard of a large cluster with pod churn: the time to first paint in Chromium, and the server's cost
+/// per viewer.
+/// </summary>
+/// <remarks>
+/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- dashboard [--nodes 5000] [--pods 50000]
+/// [--viewers 30] [--seconds 20] [--chromium /usr/bin/chromium]</c>, from the repository root, after <c>npm ci</c> in
+/// tests/ControlPlane.Conformance.
+/// </remarks>
 internal static class DashboardScenario
 {
     private const string Deployments = "/apis/apps/v1/namespaces/default/deployments";
@@ -73,7 +77,7 @@ internal static class DashboardScenario
         }
     }
 
-    // The first visit logs in, and the server compiles the code of the pages for it.
+    // The first visit includes the login and the JIT compilation of the pages.
     private static async Task PaintAsync(Scratch scratch, Uri link, string chromium)
     {
         var script = Path.GetFullPath("tests/ControlPlane.Conformance/node/dashboard.mjs");

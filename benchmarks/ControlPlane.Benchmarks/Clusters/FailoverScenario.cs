@@ -5,11 +5,15 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Clusters;
 
-/// <summary>Three real servers and simulated nodes; the leader is killed with <c>kill -9</c> while Jobs are created and
-/// run. Prints how long no write was acknowledged, whether every acknowledged Job still exists on every server, and
-/// whether every Job completed.</summary>
-/// <remarks><c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- failover [--jobs 1000] [--nodes
-/// 50] [--connections 16]</c></remarks>
+/// <summary>
+/// Runs three real servers with simulated nodes, and kills the leader with <c>kill -9</c> while Jobs are created and
+/// run. Prints the write outage, whether every acknowledged Job exists on every surviving server, and whether all Jobs
+/// completed.
+/// </summary>
+/// <remarks>
+/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- failover [--jobs 1000] [--nodes 50]
+/// [--connections 16]</c>
+/// </remarks>
 internal static class FailoverScenario
 {
     private const string JobsPath = "/apis/batch/v1/namespaces/default/jobs";
@@ -42,8 +46,7 @@ internal static class FailoverScenario
         {
             for (int number; (number = Interlocked.Increment(ref next)) < jobs;)
             {
-                // Each writer has its server, like clients behind different addresses; when that one does not answer it
-                // takes the next.
+                // Each writer prefers its own server, and fails over to the next if that one does not respond.
                 for (var attempt = 0; ; attempt++)
                 {
                     var server = (writer + attempt) % group.Count;
@@ -86,7 +89,7 @@ internal static class FailoverScenario
         }
 
         Console.WriteLine($"jobs created               {acknowledged.Count} of {jobs} in {written.TotalSeconds:0.0} "
-            + $"s, leader killed at {killed.TotalSeconds:0.0} s, attempts without an answer {unknown}");
+            + $"s, leader killed at {killed.TotalSeconds:0.0} s, attempts without a response {unknown}");
         Console.WriteLine($"longest pause of writes    {pause.TotalSeconds:0.00} s after the kill");
         Console.WriteLine($"acknowledged and lost      {lost.Count}");
         Console.WriteLine($"jobs complete              {complete} after {clock.Elapsed.TotalSeconds:0.0} s");

@@ -9,16 +9,19 @@ using Microsoft.AspNetCore.SignalR.Client;
 
 namespace ControlPlane.Benchmarks.Clusters;
 
-/// <summary>Sends the same changes to 1, 100 and 1,000 clients of the plain HTTP watch, of the event stream and of the
-/// live hub. Prints how long an event takes at a steady pace, and how many arrive a second when all are made at
-/// once.</summary>
-/// <remarks><c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- live [--seconds 2] [--burst 100]
-/// [--clients 0]</c>. The clients run on the same machine.</remarks>
+/// <summary>
+/// Delivers the same changes to 1, 100 and 1,000 clients of the HTTP watch, the event stream and the live hub. Prints
+/// the event latency at a steady rate, and the throughput of a burst.
+/// </summary>
+/// <remarks>
+/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- live [--seconds 2] [--burst 100] [--clients
+/// 0]</c>. The clients run on the same host.
+/// </remarks>
 internal static class LiveScenario
 {
     private const string Objects = "/api/v1/namespaces/default/configmaps";
 
-    // What comes before the time of writing in an event.
+    // The prefix of the write timestamp in an event.
     private const string Mark = "\"at\":\"";
 
     private delegate Task Follow(Action<ReadOnlySpan<char>> take, Action open, CancellationToken stop);
@@ -50,7 +53,7 @@ internal static class LiveScenario
         {
             foreach (var (name, follow) in ways)
             {
-                // The first clients of each way compile its code and are not printed.
+                // Warm up the JIT for each transport, without printing the result.
                 if (count == counts[0]) await MeasureAsync(server, writer, follow, count, 1, burst);
                 Console.WriteLine($"{count,7}  {name,-12} "
                     + await MeasureAsync(server, writer, follow, count, seconds, burst));
@@ -79,7 +82,7 @@ internal static class LiveScenario
             () => Interlocked.Increment(ref openCount), stop.Token))).ToList();
         await UntilAsync(() => Interlocked.Read(ref openCount) == clientCount);
 
-        // Few changes for many clients: about as many events a second as two cores send without falling behind.
+        // Lower the write rate as clients increase, to about the event rate that two cores can sustain.
         var perSecond = Math.Clamp(10_000 / clientCount, 10, 200);
         var run = Guid.NewGuid().ToString("N")[..8];
         var number = 0;
@@ -135,7 +138,7 @@ internal static class LiveScenario
         }
         catch (OperationCanceledException)
         {
-            // Everything is measured.
+            // The measurement is complete.
             return;
         }
     }
@@ -149,7 +152,7 @@ internal static class LiveScenario
             options.SkipNegotiation = true;
             options.Transports = HttpTransportType.WebSockets;
             options.ClientCertificates!.Add(identity);
-            // This machine's own server, a moment old.
+            // Skip validation: the benchmark just started this server on loopback.
             options.WebSocketConfiguration =
                 socket => socket.RemoteCertificateValidationCallback = (_, _, _, _) => true;
         }).Build();
@@ -165,7 +168,7 @@ internal static class LiveScenario
         }
         catch (OperationCanceledException)
         {
-            // Everything is measured.
+            // The measurement is complete.
             return;
         }
     }

@@ -3,11 +3,14 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Clusters;
 
-/// <summary>One real server with the times of <c>dev</c> and three agents; the one that has all pods of four
-/// Deployments is killed with <c>kill -9</c>. Prints how long it takes until the replacements run, and how much of that
-/// controllers and scheduler add to the waits that the settings ask for.</summary>
-/// <remarks><c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- recovery [--pods 200]
-/// [--runs 3]</c></remarks>
+/// <summary>
+/// Runs one real server with the timeouts of <c>dev</c> and three agents, and kills the agent that has all pods of four
+/// Deployments with <c>kill -9</c>. Prints the time until the replacements run, and the part that the controllers and
+/// scheduler add to the configured timeouts.
+/// </summary>
+/// <remarks>
+/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- recovery [--pods 200] [--runs 3]</c>
+/// </remarks>
 internal static class RecoveryScenario
 {
     private const int DeploymentCount = 4;
@@ -38,7 +41,7 @@ internal static class RecoveryScenario
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(5));
         var stop = limit.Token;
 
-        // Alone at first, so that every pod is on it.
+        // Start with one agent, so that it gets every pod.
         await using var first = await StartAgentAsync("a");
         for (var number = 0; number < DeploymentCount; number++)
         {
@@ -57,7 +60,7 @@ internal static class RecoveryScenario
         var own = bound.Select(at => (at - lastSign).TotalSeconds - SilenceSeconds - TolerationSeconds).ToList();
         var all = running.Select(at => (at - killed).TotalSeconds);
         Console.WriteLine($"{pods} pods of a killed agent: replacements run {Spread(all)} s after the kill; bound "
-            + $"{Spread(own)} s after the silence and the toleration that the settings ask for (in whole seconds)");
+            + $"{Spread(own)} s after the configured grace period and toleration (in whole seconds)");
 
         async Task<BinaryProcess> StartAgentAsync(string name)
         {
@@ -76,7 +79,7 @@ internal static class RecoveryScenario
             $"{sorted[sorted.Count / 2]:0.00} (median; {sorted[0]:0.00} to {sorted[^1]:0.00})");
     }
 
-    /// <returns>The revision at which all run.</returns>
+    /// <returns>The revision at which all pods are running.</returns>
     private static async Task<string> WhenAllRunAsync(ApiConnection connection, int pods, CancellationToken stop)
     {
         while (true)
@@ -91,7 +94,7 @@ internal static class RecoveryScenario
         }
     }
 
-    /// <summary>When each new pod was bound, and when it ran.</summary>
+    /// <summary>Returns the times at which each replacement pod was bound and started running.</summary>
     private static async Task<(ICollection<DateTimeOffset> Bound, ICollection<DateTimeOffset> Running)> ReplacedAsync(
         ApiConnection connection, string revision, int pods, CancellationToken stop)
     {
@@ -113,7 +116,7 @@ internal static class RecoveryScenario
         throw new InvalidOperationException($"the watch ended after {running.Count} replacements");
     }
 
-    /// <summary>When the killed agent last said that it lives.</summary>
+    /// <summary>Returns the time of the killed agent's last Lease renewal.</summary>
     private static async Task<DateTimeOffset> LastSignAsync(ApiConnection connection, CancellationToken stop)
     {
         using var lease = await connection.GetAsync(

@@ -5,10 +5,13 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Clusters;
 
-/// <summary>One real server and simulated nodes; a Deployment gets a new template and replaces all its pods. Prints how
-/// long that takes, the processor time of the server, and how often each kind of object is written.</summary>
-/// <remarks><c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- rollout [--replicas 1000] [--nodes
-/// 100]</c></remarks>
+/// <summary>
+/// Rolls out a new template for a Deployment on one real server with simulated nodes. Prints the duration, the server's
+/// CPU time and the number of writes per kind.
+/// </summary>
+/// <remarks>
+/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- rollout [--replicas 1000] [--nodes 100]</c>
+/// </remarks>
 internal static class RolloutScenario
 {
     private const string DeploymentsPath = "/apis/apps/v1/namespaces/default/deployments";
@@ -18,7 +21,7 @@ internal static class RolloutScenario
 
     private const string ByAgents = " (agent)";
 
-    // Events are written behind the work that they tell of.
+    // Events are written asynchronously, so wait this long for the last ones.
     private static readonly TimeSpan Silence = TimeSpan.FromSeconds(5);
 
     public static async Task<int> RunAsync(string[] words)
@@ -69,7 +72,7 @@ internal static class RolloutScenario
             Console.WriteLine($"  {what,-24} {count,6}   {(double)count / replicas:0.000} a pod");
         }
 
-        // The first one was the patch above.
+        // Exclude the patch above.
         var all = writes.Values.Sum() - 1;
         var ofAgents = writes.Where(write => write.Key.EndsWith(ByAgents)).Sum(write => write.Value);
         Console.WriteLine($"writes                     {(double)all / replicas:0.00} a replaced pod, of which "
@@ -95,7 +98,7 @@ internal static class RolloutScenario
         }
     }
 
-    /// <summary>Kind and sort of a write, for the table. An agent writes a pod's status and its end.</summary>
+    /// <summary>Classifies a write for the table. Pod status updates and final deletions are the agent's.</summary>
     private static string Describe(JsonElement change)
     {
         var type = change.GetProperty("type").GetString();
@@ -110,7 +113,7 @@ internal static class RolloutScenario
         {
             "ADDED" => "Pod created",
             "DELETED" => "Pod removed" + ByAgents,
-            _ when isDeleting && !isOver => "Pod told to end",
+            _ when isDeleting && !isOver => "Pod terminating",
             _ when !hasRun => "Pod bound",
             _ => "Pod status" + ByAgents,
         };

@@ -6,11 +6,15 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Clusters;
 
-/// <summary>Real servers and one agent that plays many nodes; pods are created over HTTPS and all must be bound. Prints
-/// pods bound per second, the time from the create of a pod until it is bound, and processor time and memory of servers
-/// and agent.</summary>
-/// <remarks><c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- scale [--nodes 10000] [--pods
-/// 30000] [--connections 16] [--members 1] [--warm 0] [--rest 0] [--placement free|apart]</c></remarks>
+/// <summary>
+/// Runs real servers and one agent that simulates many nodes, creates pods over HTTPS and waits until all are bound.
+/// Prints the pods bound per second, the create-to-bind latency, and the CPU time and memory of the servers and the
+/// agent.
+/// </summary>
+/// <remarks>
+/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- scale [--nodes 10000] [--pods 30000]
+/// [--connections 16] [--members 1] [--warm 0] [--rest 0] [--placement free|apart]</c>
+/// </remarks>
 internal static class ScaleScenario
 {
     private const string PodsPath = "/api/v1/namespaces/default/pods";
@@ -24,11 +28,11 @@ internal static class ScaleScenario
         var pods = arguments.Number("pods", 30_000);
         var writers = arguments.Number("connections", 16);
         var members = arguments.Number("members", 1);
-        // Pods created before the measured ones, so that the compiler has done its work.
+        // The number of warm-up pods, for JIT compilation.
         var warm = arguments.Number("warm", 0);
-        // Seconds without pods in which the cost of heartbeats is measured.
+        // The idle time in seconds during which the cost of heartbeats is measured.
         var rest = arguments.Number("rest", 0);
-        // Apart: no two pods of an application on one node, by required anti-affinity across all namespaces.
+        // "apart" gives each application required pod anti-affinity per node, across all namespaces.
         var isApart = arguments.Choice("placement", "free", "apart") == "apart";
         arguments.RefuseOthers();
         using var scratch = new Scratch();
@@ -58,7 +62,7 @@ internal static class ScaleScenario
 
         Console.WriteLine($"pods running               {clock.Elapsed.TotalSeconds:0.0} s later");
         Console.WriteLine($"memory                     {Memory(group)}");
-        Console.WriteLine($"most memory at any time    server {Mebibytes(group.Server(0).ResidentBytesMax())}, "
+        Console.WriteLine($"peak memory                server {Mebibytes(group.Server(0).ResidentBytesMax())}, "
             + $"agent {Mebibytes(group.Agent!.ResidentBytesMax())}");
         using var lost = await connection.GetAsync("/api/v1/events?fieldSelector=reason%3DNodeNotReady", stop);
         Console.WriteLine($"events of lost nodes       {lost.RootElement.GetProperty("items").GetArrayLength()}");
@@ -67,12 +71,12 @@ internal static class ScaleScenario
 
     private static async Task RestAsync(ServerGroup group, int nodes, TimeSpan time, CancellationToken stop)
     {
-        // Registration leaves work behind.
+        // Let the background work of node registration finish.
         await Task.Delay(TimeSpan.FromSeconds(10), stop);
         var (servers, agent) = ProcessorTime(group);
         await Task.Delay(time, stop);
         var (serversLater, agentLater) = ProcessorTime(group);
-        // Four signs of life in the 40 seconds after which a server calls a node lost.
+        // Four heartbeats per 40-second node grace period.
         var beats = nodes * time.TotalSeconds / 10;
         Console.WriteLine($"heartbeats                 {beats / time.TotalSeconds:0} a second; servers "
             + $"{(serversLater - servers).TotalMicroseconds / beats:0.0} µs, agent "
@@ -104,7 +108,7 @@ internal static class ScaleScenario
 
                 if (status != HttpStatusCode.Created)
                 {
-                    throw new InvalidOperationException($"pod {number} was refused with {status}");
+                    throw new InvalidOperationException($"pod {number} was rejected with {status}");
                 }
             }
         }));
@@ -117,16 +121,16 @@ internal static class ScaleScenario
         Console.WriteLine($"pods bound                 {pods} in {all.TotalSeconds:0.0} s ({pods / all.TotalSeconds:0} "
             + $"pods/s), each after {times.Milliseconds(0.5):0} ms (p50), {times.Milliseconds(0.99):0} ms (p99), "
             + $"at most {times.Milliseconds(1):0} ms");
-        // The generator does the same work in every run, so its time shows how fast the machine is at the moment.
+        // The load generator does the same work in every run, so its CPU time indicates the host's current speed.
         Console.WriteLine($"CPU a pod                  servers "
             + $"{(servers - serversBefore).TotalMilliseconds / pods:0.000} ms, agent "
             + $"{(agent - agentBefore).TotalMilliseconds / pods:0.000} ms, heartbeats included; generator "
             + $"{(Environment.CpuUsage.TotalTime - ownBefore).TotalMilliseconds / pods:0.000} ms");
         var stolen = (StolenTime() - stolenBefore) / all / Environment.ProcessorCount;
-        Console.WriteLine($"kept by the virtual host   {100 * stolen:0} % of the processors' time");
+        Console.WriteLine($"CPU steal                  {100 * stolen:0} % of the processors' time");
     }
 
-    /// <summary>The time in which the processors of a virtual machine had work and were not let run.</summary>
+    /// <summary>Returns the CPU steal time of this virtual machine.</summary>
     private static TimeSpan StolenTime()
     {
         const int StealColumn = 8, MillisecondsPerTick = 10;
@@ -138,8 +142,8 @@ internal static class ScaleScenario
         (TimeSpan.FromTicks(Enumerable.Range(0, group.Count).Sum(index => group.Server(index).ProcessorTime().Ticks)),
             group.Agent!.ProcessorTime());
 
-    /// <summary>Completes when the watch has shown every pod with a node.</summary>
-    /// <returns>The times from the create of each pod until the watch showed it with a node.</returns>
+    /// <summary>Completes when the watch has reported every pod as bound.</summary>
+    /// <returns>The latency from each create to the watch event with its node.</returns>
     private static async Task<LatencyHistogram> CountBoundAsync(
         ApiConnection connection, string revision, string prefix, long[] started, CancellationToken stop)
     {

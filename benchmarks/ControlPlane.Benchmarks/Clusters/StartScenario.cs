@@ -4,10 +4,13 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Clusters;
 
-/// <summary>Starts <c>controlplane dev</c> several times on fresh data; prints the time until the first successful GET
-/// of the namespaces, and the idle memory.</summary>
-/// <remarks><c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- start [--runs 5] [--idle-seconds
-/// 20]</c></remarks>
+/// <summary>
+/// Starts <c>controlplane dev</c> several times with fresh data. Prints the time until the first successful GET of the
+/// namespaces, and the idle memory.
+/// </summary>
+/// <remarks>
+/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- start [--runs 5] [--idle-seconds 20]</c>
+/// </remarks>
 internal static class StartScenario
 {
     public static async Task<int> RunAsync(string[] words)
@@ -61,7 +64,7 @@ internal static class StartScenario
             catch (Exception exception) when (exception is HttpRequestException
                 or IOException or System.Security.Cryptography.CryptographicException)
             {
-                if (server.HasExited) throw new InvalidOperationException($"dev ended: {server.Output}");
+                if (server.HasExited) throw new InvalidOperationException($"dev exited: {server.Output}");
             }
 
             await Task.Delay(5, limit.Token);

@@ -3,16 +3,18 @@ using System.Numerics;
 
 namespace ControlPlane.Benchmarks.Loads;
 
-/// <summary>Counts of durations in buckets of 3 % width, so that ten million of them cost 16 KB. One writer.</summary>
+/// <summary>
+/// A latency histogram with 3% buckets, which needs at most 16 KB for any number of samples. Not thread-safe.
+/// </summary>
 internal sealed class LatencyHistogram
 {
-    // 32 buckets for each power of two of nanoseconds, up to 2^40 ns (18 minutes).
+    // 32 buckets per power of two of nanoseconds, up to 2^40 ns (18 minutes).
     private const int BucketBits = 5;
     private readonly long[] _counts = new long[41 << BucketBits];
 
     public long Count { get; private set; }
 
-    /// <param name="started">From <see cref="Stopwatch.GetTimestamp"/>.</param>
+    /// <param name="started">A timestamp from <see cref="Stopwatch.GetTimestamp"/>.</param>
     public void RecordSince(long started) => Record((long)Stopwatch.GetElapsedTime(started).TotalNanoseconds);
 
     public void Record(long nanoseconds)
@@ -27,7 +29,7 @@ internal sealed class LatencyHistogram
         Count += other.Count;
     }
 
-    /// <summary>The duration that the given share of all stays below, in milliseconds; 0 when there are none.</summary>
+    /// <summary>Returns the given quantile in milliseconds, or 0 if there are no samples.</summary>
     public double Milliseconds(double share)
     {
         var wanted = (long)Math.Ceiling(share * Count);

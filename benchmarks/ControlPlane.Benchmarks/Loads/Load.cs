@@ -2,11 +2,14 @@ using System.Diagnostics;
 
 namespace ControlPlane.Benchmarks.Loads;
 
-/// <summary>A closed loop: so many clients, each with one operation in flight, for a given time.</summary>
+/// <summary>
+/// A closed-loop load generator: a fixed number of clients, each with one operation in flight, for a fixed time.
+/// </summary>
 internal static class Load
 {
-    /// <param name="operation">Given the client's number and the number of its operation; completes when the operation
-    /// is acknowledged.</param>
+    /// <param name="operation">
+    /// Called with the client number and the operation number. Completes when the operation is acknowledged.
+    /// </param>
     public static async Task<LoadResult> RunAsync(int clients, TimeSpan duration, Func<int, long, ValueTask> operation)
     {
         var latencies = Enumerable.Range(0, clients).Select(_ => new LatencyHistogram()).ToArray();
@@ -29,9 +32,9 @@ internal static class Load
     }
 }
 
-/// <summary>The result of a load.</summary>
-/// <param name="AllocatedBytes">By the process that carried the load, during it.</param>
-/// <param name="Collections">Garbage collections of that process, of every generation.</param>
+/// <summary>The result of a load run.</summary>
+/// <param name="AllocatedBytes">The bytes that the generating process allocated during the run.</param>
+/// <param name="Collections">The garbage collections in that process, of all generations.</param>
 internal sealed record LoadResult(
     long Count, double Seconds, double P50Milliseconds, double P99Milliseconds, long AllocatedBytes, int Collections)
 {

@@ -4,13 +4,13 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Benchmarks.Logs;
 
-/// <summary>The log on the real disk of the machine, with a real sync for each group. Sketch:
-/// benchmarks/sketches.md.</summary>
+/// <summary>Benchmarks the WAL on the host's real disk, with one fsync per group. See benchmarks/sketches.md.</summary>
 [MemoryDiagnoser]
 public class LogBenchmarks
 {
-    /// <summary>Entries kept; what is older is compacted away, so that segments are recycled as in a long
-    /// run.</summary>
+    /// <summary>
+    /// The number of retained entries. Older ones are compacted, so that segments are recycled as in a long run.
+    /// </summary>
     private const ulong KeptCount = 100_000;
 
     private readonly byte[] _payload = new byte[256];
@@ -18,7 +18,7 @@ public class LogBenchmarks
     private WriteAheadLog _log = null!;
     private LogEntry[] _group = [];
 
-    /// <summary>Entries for each sync.</summary>
+    /// <summary>The number of entries per fsync.</summary>
     [Params(1, 16, 256)]
     public int GroupSize { get; set; }
 
@@ -38,7 +38,7 @@ public class LogBenchmarks
         _directory.Delete(recursive: true);
     }
 
-    /// <summary>One group, appended and on disk when it returns.</summary>
+    /// <summary>Appends and syncs one group.</summary>
     [Benchmark]
     public ulong AppendAndSync()
     {
@@ -54,7 +54,7 @@ public class LogBenchmarks
         return _log.Last.Index;
     }
 
-    /// <summary>Reads the last 256 entries back, for a follower that lags.</summary>
+    /// <summary>Reads the last 256 entries, as for a lagging follower.</summary>
     [Benchmark]
     public ulong Read()
     {

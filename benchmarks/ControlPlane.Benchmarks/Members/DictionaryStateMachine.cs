@@ -6,12 +6,12 @@ using DotNext.Net.Cluster.Consensus.Raft.StateMachine;
 
 namespace ControlPlane.Benchmarks.Members;
 
-/// <summary>The least a key-value store can be, so that what is measured around it is the consensus.</summary>
+/// <summary>A minimal key-value state machine, so that the benchmark measures only consensus.</summary>
 internal sealed class DictionaryStateMachine(DirectoryInfo folder) : SimpleStateMachine(folder)
 {
     private readonly ConcurrentDictionary<string, byte[]> _values = new();
 
-    /// <summary>u16 length of the key, key, value.</summary>
+    /// <summary>Encodes a put as the key length (u16), the key and the value.</summary>
     public static byte[] Encode(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         var bytes = new byte[sizeof(ushort) + key.Length + value.Length];
@@ -37,7 +37,7 @@ internal sealed class DictionaryStateMachine(DirectoryInfo folder) : SimpleState
         return ValueTask.FromResult(false);
     }
 
-    // No snapshot is ever asked for: a measurement is shorter than a log.
+    // A benchmark run is too short to trigger a snapshot.
     protected override ValueTask PersistAsync(IAsyncBinaryWriter writer, CancellationToken token) =>
         ValueTask.CompletedTask;
 

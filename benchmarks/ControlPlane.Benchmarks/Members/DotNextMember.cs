@@ -4,8 +4,9 @@ using DotNext.Net.Cluster.Consensus.Raft.StateMachine;
 
 namespace ControlPlane.Benchmarks.Members;
 
-/// <summary>The anchor: consensus of DotNext.Net.Cluster over TCP with its write-ahead log, and a dictionary as the
-/// state (ADR 0001).</summary>
+/// <summary>
+/// The baseline: DotNext.Net.Cluster over TCP with its write-ahead log and a dictionary as the state (ADR 0001).
+/// </summary>
 internal sealed class DotNextMember : IMember
 {
     private readonly RaftCluster _cluster;
@@ -17,13 +18,15 @@ internal sealed class DotNextMember : IMember
 
     public bool IsLeader => !_cluster.LeadershipToken.IsCancellationRequested;
 
-    /// <param name="isDurable">A follower acknowledges what is on its disk, as ours does; the library as it is
-    /// acknowledges what is in memory.</param>
+    /// <param name="isDurable">
+    /// True if followers acknowledge only after an fsync, as ControlPlane's do. By default the library acknowledges
+    /// from memory.
+    /// </param>
     public static async Task<DotNextMember> StartAsync(int self, int[] ports, string folder, bool isDurable)
     {
         var state = new DictionaryStateMachine(Directory.CreateDirectory(Path.Combine(folder, "snapshots")));
         await state.RestoreAsync(CancellationToken.None);
-        // Chunks of the size of our segments: the default of 4 KiB is a file for every few entries.
+        // Match ControlPlane's segment size. The default of 4 KiB creates a file every few entries.
         var options = new WriteAheadLog.Options
         {
             Location = Directory.CreateDirectory(Path.Combine(folder, "log")).FullName,
@@ -34,8 +37,7 @@ internal sealed class DotNextMember : IMember
         await log.InitializeAsync(CancellationToken.None);
         var configuration = new RaftCluster.TcpConfiguration(new IPEndPoint(IPAddress.Loopback, ports[self]))
         {
-            // The timeouts of our own members; a request must fit into its timeout, which is the lower one unless it is
-            // said.
+            // Match ControlPlane's election timeouts. The request timeout would default to the lower one.
             LowerElectionTimeout = 500,
             UpperElectionTimeout = 1000,
             RequestTimeout = TimeSpan.FromSeconds(1),

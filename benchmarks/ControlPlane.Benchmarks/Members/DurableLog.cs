@@ -4,8 +4,10 @@ using DotNext.Net.Cluster.Consensus.Raft.StateMachine;
 
 namespace ControlPlane.Benchmarks.Members;
 
-/// <summary>DotNext's log, which answers an append only once it is on the disk. Without it a follower's acknowledgement
-/// promises nothing.</summary>
+/// <summary>
+/// A DotNext log that acknowledges an append only after flushing it. Without this, a follower's acknowledgment does not
+/// imply durability.
+/// </summary>
 internal sealed class DurableLog(WriteAheadLog.Options options, IStateMachine state)
     : WriteAheadLog(options, state), IPersistentState
 {

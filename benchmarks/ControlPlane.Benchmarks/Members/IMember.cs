@@ -1,13 +1,13 @@
 namespace ControlPlane.Benchmarks.Members;
 
-/// <summary>A store inside this process that a load can be put on.</summary>
+/// <summary>An in-process store under benchmark.</summary>
 internal interface IMember : IAsyncDisposable
 {
     bool IsLeader { get; }
 
-    /// <summary>Completes when the put is acknowledged: durable on a majority and applied here.</summary>
+    /// <summary>Completes when the put is committed and applied locally.</summary>
     ValueTask PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value);
 
-    /// <summary>A linearizable read of one key.</summary>
+    /// <summary>Performs a linearizable read of one key.</summary>
     ValueTask GetAsync(ReadOnlyMemory<byte> key);
 }

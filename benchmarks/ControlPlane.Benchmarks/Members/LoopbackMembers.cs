@@ -5,7 +5,7 @@ using DotNext.Net.Cluster.Consensus.Raft.Membership;
 
 namespace ControlPlane.Benchmarks.Members;
 
-/// <summary>The members of a DotNext cluster on loopback: an address is a port of four bytes.</summary>
+/// <summary>The members of a DotNext cluster on loopback. An address is encoded as a four-byte port.</summary>
 internal sealed class LoopbackMembers : InMemoryClusterConfigurationStorage<EndPoint>
 {
     public LoopbackMembers(IEnumerable<int> ports)

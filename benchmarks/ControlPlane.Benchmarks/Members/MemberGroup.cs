@@ -4,8 +4,10 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Members;
 
-/// <summary>A group whose members are processes of this program; the load runs inside the leader's, as callers in
-/// process do.</summary>
+/// <summary>
+/// A cluster whose members are child processes of this executable. The load runs inside the leader's process, like
+/// in-process callers.
+/// </summary>
 internal sealed class MemberGroup : IAsyncDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -31,7 +33,7 @@ internal sealed class MemberGroup : IAsyncDisposable
         return group;
     }
 
-    /// <summary>Puts a load on the leader and measures all members.</summary>
+    /// <summary>Runs a load on the leader and measures all members.</summary>
     public async Task<Measured> LoadAsync(string work, int clients, double seconds)
     {
         var leader = await LeaderAsync();
@@ -63,10 +65,10 @@ internal sealed class MemberGroup : IAsyncDisposable
             await Task.Delay(50);
         }
 
-        throw new TimeoutException("no member leads");
+        throw new TimeoutException("no member is the leader");
     }
 
-    // The answer is told from earlier ones by its number.
+    // Number each command to match it with its response.
     private async Task<string> OrderAsync(BinaryProcess member, string order, TimeSpan patience)
     {
         var number = $"#{++_orderCount} ";
@@ -78,6 +80,6 @@ internal sealed class MemberGroup : IAsyncDisposable
         _members.Aggregate(TimeSpan.Zero, (sum, member) => sum + member.ProcessorTime());
 }
 
-/// <param name="CpuMicroseconds">For one operation, summed over the members.</param>
-/// <param name="ResidentMebibytes">Of the largest member, after the load.</param>
+/// <param name="CpuMicroseconds">The CPU time per operation, summed over all members.</param>
+/// <param name="ResidentMebibytes">The resident memory of the largest member after the load.</param>
 internal sealed record Measured(LoadResult Load, double CpuMicroseconds, double ResidentMebibytes);

@@ -4,14 +4,17 @@ using ControlPlane.Benchmarks.Loads;
 
 namespace ControlPlane.Benchmarks.Members;
 
-/// <summary>One member in a process of its own, told what to do over standard input: the half of
-/// <see cref="MemberGroup"/> that carries the load.</summary>
+/// <summary>
+/// The child process of <see cref="MemberGroup"/>. Runs one member and its load, controlled through standard input.
+/// </summary>
 internal static class MemberMain
 {
     private const int ValueSizeBytes = 256;
     private const int KeyCount = 10_000;
 
-    /// <param name="words">Kind of store, this member's number, all ports with commas between, data folder.</param>
+    /// <param name="words">
+    /// The store kind, this member's number, all ports (comma-separated) and the data directory.
+    /// </param>
     public static async Task<int> RunAsync(string[] words)
     {
         var ports = words[2].Split(',').Select(int.Parse).ToArray();
@@ -44,7 +47,7 @@ internal static class MemberMain
             {
                 "leads" => $"leads {member.IsLeader}",
                 "load" => $"load {JsonSerializer.Serialize(await LoadAsync(member, order[1], int.Parse(order[2]), double.Parse(order[3])))}",
-                _ => $"unknown order: {order[0]}",
+                _ => $"unknown command: {order[0]}",
             };
         }
         catch (InvalidOperationException failure)
@@ -62,7 +65,7 @@ internal static class MemberMain
         new Random(1).NextBytes(value);
         return Load.RunAsync(clients, TimeSpan.FromSeconds(seconds), work switch
         {
-            // Neighbouring clients write to far keys: 7919 is prime to the count of keys.
+            // Spread adjacent clients over distant keys: 7919 is coprime to the key count.
             "put" => (client, number) => member.PutAsync(keys[(client + number * clients) * 7919 % KeyCount], value),
             "get" => (client, number) => member.GetAsync(keys[(client + number * clients) * 7919 % KeyCount]),
             _ => throw new InvalidOperationException($"unknown work: {work}"),

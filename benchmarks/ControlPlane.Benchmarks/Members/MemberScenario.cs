@@ -2,9 +2,11 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Members;
 
-/// <summary>One load on one group in process; for looking closely at one row of the table.</summary>
-/// <remarks><c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- in-process [replica] [put|get]
-/// [--members 3] [--clients 64] [--seconds 10] [--runs 3]</c></remarks>
+/// <summary>Runs one in-process load on one cluster, to examine a single row of the table.</summary>
+/// <remarks>
+/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- in-process [replica] [put|get] [--members
+/// 3] [--clients 64] [--seconds 10] [--runs 3]</c>
+/// </remarks>
 internal static class MemberScenario
 {
     public static async Task<int> RunAsync(string[] words)
@@ -18,7 +20,7 @@ internal static class MemberScenario
         arguments.RefuseOthers();
         using var scratch = new Scratch();
         await using var group = await MemberGroup.StartAsync(kind, members, scratch);
-        // The first seconds compile.
+        // Warm up the JIT.
         if (work == "get") await group.LoadAsync("put", clients, 1);
         await group.LoadAsync(work, clients, warmUp);
         for (var run = 0; run < runs; run++)

@@ -6,7 +6,7 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Benchmarks.Members;
 
-/// <summary>Our replica, called in process.</summary>
+/// <summary>A ControlPlane replica, called in process.</summary>
 internal sealed class ReplicaMember : IMember
 {
     private readonly ReplicaHost _host;

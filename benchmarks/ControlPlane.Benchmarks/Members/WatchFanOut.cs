@@ -8,7 +8,9 @@ using ControlPlane.Store.Watches;
 
 namespace ControlPlane.Benchmarks.Members;
 
-/// <summary>Many watchers in process, each with its own cursor; one key is put twenty times a second.</summary>
+/// <summary>
+/// Runs many in-process watchers, each with its own cursor, while one key is written 20 times per second.
+/// </summary>
 internal static class WatchFanOut
 {
     private const int PutsPerSecond = 20;
@@ -56,7 +58,7 @@ internal static class WatchFanOut
                 await store.WaitForChangeAsync(cursor, stop);
                 if (store.Latest.ReadChanges(cursor, ReadLimit) is not ChangesOutcome.Read read)
                 {
-                    throw new InvalidOperationException("a watcher that keeps up fell off");
+                    throw new InvalidOperationException("a synced watcher was compacted");
                 }
 
                 foreach (var change in read.Changes)

@@ -5,9 +5,12 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Mixes;
 
-/// <summary>Fills clusters without GPUs with random mixes of pods, by the scheduler's rule and by best fit.</summary>
-/// <remarks><c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- mixes [--count 60]
-/// [--from 1]</c></remarks>
+/// <summary>
+/// Fills clusters without GPUs with random pod mixes, and compares the scheduler's packing with best fit.
+/// </summary>
+/// <remarks>
+/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- mixes [--count 60] [--from 1]</c>
+/// </remarks>
 internal static class MixScenario
 {
     private static readonly double[] Loads = [0.9, 0.95];
@@ -18,8 +21,8 @@ internal static class MixScenario
         var mixes = Enumerable.Range(arguments.Number("from", 1), arguments.Number("count", 60)).ToList();
         arguments.RefuseOthers();
         Console.WriteLine($"{mixes.Count} random mixes of pods on 200 nodes, means in %");
-        Console.WriteLine($"{"",-12}  {"allocated when 100 % and 130 %",30}  {"demand without room while pods",30}");
-        Console.WriteLine($"{"",-12}  {"was asked for",30}  {"come and go, 90 % and 95 % load",30}");
+        Console.WriteLine($"{"",-12}  {"allocated when 100 % and 130 %",30}  {"unschedulable demand under",30}");
+        Console.WriteLine($"{"",-12}  {"was requested",30}  {"churn at 90 % and 95 % load",30}");
         foreach (var (name, rule) in new[] { ("best fit", PackingRule.BestFit), ("controlplane", PackingRule.Prices) })
         {
             var (fills, refused) = (new List<FillResult>(), Loads.Select(_ => new List<double>()).ToArray());

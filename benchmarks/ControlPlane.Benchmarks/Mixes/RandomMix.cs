@@ -4,16 +4,18 @@ using binary::ControlPlane.Simulating;
 
 namespace ControlPlane.Benchmarks.Mixes;
 
-/// <summary>A cluster of 200 nodes without GPUs, and the pods that come to it: few or many sizes, small ones more often
-/// than large ones.</summary>
+/// <summary>
+/// Generates a 200-node cluster without GPUs and a pod mix for it. The number of pod sizes varies, and small pods are
+/// more frequent.
+/// </summary>
 internal static class RandomMix
 {
     private const int NodeCount = 200;
 
-    // Pods of which the games draw; enough that rare sizes are among them.
+    // The size of the pod pool to sample from. Large enough to include rare sizes.
     private const int PodCount = 20_000;
 
-    /// <param name="seed">The same seed gives the same mix on every machine.</param>
+    /// <param name="seed">The same seed produces the same mix on every host.</param>
     public static Trace Of(int seed)
     {
         var chance = new Random(seed);

@@ -10,8 +10,9 @@ using ControlPlane.Replica;
 
 namespace ControlPlane.Benchmarks.Objects;
 
-/// <summary>The API server's way from a document to the store and back, without HTTP, on a store in memory. Objects are
-/// pods as a Job makes them.</summary>
+/// <summary>
+/// Benchmarks the API server's request pipeline without HTTP, on an in-memory store. The objects are typical Job pods.
+/// </summary>
 [MemoryDiagnoser]
 public class ObjectBenchmarks
 {

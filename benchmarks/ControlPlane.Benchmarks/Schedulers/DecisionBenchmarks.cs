@@ -8,8 +8,10 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Benchmarks.Schedulers;
 
-/// <summary>Decisions in steady state: 10,000 nodes with 64 CPUs and 256 GiB that are nearly full. Before each pod is
-/// placed, the oldest ends, anywhere in the cluster. An operation is one pod. Sketch: benchmarks/sketches.md.</summary>
+/// <summary>
+/// Benchmarks steady-state scheduling on 10,000 nearly full nodes with 64 CPUs and 256 GiB. Before each placement the
+/// oldest pod exits, anywhere in the cluster. One operation is one pod. See benchmarks/sketches.md.
+/// </summary>
 [MemoryDiagnoser]
 public class DecisionBenchmarks
 {
@@ -24,13 +26,14 @@ public class DecisionBenchmarks
     private NodePacking? _packing;
     private int _oldest;
 
-    /// <summary>So many sizes of pods take turns. 1: all are alike. 4096: so many others come between two of a size
-    /// that each pod looks at all nodes.</summary>
+    /// <summary>
+    /// The number of pod sizes, used round-robin. With 1, all pods are identical. With 4096, a size recurs so rarely
+    /// that each pod scans all nodes.
+    /// </summary>
     [Params(1, 100, 4096)]
     public int ClassCount { get; set; }
 
-    /// <summary>Whether nodes are chosen by what the scheduler has learnt of the usual pods. Otherwise: best
-    /// fit.</summary>
+    /// <summary>True to choose nodes by the learned pod distribution, and false for best fit.</summary>
     [Params(false, true)]
     public bool IsLearnt { get; set; }
 
@@ -48,7 +51,7 @@ public class DecisionBenchmarks
         }
 
         _packing = IsLearnt ? new(_table) : null;
-        // The classes are made before, as pods are read before they are placed.
+        // Create the classes in advance, as the scheduler does when it reads pods.
         _lines = [.. Enumerable.Range(0, ClassCount).Select(_ =>
         {
             var (cpuMilli, memoryMib) = ClassCount == 1
@@ -62,7 +65,7 @@ public class DecisionBenchmarks
             return new[] { line };
         })];
         for (var pod = 0; pod < _running.Length; pod++) Place(pod);
-        // The oldest are to end all over the cluster.
+        // Shuffle, so that pods exit all over the cluster.
         chance.Shuffle(_running);
         _oldest = 0;
         Run();

@@ -5,9 +5,10 @@ using static ControlPlane.Benchmarks.Schedulers.SampleCluster;
 
 namespace ControlPlane.Benchmarks.Schedulers;
 
-/// <summary>Important pods come to full nodes: the scheduler chooses, for each of them, the pods to stop.</summary>
-/// <remarks><c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- evictions [--nodes 5000] [--pods
-/// 2000]</c></remarks>
+/// <summary>Benchmarks preemption: the scheduler selects victims for high-priority pods on full nodes.</summary>
+/// <remarks>
+/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- evictions [--nodes 5000] [--pods 2000]</c>
+/// </remarks>
 internal static class EvictionScenario
 {
     public static int Run(string[] words)
@@ -15,12 +16,12 @@ internal static class EvictionScenario
         var arguments = new Arguments(words);
         var (nodeCount, podCount) = (arguments.Number("nodes", 5000), arguments.Number("pods", 2000));
         arguments.RefuseOthers();
-        Console.WriteLine($"{nodeCount} full nodes with {PodsANode} pods each, {podCount} more important pods; "
-            + "pods a second that got a place, without the end of those that are stopped");
-        // The first time, the code is not compiled yet.
+        Console.WriteLine($"{nodeCount} full nodes with {PodsANode} pods each, {podCount} higher-priority pods; "
+            + "pods nominated per second, excluding the termination of the victims");
+        // The first run is a JIT warm-up.
         foreach (var (name, cores) in new[]
         {
-            ("", 1), ("each in the place of one", 1), ("each in the place of two", 2),
+            ("", 1), ("one victim each", 1), ("two victims each", 2),
         })
         {
             var state = SampleCluster.Of(nodeCount, isFull: true);
@@ -40,7 +41,7 @@ internal static class EvictionScenario
             while (chooser.HasMore);
             var seconds = Stopwatch.GetElapsedTime(start).TotalSeconds;
             if (name.Length == 0) continue;
-            Console.WriteLine($"{name}  {count / seconds,8:n0} /s  {count} pods, {victimCount} stopped");
+            Console.WriteLine($"{name}  {count / seconds,8:n0} /s  {count} pods, {victimCount} victims");
         }
 
         return 0;

@@ -5,9 +5,10 @@ using static ControlPlane.Benchmarks.Schedulers.SampleCluster;
 
 namespace ControlPlane.Benchmarks.Schedulers;
 
-/// <summary>The scheduler chooses the nodes of one large gang in an empty cluster.</summary>
-/// <remarks><c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- gang [--nodes 50000] [--pods
-/// 10000]</c></remarks>
+/// <summary>Benchmarks the placement of one large gang in an empty cluster.</summary>
+/// <remarks>
+/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- gang [--nodes 50000] [--pods 10000]</c>
+/// </remarks>
 internal static class GangScenario
 {
     private const string Member = """ "schedulingGroup": {"podGroupName": "g"}, """;

@@ -4,8 +4,10 @@ using ControlPlane.Scheduler.Kernels;
 
 namespace ControlPlane.Benchmarks.Schedulers;
 
-/// <summary>One look of one pod at every node: three dimensions, every row eligible, half of them with room. Sketch:
-/// benchmarks/sketches.md.</summary>
+/// <summary>
+/// Benchmarks one pod's scan of all nodes: three resources, all rows eligible, and half with enough capacity. See
+/// benchmarks/sketches.md.
+/// </summary>
 [MemoryDiagnoser]
 public class KernelBenchmarks
 {

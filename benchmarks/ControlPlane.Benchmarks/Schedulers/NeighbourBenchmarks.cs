@@ -8,8 +8,10 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Benchmarks.Schedulers;
 
-/// <summary>5,000 pods that look at each other, on 5,000 nodes in five zones. Each of them looks at every node. Sketch:
-/// benchmarks/sketches.md.</summary>
+/// <summary>
+/// Benchmarks 5,000 pods with inter-pod constraints on 5,000 nodes in five zones. Each pod scans every node. See
+/// benchmarks/sketches.md.
+/// </summary>
 [MemoryDiagnoser]
 public class NeighbourBenchmarks
 {
@@ -51,7 +53,7 @@ public class NeighbourBenchmarks
         }
     }
 
-    /// <summary>Required anti-affinity: one pod a node.</summary>
+    /// <summary>Required anti-affinity: one pod per node.</summary>
     [Benchmark]
     public long PlaceAlone() => Place(_alone);
 

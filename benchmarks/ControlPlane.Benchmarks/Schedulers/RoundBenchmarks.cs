@@ -7,9 +7,11 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Benchmarks.Schedulers;
 
-/// <summary>A whole round: 30,000 pods on 10,000 nodes. Nodes of three sizes, pods of 16 classes, one in four with a
-/// node selector. What was placed is given back afterwards, so that every call begins with empty nodes. Sketch:
-/// benchmarks/sketches.md.</summary>
+/// <summary>
+/// Benchmarks a full scheduling round of 30,000 pods on 10,000 nodes, with three node sizes and 16 pod classes, a
+/// quarter with a node selector. Placements are undone afterward, so that each call starts with empty nodes. See
+/// benchmarks/sketches.md.
+/// </summary>
 [MemoryDiagnoser]
 public class RoundBenchmarks
 {
@@ -47,12 +49,11 @@ public class RoundBenchmarks
         _jobs = [Line([.. mixed.OrderBy(wanted => Array.IndexOf(classes, wanted))])];
     }
 
-    /// <summary>Pods of one job arrive one after the other: runs of one class.</summary>
+    /// <summary>Each job's pods arrive consecutively, in runs of one class.</summary>
     [Benchmark]
     public long PlaceJobs() => Place(_jobs);
 
-    /// <summary>The worst order: neighbours in the queue are of different classes, so that every pod looks at every
-    /// node.</summary>
+    /// <summary>The worst case: consecutive pods have different classes, so that every pod scans every node.</summary>
     [Benchmark]
     public long PlaceMixed() => Place(_mixed);
 

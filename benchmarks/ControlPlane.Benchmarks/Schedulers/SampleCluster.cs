@@ -7,7 +7,7 @@ using ControlPlane.Controllers.Scheduling;
 
 namespace ControlPlane.Benchmarks.Schedulers;
 
-/// <summary>Nodes and pods as the scheduler's loop gets them from its watches.</summary>
+/// <summary>Builds nodes and pods as the scheduling loop receives them from its watches.</summary>
 internal static class SampleCluster
 {
     public const int PodsANode = 8;

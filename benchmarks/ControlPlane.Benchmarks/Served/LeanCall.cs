@@ -2,10 +2,10 @@ using System.Threading.Tasks.Sources;
 
 namespace ControlPlane.Benchmarks.Served;
 
-/// <summary>One client's call, used again for its next one.</summary>
+/// <summary>A reusable awaitable for one client's calls.</summary>
 internal sealed class LeanCall : IValueTaskSource
 {
-    // On the reader's thread: the next request joins the others that the same read answers.
+    // Continuations run on the reader's thread, so that follow-up requests are batched into one write.
     private ManualResetValueTaskSourceCore<bool> _source;
 
     public bool HasMessage { get; set; }
@@ -21,7 +21,7 @@ internal sealed class LeanCall : IValueTaskSource
     public void End(bool isAnswered)
     {
         if (isAnswered) _source.SetResult(true);
-        else _source.SetException(new InvalidOperationException("the server answered with an error, or not at all"));
+        else _source.SetException(new InvalidOperationException("the server returned an error or no response"));
     }
 
     void IValueTaskSource.GetResult(short token) => _source.GetResult(token);

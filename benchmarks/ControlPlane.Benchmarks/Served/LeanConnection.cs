@@ -4,11 +4,15 @@ using System.Text;
 
 namespace ControlPlane.Benchmarks.Served;
 
-/// <summary>One HTTP/2 connection that carries unary gRPC calls and nothing else, for a generator that shares the
-/// machine with what it measures: a call costs it a few microseconds, where a full client takes as much as the servers
-/// do. Requests that are made while answers are handled leave in one write.</summary>
-/// <remarks>An answer counts as success when it carried a message: gRPC says errors in trailers without one. Calls of
-/// one connection stay far below its window.</remarks>
+/// <summary>
+/// A minimal HTTP/2 client for unary gRPC calls, for a load generator that shares its host with the servers. A call
+/// costs a few microseconds, whereas a full client costs as much as the servers. Requests issued while responses are
+/// handled are batched into one write.
+/// </summary>
+/// <remarks>
+/// A response with a message counts as success, because gRPC reports errors in trailers without one. A connection's
+/// calls stay far below its flow-control window.
+/// </remarks>
 internal sealed class LeanConnection : IAsyncDisposable
 {
     private const int SlotCount = 1024;
@@ -59,7 +63,7 @@ internal sealed class LeanConnection : IAsyncDisposable
         return new LeanConnection(socket, address.Authority);
     }
 
-    /// <summary>The bytes before every call of one method.</summary>
+    /// <summary>Returns the encoded header block for a method.</summary>
     public byte[] HeadersOf(string path)
     {
         var block = new List<byte> { 0x83, 0x86 };
@@ -70,7 +74,7 @@ internal sealed class LeanConnection : IAsyncDisposable
         return [.. block];
     }
 
-    /// <summary>Begins the call; <paramref name="call"/> completes when its answer is whole.</summary>
+    /// <summary>Starts a call. <paramref name="call"/> completes when its response has fully arrived.</summary>
     public void Begin(LeanCall call, ReadOnlySpan<byte> headers, ReadOnlySpan<byte> message)
     {
         bool isFirst;
@@ -79,7 +83,7 @@ internal sealed class LeanConnection : IAsyncDisposable
             var stream = _nextStream;
             _nextStream += 2;
             ref var slot = ref _calls[stream / 2 % SlotCount];
-            if (slot is not null) throw new InvalidOperationException("a call was never answered");
+            if (slot is not null) throw new InvalidOperationException("a call never got a response");
             slot = call;
             QueueFrame(FrameType.Headers, 0x4, stream, headers);
             MakeRoom(FrameHeaderSizeBytes + MessageHeaderSizeBytes);
@@ -91,7 +95,7 @@ internal sealed class LeanConnection : IAsyncDisposable
             isFirst = !_isSending;
         }
 
-        // While answers are handled, the reader sends for all of them.
+        // While the reader is handling responses, it sends the batch itself.
         if (isFirst) Send();
     }
 
@@ -182,7 +186,7 @@ internal sealed class LeanConnection : IAsyncDisposable
             (_outgoing, _leaving) = (_leaving, _outgoing);
             var leaving = _leaving.AsSpan(0, _outgoingCount);
             _outgoingCount = 0;
-            // Blocks only when the server does not read, and then there is nothing to measure.
+            // Blocks only if the server stops reading, which invalidates the measurement anyway.
             while (!leaving.IsEmpty) leaving = leaving[_socket.Send(leaving)..];
         }
     }

@@ -5,14 +5,15 @@ using Grpc.Net.Client;
 
 namespace ControlPlane.Benchmarks.Served;
 
-/// <summary>One member as an ordinary client sees it, over a few connections: for what is asked now and then, and for
-/// watches.</summary>
+/// <summary>
+/// A regular gRPC client for one member, with several connections. Used for occasional calls and for watches.
+/// </summary>
 internal sealed class ServedClient : IDisposable
 {
-    // Watches are spread over them.
+    // Watches are spread over these connections.
     private const int ConnectionCount = 8;
 
-    // A list of 200,000 keys is measured as bytes, or the client would be what is measured.
+    // Only count the bytes of a 200,000-key list. Parsing it would measure the client instead.
     private static readonly Method<RangeRequest, AnswerSize> RangeSize = new(
         MethodType.Unary, "etcdserverpb.KV", "Range",
         Marshallers.Create(static (RangeRequest request) => request.ToByteArray(),
@@ -48,7 +49,7 @@ internal sealed class ServedClient : IDisposable
 
     public Watch.WatchClient WatchesOf(int client) => new(_channels[client % ConnectionCount]);
 
-    /// <summary>Everything that begins with <paramref name="prefix"/>; the size of the answer in bytes.</summary>
+    /// <summary>Lists all keys with <paramref name="prefix"/> and returns the response size in bytes.</summary>
     public async Task<long> ListAsync(string prefix)
     {
         var end = prefix[..^1] + (char)(prefix[^1] + 1);

@@ -5,7 +5,7 @@ using Grpc.Core;
 
 namespace ControlPlane.Benchmarks.Served;
 
-/// <summary>Real server processes that form one group and are reached through etcd's protocol.</summary>
+/// <summary>A cluster of real server processes, accessed through the etcd API.</summary>
 internal sealed class ServedGroup : IAsyncDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
@@ -22,7 +22,7 @@ internal sealed class ServedGroup : IAsyncDisposable
             [.. Enumerable.Range(0, layout.MemberCount).Select(member => new ServedClient(layout.ClientUrl(member)))];
     }
 
-    /// <summary>One a member; each holds its own connections.</summary>
+    /// <summary>One client per member, each with its own connections.</summary>
     public IReadOnlyList<ServedClient> Clients { get; }
 
     public static async Task<ServedGroup> StartAsync(ServedStore store, int memberCount, Scratch scratch)
@@ -42,7 +42,7 @@ internal sealed class ServedGroup : IAsyncDisposable
 
     public Uri Address(int member) => new(_layout.ClientUrl(member));
 
-    /// <summary>Waits until every running member answers a linearizable read and one of them leads.</summary>
+    /// <summary>Waits until every running member serves a linearizable read and one is the leader.</summary>
     public async Task<int> LeaderAsync()
     {
         var clock = Stopwatch.StartNew();
@@ -65,19 +65,19 @@ internal sealed class ServedGroup : IAsyncDisposable
             }
             catch (RpcException)
             {
-                // Not up yet; the deadline decides.
+                // Not up yet. Retry until the deadline.
                 await Task.Delay(10);
             }
         }
 
         throw new TimeoutException($"{_store.Name} has no leader; "
-            + $"it said:\n{string.Join('\n', _members.OfType<BinaryProcess>().Select(member => member.Output))}");
+            + $"output:\n{string.Join('\n', _members.OfType<BinaryProcess>().Select(member => member.Output))}");
     }
 
     public TimeSpan ProcessorTime() =>
         _members.OfType<BinaryProcess>().Aggregate(TimeSpan.Zero, (sum, member) => sum + member.ProcessorTime());
 
-    /// <summary>The memory of the largest member.</summary>
+    /// <summary>Returns the resident memory of the largest member.</summary>
     public double ResidentMebibytes() =>
         _members.OfType<BinaryProcess>().Max(member => member.ResidentBytes()) / 1048576.0;
 

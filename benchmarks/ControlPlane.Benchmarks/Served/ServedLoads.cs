@@ -8,7 +8,7 @@ using Grpc.Core;
 
 namespace ControlPlane.Benchmarks.Served;
 
-/// <summary>The loads of the table, put on a served group by one generator.</summary>
+/// <summary>The workloads of the comparison table, run against a cluster by one load generator.</summary>
 internal static class ServedLoads
 {
     public const int ValueSizeBytes = 256;
@@ -16,7 +16,7 @@ internal static class ServedLoads
     private const int FillTransactionSize = 100;
     private const int WatchesPerStream = 10;
 
-    // Enough that no connection's lock or window is what is measured.
+    // Enough connections that no single lock or flow-control window is the bottleneck.
     private const int ConnectionsMax = 8;
 
     public static Task<Measured> PutAsync(ServedGroup group, int leader, int clients, double seconds)
@@ -30,7 +30,7 @@ internal static class ServedLoads
         MeasureAsync(group, leader, clients, seconds, "/etcdserverpb.KV/Range", (client, number) =>
             new RangeRequest { Key = KeyOf(client, number, clients) }.ToByteArray());
 
-    /// <summary>Puts <paramref name="keyCount"/> keys under <c>/list/</c>, some at a time.</summary>
+    /// <summary>Writes <paramref name="keyCount"/> keys under <c>/list/</c>, in batches.</summary>
     public static async Task FillAsync(ServedGroup group, int leader, int keyCount)
     {
         var value = NewValue();
@@ -57,8 +57,10 @@ internal static class ServedLoads
         }));
     }
 
-    /// <summary>Many watchers of one key that is put some times a second; latency is from the call of the put to each
-    /// delivery.</summary>
+    /// <summary>
+    /// Runs many watchers on one key that is written at a fixed rate. Latency is measured from the put call to each
+    /// delivery.
+    /// </summary>
     public static async Task<Measured> WatchAsync(
         ServedGroup group, int member, int watchers, int putsPerSecond, double seconds)
     {
@@ -135,9 +137,10 @@ internal static class ServedLoads
             cpu.TotalMicroseconds / all.Count, group.ResidentMebibytes());
     }
 
-    /// <summary>From the loss of the leader until the first put that was begun after it is acknowledged by another
-    /// member.</summary>
-    /// <param name="lose">Makes the leader go; completes when it is gone, or paused.</param>
+    /// <summary>
+    /// Measures the time from losing the leader until another member acknowledges a put that started afterward.
+    /// </summary>
+    /// <param name="lose">Kills, stops or pauses the leader.</param>
     public static async Task<TimeSpan> FailoverAsync(ServedGroup group, int leader, Action lose)
     {
         var survivors = Enumerable.Range(0, group.Clients.Count).Where(member => member != leader).ToArray();
@@ -147,8 +150,8 @@ internal static class ServedLoads
         var clock = Stopwatch.StartNew();
         for (var attempt = 0; !first.Task.IsCompleted; attempt++)
         {
-            // A new attempt every ten milliseconds, whatever became of the ones before: what is measured is the group,
-            // not a client's retries.
+            // Start a new attempt every 10 ms regardless of earlier ones, to measure the cluster and not a client's
+            // retry policy.
             var keys = group.Clients[survivors[attempt % survivors.Length]].KeysOf(attempt);
             _ = TryAsync(keys, attempt);
             await Task.WhenAny(first.Task, Task.Delay(10, stop.Token));
@@ -172,7 +175,7 @@ internal static class ServedLoads
             }
             catch (RpcException)
             {
-                // Another attempt is on its way already.
+                // Other attempts are already in flight.
                 return;
             }
         }

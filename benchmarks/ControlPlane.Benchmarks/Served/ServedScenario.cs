@@ -3,9 +3,11 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Served;
 
-/// <summary>One load on one group through etcd's protocol; for looking closely at one row of the table.</summary>
-/// <remarks><c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- served [controlplane|etcd]
-/// [put|get|watch] [--members 3] [--clients 64] [--seconds 5] [--runs 3]</c></remarks>
+/// <summary>Runs one load on one cluster through the etcd API, to examine a single row of the table.</summary>
+/// <remarks>
+/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- served [controlplane|etcd] [put|get|watch]
+/// [--members 3] [--clients 64] [--seconds 5] [--runs 3]</c>
+/// </remarks>
 internal static class ServedScenario
 {
     public static async Task<int> RunAsync(string[] words)
@@ -20,7 +22,7 @@ internal static class ServedScenario
         using var scratch = new Scratch();
         await using var group = await ServedGroup.StartAsync(store, members, scratch);
         var leader = await group.LeaderAsync();
-        // The first run compiles and is not counted.
+        // The first run is a JIT warm-up and is not counted.
         for (var run = 0; run <= runs; run++)
         {
             var entries = await EntriesAsync(group, leader);

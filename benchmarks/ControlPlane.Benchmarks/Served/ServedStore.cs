@@ -2,15 +2,15 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Served;
 
-/// <summary>A program that serves etcd's protocol, and how it is started.</summary>
-/// <param name="Name">As the table calls it.</param>
-/// <param name="Prepare">Once for a group: what its folders need before the first start.</param>
-/// <param name="Program">Path of the program.</param>
-/// <param name="Arguments">Of one member of a group.</param>
+/// <summary>A server binary that implements the etcd API, and its command line.</summary>
+/// <param name="Name">The name in the table.</param>
+/// <param name="Prepare">Prepares the data directories, once per cluster.</param>
+/// <param name="Program">The path of the binary.</param>
+/// <param name="Arguments">Returns the arguments for one member.</param>
 internal sealed record ServedStore(string Name,
     Func<ServedLayout, Task> Prepare, string Program, Func<ServedLayout, int, IReadOnlyList<string>> Arguments)
 {
-    /// <summary>Our server, as an operator starts it.</summary>
+    /// <summary>The ControlPlane server, started as an operator would.</summary>
     public static ServedStore ControlPlane { get; } =
         new("controlplane", PrepareControlPlaneAsync, BinaryProcess.BinaryPath, (layout, member) =>
     [
@@ -21,8 +21,9 @@ internal sealed record ServedStore(string Name,
             "--initial-cluster-state", "new", "--etcd-tls", "false",
     ]);
 
-    /// <summary>The etcd on this machine's path, with the tick and election timeout of our members; null when there is
-    /// none.</summary>
+    /// <summary>
+    /// The etcd on the PATH, with ControlPlane's heartbeat interval and election timeout. Null if it is not installed.
+    /// </summary>
     public static ServedStore? Etcd { get; } = FindProgram("etcd") is { } program
         ? new("etcd", static _ => Task.CompletedTask, program, (layout, member) =>
     [
@@ -56,7 +57,7 @@ internal sealed record ServedStore(string Name,
     }
 }
 
-/// <summary>Folders and ports of a group on loopback.</summary>
+/// <summary>The data directories and loopback ports of a cluster.</summary>
 internal sealed record ServedLayout(Scratch Scratch, int[] ClientPorts, int[] PeerPorts, int[] OtherPorts)
 {
     public int MemberCount => ClientPorts.Length;

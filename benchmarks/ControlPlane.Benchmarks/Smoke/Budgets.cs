@@ -2,8 +2,10 @@ using System.Text.Json;
 
 namespace ControlPlane.Benchmarks.Smoke;
 
-/// <summary>Allocated bytes an operation may cost, by benchmark: <c>budgets.json</c>.</summary>
-/// <remarks>Measured with the smoke run and rounded up a little; who brings one down lowers its line.</remarks>
+/// <summary>The allocation budget per operation of each benchmark, from <c>budgets.json</c>.</summary>
+/// <remarks>
+/// Budgets are measured with the smoke run and rounded up slightly. Lower a budget when you reduce its allocations.
+/// </remarks>
 internal sealed class Budgets
 {
     private readonly Dictionary<string, double> _bytes;
@@ -15,7 +17,10 @@ internal sealed class Budgets
     public static Budgets Load(string path) =>
         new(JsonSerializer.Deserialize<Dictionary<string, double>>(File.ReadAllText(path))!);
 
-    /// <summary>The complaint about <paramref name="allocatedBytes"/>, or null.</summary>
+    /// <summary>
+    /// Returns an error if <paramref name="allocatedBytes"/> exceeds the budget or there is no budget. Otherwise
+    /// returns null.
+    /// </summary>
     public string? Complaint(string name, double allocatedBytes)
     {
         if (!_bytes.TryGetValue(name, out var budget))
@@ -26,7 +31,7 @@ internal sealed class Budgets
         return allocatedBytes > budget ? $"{allocatedBytes:0.#} bytes an operation, the budget is {budget:0.#}" : null;
     }
 
-    /// <summary>Whether the budget could be lowered by a quarter and more.</summary>
+    /// <summary>Returns true if the budget could be lowered by more than a quarter.</summary>
     public bool IsGenerous(string name, double allocatedBytes) =>
         _bytes.TryGetValue(name, out var budget) && budget > 64 && allocatedBytes < budget * 0.75;
 }

@@ -4,16 +4,19 @@ using BenchmarkDotNet.Attributes;
 
 namespace ControlPlane.Benchmarks.Smoke;
 
-/// <summary>Runs every benchmark of the assembly small: that it works, gives the same answer twice, and allocates no
-/// more than its budget.</summary>
-/// <remarks>A benchmark is an ordinary BenchmarkDotNet class; each method returns its answer (any value; its text is
-/// hashed), so that work cannot be optimised away and a wrong answer is not measured as a fast one. Times printed here
-/// are no measurement.</remarks>
+/// <summary>
+/// Runs every benchmark briefly, and checks that it works, is deterministic and stays within its allocation budget.
+/// </summary>
+/// <remarks>
+/// A benchmark is a regular BenchmarkDotNet class whose methods return a result, which is hashed as a string. This
+/// keeps the work from being optimized away, and a wrong result from being measured as a fast one. The printed times
+/// are not valid measurements.
+/// </remarks>
 internal static class SmokeRun
 {
     private const int CountedRuns = 2;
 
-    /// <returns>The exit code: 0, or 1 when something failed.</returns>
+    /// <returns>The exit code: 0 on success, 1 on any failure.</returns>
     public static int Run(Assembly assembly, TextWriter output)
     {
         var budgets = Budgets.Load(Path.Combine(AppContext.BaseDirectory, "budgets.json"));
@@ -50,13 +53,13 @@ internal static class SmokeRun
     {
         try
         {
-            // Twice from the start: both must say the same, and the second, compiled by then, is counted.
+            // Run twice from scratch. The results must match, and the second run, which is JIT-compiled, is counted.
             var first = Measure(type, method, parameters, isCounted: false);
             var second = Measure(type, method, parameters, isCounted: true);
             var operations = method.GetCustomAttribute<BenchmarkAttribute>()!.OperationsPerInvoke;
             var allocated = (double)second.AllocatedBytes / operations;
             var complaint = first.Answer != second.Answer
-                ? $"answered {first.Answer:x16}, then {second.Answer:x16}" : budgets.Complaint(name, allocated);
+                ? $"returned {first.Answer:x16}, then {second.Answer:x16}" : budgets.Complaint(name, allocated);
             if (complaint is not null)
             {
                 output.WriteLine($"FAIL {name}: {complaint}");
@@ -64,13 +67,13 @@ internal static class SmokeRun
             }
 
             var remark = budgets.IsGenerous(name, allocated) ? "  (the budget can be lowered)" : "";
-            output.WriteLine($"ok   {name}: answer {second.Answer:x16}, {allocated:0.#} bytes and "
+            output.WriteLine($"ok   {name}: result {second.Answer:x16}, {allocated:0.#} bytes and "
                 + $"about {second.Elapsed.TotalMicroseconds / operations:0.##} us an operation{remark}");
             return true;
         }
         catch (Exception exception)
         {
-            // One benchmark's failure is a result; the others are still wanted.
+            // Report the failure and continue with the other benchmarks.
             output.WriteLine($"FAIL {name}: {exception.GetBaseException()}");
             return false;
         }
@@ -86,8 +89,8 @@ internal static class SmokeRun
         {
             var answer = Hash(method.Invoke(instance, null));
             if (!isCounted) return (answer, 0, TimeSpan.Zero);
-            // Again on the same state: buffers have grown to their size by now. The least of a few counts: on a busy
-            // machine the runtime now and then does work of its own on this thread.
+            // Run again on the same state, now that buffers have grown. Use the minimum of a few runs, because on a
+            // busy host the runtime sometimes allocates on this thread.
             var (least, fastest) = (long.MaxValue, TimeSpan.MaxValue);
             for (var count = 0; count < CountedRuns; count++)
             {
@@ -135,7 +138,7 @@ internal static class SmokeRun
         parameters.Count == 0 ? ""
             : $"({string.Join(", ", parameters.Select(pair => $"{pair.Key.Name}={pair.Value}"))})";
 
-    /// <summary>FNV-1a over the answer's text.</summary>
+    /// <summary>Returns the FNV-1a hash of the result's string form.</summary>
     private static ulong Hash(object? answer)
     {
         var hash = 14695981039346656037UL;

@@ -8,8 +8,9 @@ using ControlPlane.Store.Watches;
 
 namespace ControlPlane.Benchmarks.Stores;
 
-/// <summary>The state machine alone, with values of 256 bytes under keys like those of pods. Sketch:
-/// benchmarks/sketches.md.</summary>
+/// <summary>
+/// Benchmarks the state machine alone, with 256-byte values and pod-like keys. See benchmarks/sketches.md.
+/// </summary>
 [MemoryDiagnoser]
 public class StoreBenchmarks
 {
@@ -64,7 +65,7 @@ public class StoreBenchmarks
         return _state.View.StateHash;
     }
 
-    /// <summary>One page of a list.</summary>
+    /// <summary>Reads one page of a list.</summary>
     [Benchmark(OperationsPerInvoke = PageSize)]
     public long Range()
     {
@@ -76,7 +77,7 @@ public class StoreBenchmarks
     [Benchmark]
     public long Count() => _state.View.Count(_keys[KeyCount / 3], _keys[KeyCount / 2]);
 
-    /// <summary>A read in the past: up to 256 changes are repeated on the nearest kept tree.</summary>
+    /// <summary>Reads a historical revision, which replays up to 256 changes on the nearest retained tree.</summary>
     [Benchmark]
     public ulong ReadAt() => _state.View.At(new Revision(_state.View.Revision.Value - 1000))!.StateHash;
 

@@ -3,10 +3,12 @@ using ControlPlane.Benchmarks.Members;
 namespace ControlPlane.Benchmarks.Tables;
 
 /// <summary>One measurement of one store.</summary>
-/// <param name="Work">What was done; rows of the same work are compared.</param>
-/// <param name="Store">Who did it.</param>
-/// <param name="Value">The figure that is compared.</param>
-/// <param name="Unit">Of <paramref name="Value"/>: more is better for "/s", less for the others.</param>
+/// <param name="Work">The workload. Rows with the same workload are compared.</param>
+/// <param name="Store">The store that was measured.</param>
+/// <param name="Value">The value that is compared.</param>
+/// <param name="Unit">
+/// The unit of <paramref name="Value"/>. Higher is better for "/s", and lower is better otherwise.
+/// </param>
 internal sealed record Row(string Work, string Store, double Value, string Unit, double? P50Milliseconds = null,
     double? P99Milliseconds = null, double? CpuMicroseconds = null, double? Mebibytes = null)
 {
@@ -14,12 +16,12 @@ internal sealed record Row(string Work, string Store, double Value, string Unit,
         work, store, measured.Load.PerSecond, "/s", measured.Load.P50Milliseconds,
             measured.Load.P99Milliseconds, measured.CpuMicroseconds, measured.ResidentMebibytes);
 
-    /// <summary>A load whose pace is given: what it costs is compared.</summary>
+    /// <summary>Creates a row for a fixed-rate load, which is compared by CPU cost.</summary>
     public static Row OfCost(string work, string store, Measured measured) => new(
         work, store, measured.CpuMicroseconds, "µs CPU", measured.Load.P50Milliseconds,
             measured.Load.P99Milliseconds, measured.CpuMicroseconds, measured.ResidentMebibytes);
 
-    /// <summary>Each figure's median of several runs of the same work and store.</summary>
+    /// <summary>Returns the per-column medians of several runs of the same workload and store.</summary>
     public static Row MedianOf(IReadOnlyList<Row> rows) => rows[0] with
     {
         Value = Median(rows.Select(row => (double?)row.Value))!.Value,
@@ -29,7 +31,7 @@ internal sealed record Row(string Work, string Store, double Value, string Unit,
         Mebibytes = Median(rows.Select(row => row.Mebibytes)),
     };
 
-    /// <summary>The factor by which this is better than <paramref name="other"/>.</summary>
+    /// <summary>Returns the factor by which this row is better than <paramref name="other"/>.</summary>
     public double Against(Row other) => Unit == "/s" ? Value / other.Value : other.Value / Value;
 
     private static double? Median(IEnumerable<double?> figures)

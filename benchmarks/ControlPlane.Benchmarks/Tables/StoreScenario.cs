@@ -6,10 +6,14 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Benchmarks.Tables;
 
-/// <summary>The store beside its anchors, everything started here: our server and etcd through etcd's protocol with one
-/// generator, and our replica and DotNext's consensus called in process. Prints one table of medians.</summary>
-/// <remarks><c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- store [--quick] [--runs 3] [--only
-/// served|in-process]</c></remarks>
+/// <summary>
+/// Compares the store with its baselines and prints a table of medians. The server is compared with etcd through the
+/// etcd API with the same load generator, and the replica with DotNext in process.
+/// </summary>
+/// <remarks>
+/// <c>dotnet run -c Release --project benchmarks/ControlPlane.Benchmarks -- store [--quick] [--runs 3] [--only
+/// served|in-process]</c>
+/// </remarks>
 internal static class StoreScenario
 {
     private static readonly string[] InProcessKinds = ["replica", "dotnext-durable", "dotnext"];
@@ -34,7 +38,7 @@ internal static class StoreScenario
 
         for (var run = 0; run < runs; run++)
         {
-            // The stores take turns within a run, so that a busy minute of the machine hits all of them.
+            // Alternate the stores within a run, so that temporary load on the host affects all of them.
             ServedStore?[] stores = only == "in-process" ? [] : [ServedStore.ControlPlane, ServedStore.Etcd];
             foreach (var store in stores.OfType<ServedStore>()) await MeasureOneMemberAsync(store, plan, table);
             foreach (var store in stores.OfType<ServedStore>()) await MeasureThreeMembersAsync(store, plan, table);
@@ -64,7 +68,7 @@ internal static class StoreScenario
         await MeasureManyKeysAsync(store, plan, table);
     }
 
-    // On fresh data: what is measured is the keys, not what was written before.
+    // Use fresh data, so that earlier writes do not affect the measurement.
     private static async Task MeasureManyKeysAsync(ServedStore store, Plan plan, StoreTable table)
     {
         using var scratch = new Scratch();
@@ -183,8 +187,10 @@ internal static class StoreScenario
 
     private static string LoadAverage() => string.Join(' ', File.ReadAllText("/proc/loadavg").Split(' ')[..2]);
 
-    /// <param name="Seconds">Of one load.</param>
-    /// <param name="WarmUpSeconds">Of the load before the first that counts: a fresh .NET process compiles what is hot
-    /// for its first ten seconds, which a server that runs for months does not notice.</param>
+    /// <param name="Seconds">The duration of one load.</param>
+    /// <param name="WarmUpSeconds">
+    /// The duration of the warm-up load. A new .NET process JIT-compiles hot code for about ten seconds, which is
+    /// irrelevant to a long-running server.
+    /// </param>
     private sealed record Plan(double Seconds, double WarmUpSeconds, int KeyCount, int Failovers);
 }

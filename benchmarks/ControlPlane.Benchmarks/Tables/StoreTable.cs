@@ -2,8 +2,10 @@ using System.Globalization;
 
 namespace ControlPlane.Benchmarks.Tables;
 
-/// <summary>Rows of several runs, printed as Markdown: work in the order it was first done, the stores below each
-/// other, and how many times better than etcd.</summary>
+/// <summary>
+/// Prints the rows of several runs as a Markdown table, grouped by workload in execution order, with each store's ratio
+/// to etcd.
+/// </summary>
 internal sealed class StoreTable
 {
     public const string Reference = "etcd";
@@ -13,7 +15,7 @@ internal sealed class StoreTable
     public void Add(Row row)
     {
         _rows.Add(row);
-        // A long run should show that it goes on.
+        // Show progress during a long run.
         Console.Error.WriteLine(Line(row, null));
     }
 
