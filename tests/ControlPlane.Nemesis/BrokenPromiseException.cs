@@ -1,4 +1,4 @@
 namespace ControlPlane.Nemesis;
 
-/// <summary>The run can not go on, because the store does not do what it must.</summary>
+/// <summary>Thrown when the store violates a guarantee and the run cannot continue.</summary>
 internal sealed class BrokenPromiseException(string promise) : Exception(promise);

@@ -2,11 +2,12 @@ using ControlPlane.Harness.Histories;
 
 namespace ControlPlane.Nemesis;
 
-/// <summary>Judges a finished run. Pure: what the clients saw goes in, broken promises come out.</summary>
+/// <summary>Pure checks of a finished run, which map the clients' observations to violations.</summary>
 internal static class Findings
 {
-    /// <summary>Every acknowledged change is in the history that the watchers were shown, with the revision and value
-    /// that was acknowledged.</summary>
+    /// <summary>
+    /// Checks that every acknowledged change appears in the watched history with the acknowledged revision and value.
+    /// </summary>
     public static IEnumerable<string> LostWrites(IEnumerable<KeyChange> acknowledged, ChangeHistory history)
     {
         var lost = acknowledged.Where(
@@ -18,7 +19,7 @@ internal static class Findings
         }
     }
 
-    /// <summary>Everything that the watchers were told; contradictions between them are promises broken.</summary>
+    /// <summary>Merges the events of all watchers, and reports contradictions between them as violations.</summary>
     public static (ChangeHistory History, IReadOnlyList<string> Contradictions) Merge(IEnumerable<WatchRecord> watches)
     {
         var history = new ChangeHistory();

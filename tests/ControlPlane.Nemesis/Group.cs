@@ -6,8 +6,7 @@ using Grpc.Core;
 
 namespace ControlPlane.Nemesis;
 
-/// <summary>The group as its operator sees it: who belongs to it, who leads, and the changes an operator
-/// makes.</summary>
+/// <summary>The operator's view of the cluster: its members, its leader and administrative operations.</summary>
 internal sealed class Group : IDisposable
 {
     private static readonly TimeSpan StatusPatience = TimeSpan.FromSeconds(1);
@@ -26,10 +25,10 @@ internal sealed class Group : IDisposable
         _spare = new(Enumerable.Range(members.FirstCount, members.Count - members.FirstCount));
     }
 
-    /// <summary>One for each member, spare ones included.</summary>
+    /// <summary>One client per member, including spares.</summary>
     public IReadOnlyList<MemberClient> Clients { get; }
 
-    /// <summary>The present members of the group.</summary>
+    /// <summary>The current cluster members.</summary>
     public IReadOnlyList<int> Members
     {
         get
@@ -40,7 +39,7 @@ internal sealed class Group : IDisposable
 
     public long CompactedRevision { get; private set; }
 
-    /// <summary>Prints an event with its time.</summary>
+    /// <summary>The timestamped event log.</summary>
     public ConcurrentQueue<string> Story { get; } = [];
 
     public void Note(string line)
@@ -50,7 +49,7 @@ internal sealed class Group : IDisposable
         Console.WriteLine(text);
     }
 
-    /// <summary>The member that most members name as the leader; null when none names one.</summary>
+    /// <summary>Returns the member that most members report as the leader, or null if none reports one.</summary>
     public async Task<int?> LeaderAsync()
     {
         var answers = await StatusAsync();
@@ -92,7 +91,7 @@ internal sealed class Group : IDisposable
     {
         var newest = _journal.Acknowledged.IsEmpty ? 0 : _journal.Acknowledged.Last().Change.Revision;
         var revision = Math.Max(1, newest - 200);
-        // Noted first: an answer that does not come may still have thrown history away.
+        // Record it first, because a request without a response may still have compacted.
         CompactedRevision = Math.Max(CompactedRevision, revision);
         foreach (var member in Members.Where(_members.IsRunning).Take(1))
         {
@@ -100,8 +99,10 @@ internal sealed class Group : IDisposable
         }
     }
 
-    /// <summary>A spare member takes the place of <paramref name="member"/>: learner first, promoted when it has caught
-    /// up, then the other one is removed.</summary>
+    /// <summary>
+    /// Replaces <paramref name="member"/> with a spare: adds the spare as a learner, promotes it once it has caught up,
+    /// and removes the old member.
+    /// </summary>
     public async Task ReplaceAsync(int member)
     {
         if (!_spare.TryPeek(out var spare)) return;

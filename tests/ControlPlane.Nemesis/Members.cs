@@ -5,7 +5,7 @@ using ControlPlane.Nemesis.Targets;
 
 namespace ControlPlane.Nemesis;
 
-/// <summary>The processes the nemesis works on, with the network between them and the disks below them.</summary>
+/// <summary>The server processes under test, with their network and disks.</summary>
 internal sealed class Members : IAsyncDisposable
 {
     private static readonly TimeSpan KillPatience = TimeSpan.FromSeconds(10);
@@ -25,7 +25,7 @@ internal sealed class Members : IAsyncDisposable
         _isPaused = new bool[layout.Count];
         _pages =
             [.. Enumerable.Range(0, layout.Count).Select(member => new FaultPage(layout.Scratch[$"faults-{member}"]))];
-        // A run that is interrupted must not leave its members behind, some of them paused for ever.
+        // An interrupted run must not leave members behind, some of which may be paused.
         AppDomain.CurrentDomain.ProcessExit += KillAll;
         Network = new([.. layout.ProxyPorts.Zip(layout.PeerPorts)], Running);
     }
@@ -34,7 +34,7 @@ internal sealed class Members : IAsyncDisposable
 
     public MemberNetwork Network { get; }
 
-    /// <summary>Spare ones included.</summary>
+    /// <summary>The number of members, including spares.</summary>
     public int Count => _layout.Count;
 
     public int FirstCount => _layout.FirstCount;
@@ -60,15 +60,18 @@ internal sealed class Members : IAsyncDisposable
 
     public bool IsPaused(int member) => _isPaused[member];
 
-    /// <summary>The end of a member that stopped by itself; null while it runs, or when the run killed it.</summary>
+    /// <summary>
+    /// Describes the exit of a member that stopped on its own. Returns null if it is running or the run killed it.
+    /// </summary>
     public string? EndOf(int member) =>
         _processes[member] is { HasExited: true } ended ? $"exit code {ended.ExitCode}: {Reason(ended.Output)}" : null;
 
     public string LastLines(int member) =>
         _processes[member] is { } process ? LastLines(process.Output) : "never started";
 
-    /// <param name="joins">For a spare member, at its first start: who is in the group that it was added to, itself
-    /// included.</param>
+    /// <param name="joins">
+    /// On a spare's first start, the members of the cluster that it joins, including itself.
+    /// </param>
     public void Start(int member, IReadOnlyList<int>? joins = null)
     {
         _joins[member] = joins ?? _joins[member];
@@ -104,7 +107,7 @@ internal sealed class Members : IAsyncDisposable
         _processes[member]?.Resume();
     }
 
-    /// <summary>Its disk is lost with everything on it.</summary>
+    /// <summary>Deletes a member's data directory.</summary>
     public void Wipe(int member)
     {
         foreach (var folder in Directory.EnumerateDirectories(_layout.FolderOf(member)))
@@ -129,7 +132,7 @@ internal sealed class Members : IAsyncDisposable
     private IReadOnlyList<(int Member, int Process)> Running() =>
         [.. Enumerable.Range(0, Count).Where(IsRunning).Select(member => (member, _processes[member]!.Id))];
 
-    // A stack says less than the message above it.
+    // The error message is more useful than the stack trace below it.
     private static string Reason(string output) =>
         output.Split('\n').LastOrDefault(line => line.Contains("must stop")
             || line.StartsWith("error:") || line.Contains("Exception:"))?.Trim() is { } found

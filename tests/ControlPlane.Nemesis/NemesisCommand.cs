@@ -5,9 +5,11 @@ using ControlPlane.Nemesis.Workloads;
 
 namespace ControlPlane.Nemesis;
 
-/// <summary>Real servers under faults, judged by what their clients saw. See docs/nemesis.md.</summary>
-/// <remarks><c>dotnet run -c Release --project tests/ControlPlane.Nemesis -- [--members 3] [--minutes 1 | --seconds 30]
-/// [--seed 1] [--against controlplane|replica|etcd|dotnext] [--writers 64] [--readers 16] [--case NAME]</c></remarks>
+/// <summary>Runs real servers under injected faults and checks their clients' histories. See docs/nemesis.md.</summary>
+/// <remarks>
+/// <c>dotnet run -c Release --project tests/ControlPlane.Nemesis -- [--members 3] [--minutes 1 | --seconds 30] [--seed
+/// 1] [--against controlplane|replica|etcd|dotnext] [--writers 64] [--readers 16] [--case NAME]</c>
+/// </remarks>
 internal static class NemesisCommand
 {
     public static async Task<int> RunAsync(string[] words)
@@ -49,7 +51,7 @@ internal static class NemesisCommand
         if (cases.Count == 0)
         {
             throw new WrongWordException(
-                $"--case {name}: it is all, or one of {string.Join(", ", CaseTable.All.Select(known => known.Name))}");
+                $"--case {name}: use all, or one of {string.Join(", ", CaseTable.All.Select(known => known.Name))}");
         }
 
         var outcomes = new List<string>();
@@ -57,20 +59,20 @@ internal static class NemesisCommand
         {
             Console.WriteLine($"case {each.Name} against {target.Name}: {each.Proves}");
             var broken = await PlayAsync(target, options with { MemberCount = each.MemberCount }, each);
-            outcomes.Add($"{(broken switch { null => "left out", 0 => "kept", _ => "BROKEN" }),-9} {each.Name}");
+            outcomes.Add($"{(broken switch { null => "skipped", 0 => "passed", _ => "FAILED" }),-9} {each.Name}");
         }
 
         foreach (var outcome in outcomes) Console.WriteLine(outcome);
         return outcomes.Any(outcome => outcome.StartsWith("BROKEN")) ? 1 : 0;
     }
 
-    /// <returns>How many promises were broken; null: it cannot be played here.</returns>
+    /// <returns>The number of violations, or null if the case cannot run here.</returns>
     private static async Task<int?> PlayAsync(ITarget target, RunOptions options, Case each)
     {
         await using var run = await NemesisRun.StartAsync(target, options);
         if (each.NeedsFaultLibrary && !run.Members.HasFaultLibrary)
         {
-            Console.WriteLine("left out: nothing can stand between this target and its disk here");
+            Console.WriteLine("skipped: disk faults cannot be injected into this target here");
             return null;
         }
 

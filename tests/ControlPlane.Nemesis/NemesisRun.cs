@@ -7,13 +7,15 @@ using ControlPlane.Nemesis.Workloads;
 
 namespace ControlPlane.Nemesis;
 
-/// <summary>Real processes, clients on all of them, one fault after the other, and a verdict.</summary>
+/// <summary>
+/// One run: starts the servers and their clients, injects a sequence of faults and checks the result.
+/// </summary>
 internal sealed class NemesisRun : IAsyncDisposable
 {
     private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(120);
     private static readonly TimeSpan WatchPatience = TimeSpan.FromSeconds(30);
 
-    // Enough to keep the stream's sender busy while the next revision comes.
+    // Enough watches to keep the stream's writer busy when the next revision arrives.
     private const int WatchesOfBusyStream = 5;
 
     private readonly RunOptions _options;
@@ -42,7 +44,7 @@ internal sealed class NemesisRun : IAsyncDisposable
 
     public FaultRunner Runner { get; }
 
-    /// <summary>Completes when every member answers and knows a leader.</summary>
+    /// <summary>Starts the cluster and completes when every member responds and reports a leader.</summary>
     public static async Task<NemesisRun> StartAsync(ITarget target, RunOptions options)
     {
         var scratch = new Scratch();
@@ -60,7 +62,7 @@ internal sealed class NemesisRun : IAsyncDisposable
         }
     }
 
-    /// <summary>Clients and watchers at every member, until <see cref="FinishAsync"/>.</summary>
+    /// <summary>Starts clients and watchers on every member. They run until <see cref="FinishAsync"/>.</summary>
     public void StartWork()
     {
         var random = new Random(_options.Seed);
@@ -89,7 +91,7 @@ internal sealed class NemesisRun : IAsyncDisposable
         }
     }
 
-    /// <summary>Random faults for the time of the run.</summary>
+    /// <summary>Injects random faults for the duration of the run.</summary>
     public async Task StrikeAsync()
     {
         var clock = Stopwatch.StartNew();
@@ -107,7 +109,7 @@ internal sealed class NemesisRun : IAsyncDisposable
         }
     }
 
-    /// <summary>One fault, from its beginning until it has been put right.</summary>
+    /// <summary>Injects one fault and completes when it is healed.</summary>
     public async Task StrikeAsync(Fault fault)
     {
         Group.Note(FaultText.Of(fault));
@@ -116,19 +118,19 @@ internal sealed class NemesisRun : IAsyncDisposable
         lock (_faults) _faults.Add(new(from, Journal.Now, fault.KeepsMajority(Group.Members.Count)));
     }
 
-    /// <summary>No more calls; the open ones have ended when it completes.</summary>
+    /// <summary>Stops the workload and waits for in-flight calls.</summary>
     public async Task StopWorkAsync()
     {
         await _callsEnd.CancelAsync();
         await Task.WhenAll(_working);
     }
 
-    /// <summary>Adds the present content of these members to the history, read by read.</summary>
+    /// <summary>Reads the current contents of these members and adds the reads to the history.</summary>
     public async Task ReadAtAsync(IEnumerable<int> members) =>
         _reads.AddRange(await new Settlement(Members, Group, Journal).ReadAllAsync(members));
 
-    /// <summary>Puts everything right, waits until the group has converged, and judges.</summary>
-    /// <returns>The promises that were broken.</returns>
+    /// <summary>Heals all faults, waits for the cluster to converge, and runs the checks.</summary>
+    /// <returns>The violations.</returns>
     public async Task<IReadOnlyList<string>> FinishAsync()
     {
         Members.Network.Heal();
@@ -189,8 +191,7 @@ internal sealed class NemesisRun : IAsyncDisposable
             var watches = _watchers.SelectMany(watcher => watcher.RecordsThrough(last)).ToList();
             var (history, contradictions) = Findings.Merge(watches);
             broken.AddRange(contradictions);
-            // What no watcher was told, because it had not got so far or the member had forgotten it, the reads of the
-            // key judge alone.
+            // Changes that no watcher received, because it lagged or they were compacted, are checked only by reads.
             var coverages = new[] { Caller.Prefix, BatchWriter.Prefix }.Select(prefix => (Prefix: prefix,
                 Watched: new WatchCoverage(watches.Where(watch => watch.KeyPrefix == prefix)))).ToList();
             var watched = Journal.Acknowledged.Select(acknowledged => acknowledged.Change)
@@ -210,7 +211,7 @@ internal sealed class NemesisRun : IAsyncDisposable
             + "refused");
         Console.WriteLine(
             $"watchers                {_watchers.Count}, resumed {_watchers.Sum(watcher => watcher.ResumptionCount)} "
-            + $"times, told of compaction {_watchers.Sum(watcher => watcher.CompactionCount)} times; {watchedCount} "
+            + $"times, compacted {_watchers.Sum(watcher => watcher.CompactionCount)} times; {watchedCount} "
             + "of the acknowledged changes watched");
         Console.WriteLine($"faults                  {_faults.Count}");
         Console.WriteLine($"no write acknowledged   longest {outages.DescribeLongest(8)}");
@@ -220,7 +221,7 @@ internal sealed class NemesisRun : IAsyncDisposable
             + $"found in {clock.Elapsed.TotalSeconds:0.0} s");
         foreach (var promise in broken.Take(10)) Console.WriteLine($"BROKEN: {promise}");
         Console.WriteLine(
-            broken.Count == 0 ? "all promises kept" : $"{broken.Count} promises broken; seed {_options.Seed}");
+            broken.Count == 0 ? "all checks passed" : $"{broken.Count} violations; seed {_options.Seed}");
     }
 
     private async Task WaitForWatchersAsync(long revision)
@@ -245,7 +246,7 @@ internal sealed class NemesisRun : IAsyncDisposable
                 var state = string.Join('\n', Enumerable.Range(0, Members.FirstCount)
                     .Select(member => $"{Layout.NameOf(member)}:\n{Members.LastLines(member)}"));
                 throw new BrokenPromiseException(
-                    $"the group did not come up in {StartPatience.TotalSeconds} s\n{state}");
+                    $"the cluster did not start in {StartPatience.TotalSeconds} s\n{state}");
             }
 
             await Task.Delay(100);

@@ -3,7 +3,7 @@ using ControlPlane.Nemesis;
 using ControlPlane.Nemesis.DotNext;
 using ControlPlane.Nemesis.Targets;
 
-// The run starts this program again for the members of `--against replica` and `--against dotnext`.
+// With `--against replica` and `--against dotnext`, the members are child processes of this executable.
 return await Arguments.RunAsync(async () => args switch
 {
     ["anchor-member", .. var words] => await AnchorMember.RunAsync(words),

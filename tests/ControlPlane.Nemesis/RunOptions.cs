@@ -2,15 +2,17 @@ using ControlPlane.Nemesis.Workloads;
 
 namespace ControlPlane.Nemesis;
 
-/// <summary>One run of the nemesis.</summary>
+/// <summary>The settings of one nemesis run.</summary>
 internal sealed record RunOptions
 {
     public int MemberCount { get; init; } = 3;
 
     public TimeSpan Span { get; init; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>Gives the same faults in the same order. What they meet depends on the machine, so a seed makes a
-    /// failure likely again, not certain; the simulator does that.</summary>
+    /// <summary>
+    /// Determines the faults and their order. Timing depends on the host, so a seed makes a failure likely to recur,
+    /// but only the simulator replays exactly.
+    /// </summary>
     public int Seed { get; init; } = 1;
 
     public WorkloadOptions Workload { get; init; } = new();

@@ -8,8 +8,10 @@ using Grpc.Core;
 
 namespace ControlPlane.Nemesis;
 
-/// <summary>After the last fault: every member must come back, agree with the others, and hand out what the clients
-/// were promised.</summary>
+/// <summary>
+/// Checks convergence after the last fault: every member must recover, agree with the others and serve all acknowledged
+/// writes.
+/// </summary>
 internal sealed class Settlement(Members members, Group group, Journal journal)
 {
     private const int FinalReader = 1000;
@@ -17,10 +19,12 @@ internal sealed class Settlement(Members members, Group group, Journal journal)
     private static readonly TimeSpan CallPatience = TimeSpan.FromSeconds(5);
     private const int ReturnCount = 3;
 
-    /// <summary>Waits until every member answers linearizable reads and has applied one last write. Every wait has a
-    /// deadline and says what it waited for.</summary>
-    /// <returns>The revision of that write, and of the one just before it, which watchers of lists see.</returns>
-    /// <exception cref="BrokenPromiseException">It did not converge.</exception>
+    /// <summary>
+    /// Waits until every member serves linearizable reads and has applied a final write. Each wait has a deadline and
+    /// reports what it waited for.
+    /// </summary>
+    /// <returns>The revision of that write, and of the preceding one, which the list watchers see.</returns>
+    /// <exception cref="BrokenPromiseException">The cluster did not converge.</exception>
     public async Task<(long Last, long LastOfLists)> ConvergeAsync()
     {
         var clock = Stopwatch.StartNew();
@@ -37,10 +41,11 @@ internal sealed class Settlement(Members members, Group group, Journal journal)
         return (revision, lists);
     }
 
-    /// <summary>For a store that is silent: no client writes or watches any more. One that comes back, several times,
-    /// must be told of the last write.</summary>
-    /// <param name="revision">Of the last write.</param>
-    /// <returns>The promises that were broken.</returns>
+    /// <summary>
+    /// Checks, on an idle store, that a watcher that reconnects several times always receives the last write.
+    /// </summary>
+    /// <param name="revision">The revision of the last write.</param>
+    /// <returns>The violations.</returns>
     public async Task<IReadOnlyList<string>> ComeBackAsync(long revision)
     {
         var broken = new List<string>();
@@ -49,7 +54,7 @@ internal sealed class Settlement(Members members, Group group, Journal journal)
             for (var time = 1; time <= ReturnCount; time++)
             {
                 if (await IsToldAsync(group.Clients[member], revision)) continue;
-                broken.Add($"{Layout.NameOf(member)} told nothing to a client that came back to the silent store, "
+                broken.Add($"{Layout.NameOf(member)} sent nothing to a client that reconnected to the idle store, "
                     + $"time {time}, and asked for revision {revision}");
                 break;
             }
@@ -73,7 +78,7 @@ internal sealed class Settlement(Members members, Group group, Journal journal)
             await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, patience.Token);
             while (await call.ResponseStream.MoveNext(patience.Token))
             {
-                // A member that was caught up by a snapshot may not know what led to it, and says so.
+                // A member that caught up by snapshot may lack the earlier changes, and reports a compaction instead.
                 if (call.ResponseStream.Current is { Events.Count: > 0 } or { CompactRevision: > 0 }) return true;
             }
         }
@@ -85,7 +90,7 @@ internal sealed class Settlement(Members members, Group group, Journal journal)
         return false;
     }
 
-    /// <summary>The content of these members, as reads at the end of the history.</summary>
+    /// <summary>Reads the contents of these members as the final calls of the history.</summary>
     public async Task<List<Call>> ReadAllAsync(IEnumerable<int> readers)
     {
         var lists = journal.Calls.SelectMany(calls => calls).GroupBy(call => call.Key).Select(key => (key.Key,
@@ -119,7 +124,9 @@ internal sealed class Settlement(Members members, Group group, Journal journal)
         return calls;
     }
 
-    /// <summary>Null when all members hold the same bytes at that revision, else what each answers.</summary>
+    /// <summary>
+    /// Returns null if all members have the same hash at the revision, and otherwise each member's response.
+    /// </summary>
     public async Task<string?> CompareHashesAsync(long revision)
     {
         var clock = Stopwatch.StartNew();
@@ -134,7 +141,7 @@ internal sealed class Settlement(Members members, Group group, Journal journal)
                 return null;
             }
 
-            await Task.Delay(200); // A compaction may not have reached everybody.
+            await Task.Delay(200); // A compaction may not have reached every member.
         }
 
         return $"the members' states differ at revision {revision}: {told}";
@@ -142,7 +149,7 @@ internal sealed class Settlement(Members members, Group group, Journal journal)
 
     private async Task<long?> WriteLastAsync(string key)
     {
-        // Not every store passes writes on to its leader.
+        // Not every target forwards writes to its leader.
         foreach (var member in group.Members)
         {
             var answer = await group.Clients[member].WriteAsync(key, "end", CallPatience);

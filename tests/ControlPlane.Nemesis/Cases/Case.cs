@@ -1,16 +1,19 @@
 namespace ControlPlane.Nemesis.Cases;
 
-/// <summary>One situation that has broken a store before, staged on real processes.</summary>
-/// <param name="Name">As <c>--case</c> spells it.</param>
-/// <param name="Proves">What holds when it passes.</param>
-/// <param name="MemberCount">Of the group.</param>
-/// <param name="NeedsFaultLibrary">Disk or clock are struck.</param>
-/// <param name="PlayAsync">The play; the verdict comes after it. Answers with promises that only the play itself can
-/// judge.</param>
+/// <summary>A known failure scenario for replicated stores, run on real processes.</summary>
+/// <param name="Name">The name for <c>--case</c>.</param>
+/// <param name="Proves">The property that it verifies.</param>
+/// <param name="MemberCount">The cluster size.</param>
+/// <param name="NeedsFaultLibrary">True if it injects disk or clock faults.</param>
+/// <param name="PlayAsync">
+/// Runs the scenario, with any checks that are specific to it. The history is checked afterward.
+/// </param>
 internal sealed record Case(
     string Name, string Proves, int MemberCount, bool NeedsFaultLibrary, Func<Stage, Task> PlayAsync)
 {
-    /// <summary>Acknowledged writes are thrown away on purpose: there are no clients whose history could be judged, and
-    /// the play judges by itself.</summary>
+    /// <summary>
+    /// True if the case discards acknowledged writes on purpose. It then runs without the workload and does its own
+    /// checks.
+    /// </summary>
     public bool LosesWrites { get; init; }
 }

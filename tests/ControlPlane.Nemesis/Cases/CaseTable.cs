@@ -1,7 +1,8 @@
 namespace ControlPlane.Nemesis.Cases;
 
-/// <summary>Every named case. A late duplicate of an old append is the simulator's: TCP between real processes does not
-/// deliver twice.</summary>
+/// <summary>
+/// All named cases. Late duplicates of appends are tested only in the simulator, because TCP does not duplicate.
+/// </summary>
 internal static class CaseTable
 {
     public static IReadOnlyList<Case> All { get; } =

@@ -1,7 +1,9 @@
 namespace ControlPlane.Nemesis.Cases;
 
-/// <summary>Files of one stopped member are damaged. It may come back as it was, or refuse with a message; it may not
-/// come back with less and say nothing.</summary>
+/// <summary>
+/// Corrupts the files of a stopped member. It must either recover fully or fail to start with an error, and must never
+/// lose data silently.
+/// </summary>
 internal static class DamageCases
 {
     private const string Wrong = "SERVES";
@@ -9,11 +11,11 @@ internal static class DamageCases
 
     public static IEnumerable<Case> All =>
     [
-        new("file-truncated", "each file of a member's data loses its last half: the member comes back whole "
+        new("file-truncated", "each file of a member's data loses its last half: the member recovers fully "
             + "or refuses", 3, false, stage => DamageEachAsync(stage, "truncated to half", Halve)),
-        new("file-flipped", "in each file one bit is flipped: the member comes back whole or refuses",
+        new("file-flipped", "in each file one bit is flipped: the member recovers or fails to start",
             3, false, stage => DamageEachAsync(stage, "one bit flipped", Flip)),
-        new("file-deleted", "each file is deleted: the member comes back whole or refuses",
+        new("file-deleted", "each file is deleted: the member recovers or fails to start",
             3, false, stage => DamageEachAsync(stage, "deleted", File.Delete)),
     ];
 
@@ -24,7 +26,7 @@ internal static class DamageCases
         var victim = stage.Followers(await stage.LeaderAsync())[0];
         for (var life = 1; life <= 3; life++)
         {
-            // The others remember requests of each of its lives.
+            // Restart it first, so that its peers have sessions for more than one incarnation.
             await stage.KillAsync(victim);
             stage.Start(victim);
             stage.Note($"{Stage.NameOf(victim)} {await OutcomeAsync(stage, victim)}");
@@ -56,8 +58,7 @@ internal static class DamageCases
         if (broken.Count > 0) throw new BrokenPromiseException(string.Join('\n', broken));
     }
 
-    // What it serves then is compared with everybody else's history by the readers at that member, who are part of the
-    // verdict.
+    // The readers on that member verify what it serves, as part of the history check.
     private static async Task<string> OutcomeAsync(Stage stage, int victim)
     {
         var clock = System.Diagnostics.Stopwatch.StartNew();
@@ -78,11 +79,13 @@ internal static class DamageCases
             await Task.Delay(100);
         }
 
-        return $"runs and does not serve; it says\n{stage.Members.LastLines(victim)}";
+        return $"runs and does not serve; output:\n{stage.Members.LastLines(victim)}";
     }
 
-    /// <summary>The next life must not be taken for this one: a member that comes back on an old copy of its disk
-    /// counts its lives anew, which is damage of another kind.</summary>
+    /// <summary>
+    /// Preserves the incarnation counter. Restoring an old copy of the directory would reset it, which is a different
+    /// kind of damage.
+    /// </summary>
     private static void KeepLives(string folder, string kept)
     {
         foreach (var file in Directory.EnumerateFiles(folder, "incarnation", SearchOption.AllDirectories))
@@ -91,8 +94,7 @@ internal static class DamageCases
         }
     }
 
-    // Reading is not enough: a member that has forgotten which requests it sent may have all of its new ones taken for
-    // old.
+    // Reads are not enough: a member that lost its incarnation counter may have all new requests dropped as duplicates.
     private static async Task<string> WriteThroughAsync(Stage stage, int victim)
     {
         for (var attempt = 0; attempt < 3; attempt++)
@@ -122,7 +124,7 @@ internal static class DamageCases
         File.WriteAllBytes(path, bytes);
     }
 
-    // What is reserved and still zero does not count.
+    // Exclude preallocated space that is still zero.
     private static int WrittenSize(string path) =>
         Array.FindLastIndex(File.ReadAllBytes(path), value => value != 0) + 1;
 

@@ -2,18 +2,18 @@ using ControlPlane.Nemesis.Faults;
 
 namespace ControlPlane.Nemesis.Cases;
 
-/// <summary>Acknowledged means on a majority of disks.</summary>
+/// <summary>Checks that acknowledged writes are durable on a quorum.</summary>
 internal static class DurabilityCases
 {
     public static IEnumerable<Case> All =>
     [
-        new("follower-before-fsync", "a follower's answer counts only when its entries are on its disk: two "
+        new("follower-before-fsync", "a follower's ack counts only when its entries are on its disk: two "
             + "of three killed while one disk is slow lose nothing", 3, true, FollowerBeforeFsyncAsync),
         new("all-killed", "five times every member is killed at once; what was acknowledged is there after each start",
             3, false, AllKilledAsync),
-        new("disk-full", "a full disk stops a member's writes, not the group, and nothing acknowledged is lost; "
-            + "with space it comes back", 3, true, DiskFullAsync),
-        new("sync-fails", "a failed sync ends the member at once; it never acknowledges what may not be on its disk",
+        new("disk-full", "a full disk stops a member's writes, not the cluster, and nothing acknowledged is lost; "
+            + "it recovers once there is space", 3, true, DiskFullAsync),
+        new("sync-fails", "a failed fsync stops the member at once; it never acknowledges what may not be on its disk",
             3, true, SyncFailsAsync),
     ];
 

@@ -2,18 +2,18 @@ using ControlPlane.Nemesis.Faults;
 
 namespace ControlPlane.Nemesis.Cases;
 
-/// <summary>The moments between two leaders.</summary>
+/// <summary>Checks behavior during leader changes.</summary>
 internal static class LeadershipCases
 {
     public static IEnumerable<Case> All =>
     [
         new("read-after-election", "ten times the leader is killed under readers on every member: no follower "
-            + "answers with what the new leader has not confirmed", 3, false, ReadAfterElectionAsync),
-        new("paused-leader", "a leader that was stopped for some seconds and goes on does not answer reads from before",
+            + "serves a read that the new leader has not confirmed", 3, false, ReadAfterElectionAsync),
+        new("paused-leader", "a leader that resumes after a pause of several seconds serves no stale reads",
             3, false, PausedLeaderAsync),
         new("vanished-leader", "a leader that vanishes without closing its connections is replaced as fast as "
             + "one that was killed", 3, false, VanishedLeaderAsync),
-        new("one-way", "a leader that is heard and hears nothing steps down, and one that hears and is not heard "
+        new("one-way", "a leader that can send but not receive steps down, and one that can only receive "
             + "is replaced", 3, false, OneWayAsync),
     ];
 

@@ -8,14 +8,14 @@ using Grpc.Core;
 
 namespace ControlPlane.Nemesis.Cases;
 
-/// <summary>The whole group goes back in time, and its clients do not.</summary>
+/// <summary>Restores the whole cluster from a backup while its clients keep their newer revisions.</summary>
 internal static class RestoreCases
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
 
     public static IEnumerable<Case> All =>
     [
-        new("restore", "a client that resumes its watch after a restore is told to read everything again, at "
+        new("restore", "a client that resumes its watch after a restore is forced to relist, at "
             + "every member", 3, false, RestoreAsync)
         {
             LosesWrites = true,
@@ -26,7 +26,7 @@ internal static class RestoreCases
     {
         if (stage.Members.Target.StoreFolder is not { } store)
         {
-            stage.Note("left out: this program has no data that `snapshot restore` could make");
+            stage.Note("skipped: this target does not support `snapshot restore`");
             return;
         }
 
@@ -51,11 +51,11 @@ internal static class RestoreCases
         foreach (var member in members)
         {
             var told = await ResumeAsync(clients[member], seen + 1);
-            stage.Note($"{Stage.NameOf(member)} tells a watch from revision {seen + 1}: {told}");
+            stage.Note($"{Stage.NameOf(member)} responds to a watch from revision {seen + 1}: {told}");
             if (!told.StartsWith("compacted", StringComparison.Ordinal))
             {
                 throw new BrokenPromiseException(
-                    $"{Stage.NameOf(member)} lets a client of the time before the restore wait: {told}");
+                    $"{Stage.NameOf(member)} leaves a client from before the restore waiting: {told}");
             }
         }
     }

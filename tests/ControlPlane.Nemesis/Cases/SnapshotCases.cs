@@ -1,15 +1,17 @@
 namespace ControlPlane.Nemesis.Cases;
 
-/// <summary>Snapshots on their way: cut, slow, and not counted before they are whole.</summary>
+/// <summary>
+/// Checks interrupted and slow snapshot transfers, and that incomplete ones do not count toward a quorum.
+/// </summary>
 internal static class SnapshotCases
 {
     public static IEnumerable<Case> All =>
     [
         new("snapshot-in-flight", "five members, two of them silent, a third is being sent a snapshot: nothing "
             + "is acknowledged that only two have", 5, false, InFlightAsync),
-        new("snapshot-cut", "a snapshot whose stream breaks again and again arrives in the end, whole",
+        new("snapshot-cut", "a snapshot whose stream breaks repeatedly eventually arrives intact",
             3, false, CutAsync),
-        new("snapshot-slow", "a snapshot that takes longer than every time-out arrives, and the member goes on",
+        new("snapshot-slow", "a snapshot that takes longer than every timeout arrives, and the member catches up",
             3, false, SlowAsync),
     ];
 
@@ -59,14 +61,14 @@ internal static class SnapshotCases
         await LeaveBehindAsync(stage, late, keyCount: 6000);
         stage.Links.Around(late, link => link.Heal());
         stage.Links.Around(late, link => link.Slow(TimeSpan.FromMilliseconds(20), 300_000));
-        stage.Note("6 MB at 300 kB/s: about 20 s, twice the longest time-out");
+        stage.Note("6 MB at 300 kB/s: about 20 s, twice the longest timeout");
         await Stage.WorkAsync(30);
         stage.Members.Network.Heal();
     }
 
     private static async Task LeaveBehindAsync(Stage stage, int late, int keyCount)
     {
-        stage.Note($"{Stage.NameOf(late)} is cut off, and the others throw away the log it would need");
+        stage.Note($"{Stage.NameOf(late)} is cut off, and the others compact the log that it needs");
         stage.Links.Around(late, link => link.Cut());
         foreach (var other in stage.Followers(late)) stage.Members.Network.Reset(late, other);
         await stage.FillAsync(keyCount);

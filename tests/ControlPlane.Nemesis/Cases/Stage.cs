@@ -5,7 +5,7 @@ using ControlPlane.Nemesis.Targets;
 
 namespace ControlPlane.Nemesis.Cases;
 
-/// <summary>The acts that a case can play on a run.</summary>
+/// <summary>The actions that a case can perform on a run.</summary>
 internal sealed class Stage(NemesisRun run)
 {
     private static readonly TimeSpan LeaderPatience = TimeSpan.FromSeconds(60);
@@ -23,10 +23,10 @@ internal sealed class Stage(NemesisRun run)
 
     public Task StrikeAsync(Fault fault) => run.StrikeAsync(fault);
 
-    /// <summary>Clients go on for that long.</summary>
+    /// <summary>Lets the workload run for the given time.</summary>
     public static Task WorkAsync(double seconds) => Task.Delay(TimeSpan.FromSeconds(seconds));
 
-    /// <exception cref="BrokenPromiseException">No member leads within a minute.</exception>
+    /// <exception cref="BrokenPromiseException">No leader was elected within a minute.</exception>
     public async Task<int> LeaderAsync(int? otherThan = null)
     {
         var clock = Stopwatch.StartNew();
@@ -36,7 +36,7 @@ internal sealed class Stage(NemesisRun run)
             {
                 if (clock.Elapsed > LongWait)
                 {
-                    Note($"no member led for {clock.Elapsed.TotalSeconds:0.0} "
+                    Note($"no leader for {clock.Elapsed.TotalSeconds:0.0} "
                         + $"s\n{string.Join('\n', run.Group.Members.Select(Members.LastLines))}");
                 }
 
@@ -46,17 +46,18 @@ internal sealed class Stage(NemesisRun run)
             await Task.Delay(50);
         }
 
-        throw new BrokenPromiseException($"no member leads after {LeaderPatience.TotalSeconds} "
+        throw new BrokenPromiseException($"no leader after {LeaderPatience.TotalSeconds} "
             + $"s\n{string.Join('\n', run.Group.Members.Select(Members.LastLines))}");
     }
 
-    /// <summary>The others, lowest first.</summary>
+    /// <summary>Returns the other members in ascending order.</summary>
     public IReadOnlyList<int> Followers(int leader) => [.. run.Group.Members.Where(member => member != leader)];
 
     public static string NameOf(int member) => Layout.NameOf(member);
 
-    /// <summary>Puts so many keys of 1 KiB, so that logs are cut and snapshots have a size. They are not part of the
-    /// history.</summary>
+    /// <summary>
+    /// Writes 1 KiB keys to trigger log compaction and make snapshots large. They are not part of the history.
+    /// </summary>
     public async Task FillAsync(int keyCount)
     {
         var value = new string('x', 1024);
@@ -80,7 +81,7 @@ internal sealed class Stage(NemesisRun run)
         Note($"filled with {keyCount} keys of 1 KiB");
     }
 
-    /// <summary>Kills, and leaves dead.</summary>
+    /// <summary>Kills members without restarting them.</summary>
     public async Task KillAsync(params int[] victims)
     {
         Note($"kill -9 {string.Join(' ', victims.Select(NameOf))}");

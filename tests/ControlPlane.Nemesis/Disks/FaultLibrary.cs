@@ -2,11 +2,12 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Nemesis.Disks;
 
-/// <summary>Compiles <c>faults.c</c> where there is a C compiler.</summary>
+/// <summary>Compiles <c>faults.c</c> if a C compiler is available.</summary>
 internal static class FaultLibrary
 {
-    /// <returns>The library's path, or null when it cannot be made here; then the run goes without faults of disk and
-    /// clock, and says so.</returns>
+    /// <returns>
+    /// The library's path, or null if it cannot be built. The run then reports this and skips disk and clock faults.
+    /// </returns>
     public static async Task<string?> CompileAsync(string folder)
     {
         var source = Path.Combine(AppContext.BaseDirectory, "Disks", "faults.c");

@@ -2,8 +2,9 @@ using System.IO.MemoryMappedFiles;
 
 namespace ControlPlane.Nemesis.Disks;
 
-/// <summary>The faults of one member's disk and clock, in the page of shared memory that <c>faults.c</c>
-/// reads.</summary>
+/// <summary>
+/// Controls one member's disk and clock faults through the shared memory page that <c>faults.c</c> reads.
+/// </summary>
 internal sealed class FaultPage : IDisposable
 {
     private const int SizeBytes = 4096;
@@ -21,7 +22,9 @@ internal sealed class FaultPage : IDisposable
 
     public string Path { get; }
 
-    /// <summary>Syncs so far; 0 means that the library is not in the member's way.</summary>
+    /// <summary>
+    /// The number of intercepted syncs. 0 means that the library is not intercepting the member's calls.
+    /// </summary>
     public long SyncCount => _page.ReadInt64(32);
 
     public void SlowSyncs(TimeSpan delay) => _page.Write(0, (long)delay.TotalMicroseconds);

@@ -1,7 +1,7 @@
-/* Faults between a process and its disk and clock, without touching the program: this library is put before the C library with LD_PRELOAD,
- * and does what one page of shared memory says. The driver writes the page; every call reads it.
+/* Injects disk and clock faults into an unmodified process. This library is loaded with LD_PRELOAD
+* and controlled through one page of shared memory. The driver writes the page; every call reads it.
  *
- * Page: five 64-bit integers: sync delay in microseconds, error number of syncs, error number of writes that need room, offset of the wall clock in
+ * Page: five 64-bit integers: sync delay in microseconds, errno for syncs, errno for writes that need new blocks, offset of the wall clock in
  * nanoseconds, number of syncs seen (written here). 0 means no fault. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -34,14 +34,14 @@ __attribute__((constructor)) static void start(void) {
     if (map != MAP_FAILED) page = map;
 }
 
-/* Programs that look functions up in libc.so.6 by name would miss this library; the global scope has it first. */
+/* A lookup in libc.so.6 by name would bypass this library. In the global scope it comes first. */
 void *dlopen(const char *name, int flags) {
     static void *(*next)(const char *, int);
     if (!next) next = (void *(*)(const char *, int))dlsym(RTLD_NEXT, "dlopen");
     return next(name && strstr(name, "libc.so.6") ? NULL : name, flags);
 }
 
-/* Waits in small steps, so that a fault that is taken back ends at once. */
+/* Sleeps in short steps, so that a cleared fault ends immediately. */
 static int sync_fault(void) {
     struct timespec step = {0, 1000000};
     __atomic_add_fetch(&page->sync_count, 1, __ATOMIC_RELAXED);
@@ -55,8 +55,8 @@ int fdatasync(int fd) { return sync_fault() ? -1 : (int)syscall(SYS_fdatasync, f
 int fsync(int fd) { return sync_fault() ? -1 : (int)syscall(SYS_fsync, fd); }
 int msync(void *at, size_t size, int flags) { return sync_fault() ? -1 : (int)syscall(SYS_msync, at, size, flags); }
 
-/* A full disk refuses new blocks, not the ones a file has: what ends within the file goes on. Only regular files are on that disk; sockets, pipes and
- * terminals go on too. end < 0 asks for the end of the file. */
+/* A full disk fails only writes that need new blocks, so writes within the file succeed. Sockets, pipes and
+* terminals are unaffected. end < 0 means an append at the end of the file. */
 static int room_fault(int fd, off64_t end) {
     struct stat stat;
     if (!page->write_errno || fstat(fd, &stat) != 0 || !S_ISREG(stat.st_mode) || (end >= 0 && end <= stat.st_size)) return 0;
@@ -85,7 +85,7 @@ int posix_fallocate(int fd, off_t at, off_t size) {
 }
 int posix_fallocate64(int fd, off64_t at, off64_t size) { return posix_fallocate(fd, at, size); }
 
-/* The wall clock jumps; the steady clocks that measure durations do not, as on a machine whose time is set. */
+/* Only the wall clock jumps, not the monotonic clocks, as when a host's time is set. */
 int clock_gettime(clockid_t clock, struct timespec *time) {
     static int (*next)(clockid_t, struct timespec *);
     if (!next) next = (int (*)(clockid_t, struct timespec *))dlsym(RTLD_NEXT, "clock_gettime");

@@ -5,8 +5,10 @@ using Grpc.Core;
 
 namespace ControlPlane.Nemesis.DotNext;
 
-/// <summary>etcd's KV on a DotNext member: writes at the leader, reads anywhere behind the library's strong read
-/// barrier.</summary>
+/// <summary>
+/// The etcd KV service on a DotNext member. Writes go to the leader, and reads use the library's strong read barrier on
+/// any member.
+/// </summary>
 internal sealed class AnchorKeys(RaftCluster cluster, AnchorState state) : KV.KVBase
 {
     public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
@@ -72,7 +74,7 @@ internal sealed class AnchorKeys(RaftCluster cluster, AnchorState state) : KV.KV
         return await applied.Task.WaitAsync(stop);
     }
 
-    // Whatever the library throws, the outcome is unknown to the client.
+    // After any exception from the library, the outcome is unknown to the client.
     private static async Task AnsweredAsync(Func<Task> ask)
     {
         try

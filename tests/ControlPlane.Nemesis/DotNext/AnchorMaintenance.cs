@@ -5,7 +5,7 @@ using Grpc.Core;
 
 namespace ControlPlane.Nemesis.DotNext;
 
-/// <summary>Answers who leads, and a hash of the state; a member's id is its peer port.</summary>
+/// <summary>Reports the leader and a state hash. A member's ID is its peer port.</summary>
 internal sealed class AnchorMaintenance(RaftCluster cluster, AnchorState state, AnchorAddress address)
     : Maintenance.MaintenanceBase
 {
@@ -26,5 +26,5 @@ internal sealed class AnchorMaintenance(RaftCluster cluster, AnchorState state, 
         });
 }
 
-/// <param name="Port">Of the proxy that stands before this member.</param>
+/// <param name="Port">The port of the proxy in front of this member.</param>
 internal sealed record AnchorAddress(int Port);

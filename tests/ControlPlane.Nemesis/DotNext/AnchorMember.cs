@@ -11,7 +11,7 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Nemesis.DotNext;
 
-/// <summary>One member of a DotNext cluster behind etcd's KV, in a process of its own.</summary>
+/// <summary>A process that serves one DotNext cluster member through the etcd KV service.</summary>
 internal static class AnchorMember
 {
     public static async Task<int> RunAsync(string[] words)
@@ -22,9 +22,8 @@ internal static class AnchorMember
         var state = new AnchorState(
             Directory.CreateDirectory(Path.Combine(folder, "snapshots")), arguments.Number("snapshot-entries", 3000));
         await state.RestoreAsync(CancellationToken.None);
-        // The library's defaults where they concern durability. Hashes are on: an operator would not run it without.
-        // Large chunks, because the default is a file for every 4 KiB, and with 64 KiB an entry that carries a context
-        // was never applied.
+        // Use the library's durability defaults, with checksums enabled as an operator would. Use large chunks: the
+        // default creates a file per 4 KiB, and with 64 KiB an entry that had a context was never applied.
         var options = new WriteAheadLog.Options
         {
             Location = Directory.CreateDirectory(Path.Combine(folder, "log")).FullName,

@@ -8,8 +8,7 @@ using Google.Protobuf;
 
 namespace ControlPlane.Nemesis.DotNext;
 
-/// <summary>Keys, values and revisions as the state machine of a DotNext member: just enough of etcd's semantics for
-/// the workload.</summary>
+/// <summary>The state machine of a DotNext member, with just enough of etcd's semantics for the workload.</summary>
 internal sealed class AnchorState(DirectoryInfo folder, int snapshotEntries) : SimpleStateMachine(folder)
 {
     private readonly SortedDictionary<string, Stored> _keys = new(StringComparer.Ordinal);
@@ -18,7 +17,7 @@ internal sealed class AnchorState(DirectoryInfo folder, int snapshotEntries) : S
 
     public long Revision => Interlocked.Read(ref _revision);
 
-    /// <summary>The keys in a range, and the revision they were read at.</summary>
+    /// <summary>Returns the keys in a range and the revision at which they were read.</summary>
     public (IReadOnlyList<KeyValue> Pairs, long Revision) Range(string key, string? end)
     {
         lock (_keys)
@@ -100,9 +99,11 @@ internal sealed class AnchorState(DirectoryInfo folder, int snapshotEntries) : S
     private sealed record Kept(long Revision, Dictionary<string, Stored> Keys);
 }
 
-/// <param name="Value">Null deletes.</param>
-/// <param name="Expected">With <paramref name="IsConditional"/>: the value there must be, null for none.</param>
+/// <param name="Value">The new value, or null to delete.</param>
+/// <param name="Expected">
+/// If <paramref name="IsConditional"/> is set, the required current value, or null for a missing key.
+/// </param>
 internal sealed record AnchorCommand(string Key, string? Value, bool IsConditional = false, string? Expected = null);
 
-/// <param name="Previous">What was there.</param>
+/// <param name="Previous">The previous value.</param>
 internal sealed record AnchorResult(bool Succeeded, long Revision, KeyValue? Previous);

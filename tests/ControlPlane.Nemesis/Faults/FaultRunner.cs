@@ -3,7 +3,7 @@ using Grpc.Core;
 
 namespace ControlPlane.Nemesis.Faults;
 
-/// <summary>Does to real processes what a <see cref="Fault"/> says, and puts it right again.</summary>
+/// <summary>Injects a <see cref="Fault"/> into real processes and heals it afterward.</summary>
 internal sealed class FaultRunner(Members members, Group group, Random random)
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
@@ -122,19 +122,20 @@ internal sealed class FaultRunner(Members members, Group group, Random random)
         }
     }
 
-    /// <summary>Members that stopped by themselves, as they must when their disk fails, start again as under any
-    /// supervisor.</summary>
+    /// <summary>
+    /// Restarts members that exited on their own, such as after a disk failure, as a supervisor would.
+    /// </summary>
     public void RestartEnded()
     {
         foreach (var member in group.Members)
         {
             if (members.EndOf(member) is not { } end) continue;
-            group.Note($"{Targets.Layout.NameOf(member)} stopped by itself, {end}");
+            group.Note($"{Targets.Layout.NameOf(member)} exited on its own, {end}");
             members.Start(member);
         }
     }
 
-    // Another fault may have started it already, and one that was removed stays away.
+    // Skip a member that another fault has already restarted, or that was removed.
     private void StartAgain(int member)
     {
         if (!members.IsRunning(member) && group.Members.Contains(member)) members.Start(member);

@@ -2,7 +2,7 @@ using ControlPlane.Nemesis.Targets;
 
 namespace ControlPlane.Nemesis.Faults;
 
-/// <summary>A fault in the words of the story.</summary>
+/// <summary>Describes a fault for the event log.</summary>
 internal static class FaultText
 {
     public static string Of(Fault fault) => fault switch
@@ -13,7 +13,7 @@ internal static class FaultText
             $"{Names([vanish.Member])} vanishes without closing its connections, back after {Span(fault)}",
         Fault.Pause pause => $"pause {Names(pause.Members)} for {Span(fault)}",
         Fault.Cut cut => $"cut {Names([cut.One])} | {Names([cut.Other])} for {Span(fault)}",
-        Fault.Partition partition => $"silence between {Names(partition.OneSide)} and the others for {Span(fault)}",
+        Fault.Partition partition => $"partition between {Names(partition.OneSide)} and the others for {Span(fault)}",
         Fault.OneWay oneWay =>
             $"what {(oneWay.IsMute ? $"{Names([oneWay.Member])} sends" : $"is sent to {Names([oneWay.Member])}")} "
             + $"does not arrive for {Span(fault)}",

@@ -1,14 +1,15 @@
 namespace ControlPlane.Nemesis.Faults;
 
-/// <summary>Draws one fault after the other from a seed. Pure: which fault, on which member and how long; when depends
-/// on how long the ones before took.</summary>
-/// <param name="random">Seeded.</param>
-/// <param name="abilities">What can be done to this target on this machine.</param>
+/// <summary>
+/// Generates a fault sequence from a seed. The faults, targets and durations are deterministic, but the start times
+/// depend on how long earlier faults took.
+/// </summary>
+/// <param name="random">A seeded random source.</param>
+/// <param name="abilities">The faults that this target and host support.</param>
 internal sealed class Schedule(Random random, Abilities abilities)
 {
-    /// <param name="members">Who belongs to the group now.</param>
-    /// <param name="leader">The leader; null when it is not known. Leaders are struck more often than the
-    /// others.</param>
+    /// <param name="members">The current cluster members.</param>
+    /// <param name="leader">The leader, or null if unknown. The leader is targeted more often than followers.</param>
     public Fault Next(IReadOnlyList<int> members, int? leader)
     {
         var victim = leader is { } known
@@ -45,14 +46,14 @@ internal sealed class Schedule(Random random, Abilities abilities)
         }
     }
 
-    /// <summary>The quiet time before the next fault; often none, so that faults meet.</summary>
+    /// <summary>Returns the delay before the next fault. It is often zero, so that faults overlap.</summary>
     public TimeSpan Rest() => random.Next(3) == 0 ? TimeSpan.Zero : Seconds(0.5, 3);
 
     private TimeSpan Seconds(double first, double last) =>
         TimeSpan.FromSeconds(first + ((last - first) * random.NextDouble()));
 }
 
-/// <param name="HasFaultLibrary">Disk and clock can be struck.</param>
-/// <param name="KeepsHistory">There is a history to compact.</param>
-/// <param name="HasSpare">A member can be replaced by a spare one.</param>
+/// <param name="HasFaultLibrary">True if disk and clock faults can be injected.</param>
+/// <param name="KeepsHistory">True if the target has history to compact.</param>
+/// <param name="HasSpare">True if a spare member is available as a replacement.</param>
 internal sealed record Abilities(bool HasFaultLibrary, bool KeepsHistory, bool HasSpare);

@@ -2,19 +2,20 @@ using System.Globalization;
 
 namespace ControlPlane.Nemesis.Network;
 
-/// <summary>Which process is at the other end of a loopback connection. The peers' traffic is encrypted and says
-/// nothing to us, but the kernel knows: <c>/proc/net/tcp</c> names the inode of the socket with that port, and
-/// <c>/proc/PID/fd</c> its owner.</summary>
+/// <summary>
+/// Finds the process at the other end of a loopback connection, since peer traffic is encrypted. <c>/proc/net/tcp</c>
+/// maps the port to a socket inode, and <c>/proc/PID/fd</c> maps that to its owner.
+/// </summary>
 internal static class Diallers
 {
     private const int LocalColumn = 1;
     private const int RemoteColumn = 2;
     private const int InodeColumn = 9;
 
-    /// <param name="dialledPort">Where the connection was accepted.</param>
-    /// <param name="sourcePort">Where it came from.</param>
-    /// <param name="processes">Those who may be asked about.</param>
-    /// <returns>The owner, or null when it is gone already or none of <paramref name="processes"/>.</returns>
+    /// <param name="dialledPort">The destination port.</param>
+    /// <param name="sourcePort">The source port.</param>
+    /// <param name="processes">The candidate processes.</param>
+    /// <returns>The owner, or null if it has exited or is not in <paramref name="processes"/>.</returns>
     public static int? OwnerOf(int dialledPort, int sourcePort, IEnumerable<int> processes)
     {
         if (InodeOf(dialledPort, sourcePort) is not { } inode) return null;
@@ -57,7 +58,7 @@ internal static class Diallers
         }
         catch (IOException)
         {
-            return false; // It ended while we looked.
+            return false; // The process exited during the scan.
         }
     }
 }

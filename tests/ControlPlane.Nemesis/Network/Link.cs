@@ -2,24 +2,28 @@ using System.Diagnostics;
 
 namespace ControlPlane.Nemesis.Network;
 
-/// <summary>The faults on the bytes that travel from one member to another, on connections that either of them opened.
-/// Set by the schedule, read by every pump.</summary>
+/// <summary>
+/// The faults on traffic from one member to another, regardless of which opened the connection. Set by the schedule and
+/// read by every pump.
+/// </summary>
 internal sealed class Link
 {
     private readonly Lock _lock = new();
     private TaskCompletionSource _open = Opened();
     private long _freeAt;
 
-    /// <summary>Connections are reset, and new ones too.</summary>
+    /// <summary>True if existing and new connections are reset.</summary>
     public bool IsCut { get; private set; }
 
-    /// <summary>Bytes, ends of streams and resets wait here, as in a network that drops packets: what was sent arrives
-    /// after the heal, late, or never.</summary>
+    /// <summary>
+    /// True if data, FINs and resets are held, as in a network that drops packets. They arrive after the heal, or
+    /// never.
+    /// </summary>
     public bool IsSilent { get; private set; }
 
     public TimeSpan Delay { get; private set; }
 
-    /// <summary>0: no limit.</summary>
+    /// <summary>The bandwidth limit, or 0 for none.</summary>
     public int BytesPerSecond { get; private set; }
 
     public void Cut() => IsCut = true;
@@ -45,7 +49,7 @@ internal sealed class Link
         }
     }
 
-    /// <summary>Completes when the link carries bytes.</summary>
+    /// <summary>Completes when the link passes traffic.</summary>
     public async Task OpenAsync(CancellationToken stop)
     {
         while (IsSilent)
@@ -56,7 +60,7 @@ internal sealed class Link
         }
     }
 
-    /// <summary>When so many bytes, which came now, are through.</summary>
+    /// <summary>Returns the time at which this many bytes, sent now, are delivered.</summary>
     public long DueAt(int byteCount)
     {
         var now = Stopwatch.GetTimestamp();

@@ -1,14 +1,16 @@
 namespace ControlPlane.Nemesis.Network;
 
-/// <summary>The network between members: one proxy for each, one <see cref="Link"/> for each ordered pair.</summary>
+/// <summary>
+/// The network between members, with one proxy per member and one <see cref="Link"/> per ordered pair.
+/// </summary>
 internal sealed class MemberNetwork : IAsyncDisposable
 {
     private readonly Link[,] _links;
     private readonly MemberProxy[] _proxies;
     private readonly Func<IReadOnlyList<(int Member, int Process)>> _processes;
 
-    /// <param name="ports">Of the proxies, which the members are told of, and of the members themselves.</param>
-    /// <param name="processes">Which member is which process at the moment.</param>
+    /// <param name="ports">Each member's proxy port, which peers dial, and its real port.</param>
+    /// <param name="processes">Returns the current process of each member.</param>
     public MemberNetwork(
         IReadOnlyList<(int Proxy, int Member)> ports, Func<IReadOnlyList<(int Member, int Process)>> processes)
     {
@@ -26,7 +28,7 @@ internal sealed class MemberNetwork : IAsyncDisposable
 
     public Link From(int source, int target) => _links[source, target];
 
-    /// <summary>Resets what two members have open and lets nothing new through.</summary>
+    /// <summary>Resets the connections between two members and blocks new ones.</summary>
     public void Cut(int one, int other)
     {
         From(one, other).Cut();
@@ -34,7 +36,7 @@ internal sealed class MemberNetwork : IAsyncDisposable
         Reset(one, other);
     }
 
-    /// <summary>Resets what two members have open; they may connect again.</summary>
+    /// <summary>Resets the connections between two members. They can reconnect.</summary>
     public void Reset(int one, int other)
     {
         _proxies[one].ResetFrom(other);
@@ -46,7 +48,7 @@ internal sealed class MemberNetwork : IAsyncDisposable
         foreach (var link in _links) link.Heal();
     }
 
-    /// <summary>Which member has this end of a connection.</summary>
+    /// <summary>Returns the member that opened a connection.</summary>
     internal int? MemberAt(int dialledPort, int sourcePort)
     {
         var processes = _processes();

@@ -1,12 +1,12 @@
 namespace ControlPlane.Nemesis.Network;
 
-/// <summary>Picks links by what they lie between.</summary>
+/// <summary>Selects links by their endpoints.</summary>
 internal readonly record struct MemberPairs(MemberNetwork Network, IReadOnlyList<int> Members)
 {
-    /// <summary>All links to and from one member.</summary>
+    /// <summary>Applies an action to all links to and from one member.</summary>
     public void Around(int member, Action<Link> act) => Across([member], act);
 
-    /// <summary>All links between members of one side and the others, both ways.</summary>
+    /// <summary>Applies an action to all links between one side and the other members, in both directions.</summary>
     public void Across(IReadOnlyList<int> oneSide, Action<Link> act)
     {
         foreach (var inside in oneSide)

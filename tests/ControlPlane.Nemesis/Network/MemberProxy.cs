@@ -4,8 +4,7 @@ using System.Net.Sockets;
 
 namespace ControlPlane.Nemesis.Network;
 
-/// <summary>Stands in for one member towards the others: they dial it, it dials the member, and every byte passes a
-/// <see cref="Link"/>.</summary>
+/// <summary>A TCP proxy in front of one member, which passes all peer traffic through a <see cref="Link"/>.</summary>
 internal sealed class MemberProxy : IAsyncDisposable
 {
     private readonly MemberNetwork _network;
@@ -25,7 +24,7 @@ internal sealed class MemberProxy : IAsyncDisposable
         _accepting = AcceptAsync();
     }
 
-    /// <summary>Resets every connection that <paramref name="dialler"/> has to this member.</summary>
+    /// <summary>Resets every connection from <paramref name="dialler"/> to this member.</summary>
     public void ResetFrom(int dialler)
     {
         foreach (var (outer, (from, inner)) in _open)
@@ -81,7 +80,7 @@ internal sealed class MemberProxy : IAsyncDisposable
         }
         catch (Exception refused) when (refused is SocketException or OperationCanceledException)
         {
-            // The member does not listen; the dialler learns it when the way back is open.
+            // The member is not listening. Deliver the reset once the return link is open.
             while (_network.From(_member, from).IsSilent && !_stopping.IsCancellationRequested) await Task.Delay(20);
             Reset(outer, inner);
             return;

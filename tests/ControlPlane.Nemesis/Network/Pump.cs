@@ -5,12 +5,12 @@ using System.Threading.Channels;
 
 namespace ControlPlane.Nemesis.Network;
 
-/// <summary>Carries the bytes of one direction of one connection over a <see cref="Link"/>.</summary>
+/// <summary>Forwards one direction of a connection over a <see cref="Link"/>.</summary>
 internal sealed class Pump(Socket source, Socket target, Link link)
 {
     private const int ChunkSizeBytes = 32 << 10;
 
-    // 4 MiB under way: more than a window of appends, so that a slow link is slow by its rate and not by this.
+    // 4 MiB in flight, more than a window of appends, so that only the link's rate limits throughput.
     private const int ChunkCountMax = 128;
 
     private readonly Channel<Chunk> _underWay = Channel.CreateBounded<Chunk>(new BoundedChannelOptions(ChunkCountMax)
@@ -19,7 +19,7 @@ internal sealed class Pump(Socket source, Socket target, Link link)
         SingleWriter = true,
     });
 
-    /// <summary>Until both ends know that the stream has ended.</summary>
+    /// <summary>Runs until the end of the stream has reached both sides.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         var reading = ReadAsync(stop);
@@ -74,7 +74,7 @@ internal sealed class Pump(Socket source, Socket target, Link link)
         await TellEndAsync(end, stop);
     }
 
-    // An end is a packet too: it does not pass a silent link.
+    // A FIN is a packet too, so it does not cross a black-holed link.
     private async Task TellEndAsync(SocketShutdown end, CancellationToken stop)
     {
         try

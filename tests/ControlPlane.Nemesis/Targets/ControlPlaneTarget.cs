@@ -2,8 +2,9 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Nemesis.Targets;
 
-/// <summary>Our own server, as an operator starts it, with its etcd face on. Snapshots come often, so that faults meet
-/// them.</summary>
+/// <summary>
+/// The ControlPlane server with its etcd endpoint enabled. Takes snapshots often, so that faults coincide with them.
+/// </summary>
 internal sealed class ControlPlaneTarget : ITarget
 {
     private const string Seed = "seed";
@@ -38,7 +39,7 @@ internal sealed class ControlPlaneTarget : ITarget
         joins is null ? "--initial-cluster" : "--join",
             layout.PeerList(joins?.Where(other => other != member) ?? Enumerable.Range(0, layout.FirstCount)),
         "--snapshot-entries", "500",
-        // A server that loses its disk later has to ask the others.
+        // Bootstrap only once. A server that loses its disk later must query its peers.
         .. layout.MakesCluster(member, StoreFolder) ? ["--initial-cluster-state", "new"] : Array.Empty<string>(),
     ]);
 

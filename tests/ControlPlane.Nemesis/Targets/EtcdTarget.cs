@@ -1,7 +1,8 @@
 namespace ControlPlane.Nemesis.Targets;
 
-/// <summary>Debian's etcd: what passes here is a check of the driver itself, and what fails here and not on ours is
-/// worth a look.</summary>
+/// <summary>
+/// Debian's etcd, which validates the driver itself. A failure that occurs only here is worth investigating.
+/// </summary>
 internal sealed class EtcdTarget : ITarget
 {
     public string Name => "etcd";

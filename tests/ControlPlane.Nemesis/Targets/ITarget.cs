@@ -1,34 +1,41 @@
 namespace ControlPlane.Nemesis.Targets;
 
-/// <summary>A store that can be put under the nemesis: real processes that speak etcd's protocol to clients, each with
-/// one address for its peers.</summary>
+/// <summary>
+/// A store that the nemesis can test: real processes that serve the etcd API, each with one peer address.
+/// </summary>
 internal interface ITarget
 {
-    /// <summary>As <c>--against</c> spells it.</summary>
+    /// <summary>The name for <c>--against</c>.</summary>
     string Name { get; }
 
-    /// <summary>Whether the member calls the C library for its disk and clock, so that <c>faults.c</c> can stand
-    /// between. Go programs do not.</summary>
+    /// <summary>
+    /// True if the member uses libc for disk and clock calls, so that <c>faults.c</c> can intercept them. Go binaries
+    /// do not.
+    /// </summary>
     bool TakesFaultLibrary { get; }
 
-    /// <summary>Members can be added, promoted and removed through the protocol.</summary>
+    /// <summary>True if members can be added, promoted and removed through the API.</summary>
     bool ChangesMembers { get; }
 
-    /// <summary>Keeps history, serves watches and answers HashKV.</summary>
+    /// <summary>True if the target keeps history and supports watches and HashKV.</summary>
     bool KeepsHistory { get; }
 
-    /// <summary>A snapshot carries the newest state and not the revisions before it, so that a member that starts from
-    /// one tells watchers of older revisions that they are compacted, though no client asked for compaction.</summary>
+    /// <summary>
+    /// True if snapshots contain no history. A member that starts from one then reports older revisions as compacted,
+    /// even without a compaction request.
+    /// </summary>
     bool ForgetsHistoryWithSnapshots { get; }
 
-    /// <summary>The subfolder for the data that <c>controlplane snapshot restore</c> makes; empty: in the
-    /// folder itself. Null: other data.</summary>
+    /// <summary>
+    /// The subdirectory for the data that <c>controlplane snapshot restore</c> writes. Empty for the member's directory
+    /// itself, and null if restore is unsupported.
+    /// </summary>
     string? StoreFolder { get; }
 
-    /// <summary>Once, before the first start.</summary>
+    /// <summary>Prepares the target once, before the first start.</summary>
     Task PrepareAsync(Layout layout);
 
-    /// <summary>The program and its arguments, for the first start and every later one.</summary>
-    /// <param name="joins">It was added to a group that exists; the members of that group, itself included.</param>
+    /// <summary>Returns the command line for any start of a member.</summary>
+    /// <param name="joins">If the member joins an existing cluster, that cluster's members, including itself.</param>
     (string Program, IReadOnlyList<string> Arguments) StartOf(Layout layout, int member, IReadOnlyList<int>? joins);
 }

@@ -2,8 +2,10 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Nemesis.Targets;
 
-/// <summary>Folders and ports of a group. Members above <paramref name="FirstCount"/> are spare: they join during the
-/// run.</summary>
+/// <summary>
+/// The directories and ports of a cluster. Members beyond <paramref name="FirstCount"/> are spares that join during the
+/// run.
+/// </summary>
 internal sealed record Layout(Scratch Scratch, int FirstCount, IReadOnlyList<int> ClientPorts,
     IReadOnlyList<int> ProxyPorts, IReadOnlyList<int> PeerPorts, IReadOnlyList<int> OtherPorts)
 {
@@ -23,9 +25,11 @@ internal sealed record Layout(Scratch Scratch, int FirstCount, IReadOnlyList<int
 
     public string ClientUrl(int member) => $"http://127.0.0.1:{ClientPorts[member]}";
 
-    /// <summary>Whether this start makes the cluster: the first member's, while no member has data.</summary>
-    /// <param name="member">Which one starts.</param>
-    /// <param name="store">Where a member's folder holds its data; empty: in the folder itself.</param>
+    /// <summary>
+    /// Returns true if this start bootstraps the cluster: it is the first member, and no member has data yet.
+    /// </summary>
+    /// <param name="member">The member that starts.</param>
+    /// <param name="store">The data subdirectory, or empty for the member's directory itself.</param>
     public bool MakesCluster(int member, string store) =>
         member == 0 && Enumerable.Range(0, FirstCount)
             .All(first => !Directory.Exists(Path.Combine(FolderOf(first), store)));
@@ -33,7 +37,7 @@ internal sealed record Layout(Scratch Scratch, int FirstCount, IReadOnlyList<int
     /// <summary>The address that the other members dial.</summary>
     public string ProxyAddress(int member) => $"127.0.0.1:{ProxyPorts[member]}";
 
-    /// <summary><c>s0=127.0.0.1:1,s1=127.0.0.1:2</c>.</summary>
+    /// <summary>Formats a peer list such as <c>s0=127.0.0.1:1,s1=127.0.0.1:2</c>.</summary>
     public string PeerList(IEnumerable<int> members) =>
         string.Join(',', members.Select(member => $"{NameOf(member)}={ProxyAddress(member)}"));
 }

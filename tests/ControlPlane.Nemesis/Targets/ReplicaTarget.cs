@@ -1,6 +1,6 @@
 namespace ControlPlane.Nemesis.Targets;
 
-/// <summary>Our store behind its etcd face, without the API server, controllers and TLS around it.</summary>
+/// <summary>The embedded store with its etcd endpoint, without the API server, controllers or TLS.</summary>
 internal sealed class ReplicaTarget : ITarget
 {
     public string Name => "replica";

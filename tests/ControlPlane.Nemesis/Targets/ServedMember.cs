@@ -6,8 +6,9 @@ using ControlPlane.Replica.Hosting;
 
 namespace ControlPlane.Nemesis.Targets;
 
-/// <summary>One member of our store behind etcd's protocol and nothing else, in a process of its own: starts in a
-/// fraction of the whole server's time.</summary>
+/// <summary>
+/// A process that serves one store member through the etcd API only. Starts much faster than a full server.
+/// </summary>
 internal static class ServedMember
 {
     public static async Task<int> RunAsync(string[] words)

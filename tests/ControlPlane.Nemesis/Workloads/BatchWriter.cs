@@ -1,20 +1,22 @@
 namespace ControlPlane.Nemesis.Workloads;
 
-/// <summary>Changes many keys in one revision, again and again: puts all keys of a folder in a transaction, and now and
-/// then deletes the folder.</summary>
+/// <summary>
+/// Repeatedly changes many keys in one revision: puts all keys under a prefix in a transaction, and occasionally
+/// deletes the prefix.
+/// </summary>
 internal sealed class BatchWriter(
     Func<IReadOnlyList<MemberClient>> members, Journal journal, WorkloadOptions options, Random random)
 {
     public const string Prefix = "m/";
     private const string Folder = Prefix + "k/";
 
-    // etcd takes 128 operations in a transaction.
+    // etcd allows 128 operations per transaction.
     private const int KeyCount = 100;
 
-    // Together, so that a revision comes while watches are busy with the ones before it.
+    // Write in bursts, so that a revision arrives while watches are still sending earlier ones.
     private const int BurstCount = 10;
 
-    // A thousand events for each of many watches: more would only measure the clients.
+    // Each burst is a thousand events per watch. A higher rate would only measure the clients.
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1.5);
 
     private static readonly string[] Keys = [.. Enumerable.Range(0, KeyCount).Select(number => $"{Folder}{number:00}")];

@@ -2,8 +2,9 @@ using ControlPlane.Harness.Histories;
 
 namespace ControlPlane.Nemesis.Workloads;
 
-/// <summary>One writer or reader: one call after the other, mostly to its own member, to another one after a
-/// failure.</summary>
+/// <summary>
+/// One writer or reader. Makes sequential calls, usually to its own member, and to another one after a failure.
+/// </summary>
 internal sealed class Caller(int number,
     bool isWriter, Func<IReadOnlyList<MemberClient>> members, Journal journal, WorkloadOptions options, Random random)
 {

@@ -4,22 +4,21 @@ using ControlPlane.Harness.Histories;
 
 namespace ControlPlane.Nemesis.Workloads;
 
-/// <summary>Everything the clients saw, on one clock.</summary>
+/// <summary>Records all client observations on one clock.</summary>
 internal sealed class Journal
 {
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly ConcurrentDictionary<string, string?> _lastSeen = [];
 
-    /// <summary>One list a client, written by that client alone.</summary>
+    /// <summary>One list of calls per client, written only by that client.</summary>
     public ConcurrentBag<List<Call>> Calls { get; } = [];
 
-    /// <summary>Changes that were acknowledged with a revision, and when.</summary>
+    /// <summary>The changes that were acknowledged with a revision, and their times.</summary>
     public ConcurrentQueue<(KeyChange Change, long Microseconds)> Acknowledged { get; } = [];
 
     public long Now => _clock.ElapsedTicks * 1_000_000 / Stopwatch.Frequency;
 
-    /// <summary>A value that was there not long ago: what a compare-and-set should expect to hold now and
-    /// then.</summary>
+    /// <summary>Returns a recently observed value, so that a compare-and-set sometimes succeeds.</summary>
     public string? LastSeen(string key) => _lastSeen.GetValueOrDefault(key);
 
     public void Saw(string key, string? value) => _lastSeen[key] = value;

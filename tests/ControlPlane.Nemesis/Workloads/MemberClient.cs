@@ -7,8 +7,7 @@ using EtcdCompare = ControlPlane.Etcd.Protocol.Compare;
 
 namespace ControlPlane.Nemesis.Workloads;
 
-/// <summary>One member as a client sees it. Every answer is sorted into what is known: done, refused for good, or
-/// unknown.</summary>
+/// <summary>A client for one member. Classifies each call as succeeded, definitely failed, or unknown.</summary>
 internal sealed class MemberClient : IDisposable
 {
     private readonly GrpcChannel _channel;
@@ -21,14 +20,14 @@ internal sealed class MemberClient : IDisposable
             HttpHandler = new SocketsHttpHandler
             {
                 ConnectTimeout = TimeSpan.FromSeconds(1),
-                // A member that is paused or gone without a word must be noticed by watchers too.
+                // Watchers must also detect a member that is paused or unreachable.
                 KeepAlivePingDelay = TimeSpan.FromSeconds(2),
                 KeepAlivePingTimeout = TimeSpan.FromSeconds(3),
                 EnableMultipleHttp2Connections = true,
             },
             DisposeHttpClient = true,
             MaxReceiveMessageSize = null,
-            // The history wants to know of every failure; nothing is tried again behind its back.
+            // The history must record every failure, so nothing is retried transparently.
             InitialReconnectBackoff = TimeSpan.FromMilliseconds(50),
             MaxReconnectBackoff = TimeSpan.FromMilliseconds(200),
         });
@@ -44,7 +43,7 @@ internal sealed class MemberClient : IDisposable
 
     public Cluster.ClusterClient Cluster { get; }
 
-    /// <summary>The first key that does not begin with <paramref name="prefix"/>.</summary>
+    /// <summary>Returns the first key after all keys with <paramref name="prefix"/>.</summary>
     public static ByteString EndOf(string prefix) => ByteString.CopyFromUtf8(prefix[..^1] + (char)(prefix[^1] + 1));
 
     public Task<Answer> WriteAsync(string key, string? value, TimeSpan patience) => AnswerAsync(async deadline =>
@@ -100,7 +99,7 @@ internal sealed class MemberClient : IDisposable
         return new Answer(new Outcome.Found(range.Kvs.FirstOrDefault()?.Value.ToStringUtf8()), null);
     }, patience);
 
-    /// <summary>A list is a range of keys; the order of its elements is the order of their revisions.</summary>
+    /// <summary>Reads a list, which is a key range whose elements are ordered by revision.</summary>
     public Task<Answer> ListAsync(string prefix, TimeSpan patience) => AnswerAsync(async deadline =>
     {
         var range = await RangeAsync(prefix, deadline);
@@ -108,8 +107,8 @@ internal sealed class MemberClient : IDisposable
             [.. range.Kvs.OrderBy(pair => pair.ModRevision).Select(pair => pair.Value.ToStringUtf8())]), null);
     }, patience);
 
-    /// <summary>Puts one value under all keys, in one revision.</summary>
-    /// <returns>What is known to have changed: all of it, or nothing when no answer came.</returns>
+    /// <summary>Writes one value to all keys in one revision.</summary>
+    /// <returns>The confirmed changes: all of them, or none if there was no response.</returns>
     public Task<IReadOnlyList<KeyChange>> PutAllAsync(
         IReadOnlyList<string> keys, string value, TimeSpan patience) => ChangesAsync(async deadline =>
     {
@@ -119,8 +118,8 @@ internal sealed class MemberClient : IDisposable
         return [.. keys.Select(key => new KeyChange(revision, key, value))];
     }, patience);
 
-    /// <summary>Deletes everything that begins with <paramref name="prefix"/>, in one revision.</summary>
-    /// <returns>As for <see cref="PutAllAsync"/>.</returns>
+    /// <summary>Deletes all keys with <paramref name="prefix"/> in one revision.</summary>
+    /// <returns>See <see cref="PutAllAsync"/>.</returns>
     public Task<IReadOnlyList<KeyChange>> DeleteAllAsync(
         string prefix, TimeSpan patience) => ChangesAsync(async deadline =>
     {
@@ -134,8 +133,8 @@ internal sealed class MemberClient : IDisposable
             pair => new KeyChange(deleted.Header.Revision, pair.Key.ToStringUtf8(), null))];
     }, patience);
 
-    /// <summary>Writes a snapshot of the member into a file.</summary>
-    /// <exception cref="RpcException">As it came.</exception>
+    /// <summary>Saves a snapshot of the member to a file.</summary>
+    /// <exception cref="RpcException">The call failed.</exception>
     public async Task SaveAsync(string path)
     {
         await using var file = File.Create(path);
@@ -143,8 +142,8 @@ internal sealed class MemberClient : IDisposable
         await foreach (var piece in call.ResponseStream.ReadAllAsync()) await file.WriteAsync(piece.Blob.Memory);
     }
 
-    /// <summary>Everything that begins with <paramref name="prefix"/>, linearizable.</summary>
-    /// <exception cref="RpcException">As it came.</exception>
+    /// <summary>Performs a linearizable read of all keys with <paramref name="prefix"/>.</summary>
+    /// <exception cref="RpcException">The call failed.</exception>
     public async Task<RangeResponse> RangeAsync(string prefix, DateTime deadline) =>
         await _keys.RangeAsync(
             new RangeRequest { Key = ByteString.CopyFromUtf8(prefix), RangeEnd = EndOf(prefix) }, deadline: deadline);
@@ -152,7 +151,7 @@ internal sealed class MemberClient : IDisposable
     public async Task CompactAsync(long revision, TimeSpan patience) =>
         await _keys.CompactAsync(new CompactionRequest { Revision = revision }, deadline: DateTime.UtcNow + patience);
 
-    /// <summary>The member's report about itself; null when it does not answer.</summary>
+    /// <summary>Returns the member's status, or null if it does not respond.</summary>
     public async Task<StatusResponse?> StatusAsync(TimeSpan patience)
     {
         try
@@ -198,8 +197,8 @@ internal sealed class MemberClient : IDisposable
         }
     }
 
-    // Only what says by itself that nothing happened, or what never left this process. "Unavailable" and "deadline" say
-    // nothing.
+    // Only errors that guarantee no effect, or requests that were never sent. Unavailable and DeadlineExceeded
+    // guarantee nothing.
     private static bool IsRefusal(RpcException failure) =>
         failure.StatusCode is StatusCode.InvalidArgument or StatusCode.FailedPrecondition
             or StatusCode.ResourceExhausted or StatusCode.OutOfRange or StatusCode.Unimplemented
@@ -207,6 +206,6 @@ internal sealed class MemberClient : IDisposable
         || failure.Status.Detail.StartsWith("Error connecting to subchannel", StringComparison.Ordinal);
 }
 
-/// <param name="Outcome">What is known.</param>
-/// <param name="Revision">Of the change that was made; null when nothing is known to have changed.</param>
+/// <param name="Outcome">The known outcome.</param>
+/// <param name="Revision">The revision of the change, or null if none is confirmed.</param>
 internal sealed record Answer(Outcome Outcome, long? Revision);

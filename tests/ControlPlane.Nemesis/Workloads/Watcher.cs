@@ -6,30 +6,31 @@ using Grpc.Core;
 
 namespace ControlPlane.Nemesis.Workloads;
 
-/// <summary>Follows a prefix through every fault, with one watch or several equal ones on one stream, as a program with
-/// many watches has them. When the stream ends each watch goes on where it was or further back, mostly at the same
-/// member, now and then at another.</summary>
+/// <summary>
+/// Watches a prefix across all faults, with one or several identical watches on one stream. When the stream closes,
+/// each watch resumes at or before its last revision, usually on the same member.
+/// </summary>
 internal sealed class Watcher(
     string name, string prefix, int watchCount, int home, Func<IReadOnlyList<MemberClient>> members, Random random)
 {
     private static readonly TimeSpan RetryAfter = TimeSpan.FromMilliseconds(200);
 
-    // A client that was restarted knows an older revision than it had seen.
+    // Simulates a restarted client that resumes from an older revision than it had seen.
     private const int RevisionsBackMax = 500;
 
-    // Every watcher gets every change; one copy is enough.
+    // Every watcher receives every change, so store each only once.
     private static readonly ConcurrentDictionary<(long, string), KeyChange> Known = [];
 
     private readonly Place[] _places = [.. Enumerable.Range(0, watchCount).Select(_ => new Place())];
 
-    /// <summary>The newest revision that all of its watches were told of.</summary>
+    /// <summary>The latest revision that all of its watches have received.</summary>
     public long Reached => _places.Min(place => place.Reached);
 
     public int ResumptionCount { get; private set; }
 
     public int CompactionCount { get; private set; }
 
-    /// <summary>To be asked after <see cref="RunAsync"/> has ended; one for each watch.</summary>
+    /// <summary>Returns one record per watch. Call only after <see cref="RunAsync"/> has completed.</summary>
     public IEnumerable<WatchRecord> RecordsThrough(long? revision) =>
         _places.Select((place, index) => new WatchRecord(
             watchCount == 1 ? name : $"{name}, watch {index} of its stream", prefix, 1, revision, place.Receipts));
@@ -98,14 +99,14 @@ internal sealed class Watcher(
         }
     }
 
-    /// <summary>The progress of one watch, and all that happened to it.</summary>
+    /// <summary>The position and history of one watch.</summary>
     private sealed class Place
     {
         private long _reached;
 
         public List<Receipt> Receipts { get; } = [];
 
-        /// <summary>The revision it asks for when it is created anew.</summary>
+        /// <summary>The start revision for the next time that the watch is created.</summary>
         public long Next { get; private set; } = 1;
 
         public long Reached => Interlocked.Read(ref _reached);
