@@ -3,8 +3,10 @@ using Xunit;
 
 namespace ControlPlane.Simulation;
 
-/// <summary>The planted bugs keep up with the sources. Whether the simulator finds them takes minutes and is a command
-/// of its own: <c>mutants</c>.</summary>
+/// <summary>
+/// Checks that the planted bugs still apply to the sources. Checking that the simulator finds them takes minutes, and
+/// is done by the <c>mutants</c> command.
+/// </summary>
 public sealed class MutantTests
 {
     private static readonly string Root = MutationScore.RepositoryRoot();
@@ -19,7 +21,7 @@ public sealed class MutantTests
         Assert.True(
             mutant.FitCount(Root) == 1,
             $"The text that Mutants/{name}.txt looks for is there {mutant.FitCount(Root)} times in " +
-            $"{mutant.SourcePath}. When the source moved on, let the mutant follow: the same bug in the new words.");
+            $"{mutant.SourcePath}. If the source has changed, update the mutant to plant the same bug.");
         Assert.NotEqual(mutant.Find, mutant.Replacement);
         Assert.NotEmpty(mutant.Story);
     }

@@ -6,8 +6,9 @@ using ControlPlane.Simulation.Mutants;
 
 namespace ControlPlane.Simulation;
 
-/// <summary>A test program like the others, and two commands of its own: many seeds with a summary, and the mutation
-/// score.</summary>
+/// <summary>
+/// The test runner's entry point, with extra commands to run many seeds and to compute the mutation score.
+/// </summary>
 internal static class Program
 {
     public static async Task<int> Main(string[] words) => await Arguments.RunAsync(async () => words switch
@@ -16,7 +17,7 @@ internal static class Program
         ["controlplane", .. var rest] => WholeControlPlane(rest),
         ["scenario", var path] => ClusterStage.Play(path),
         ["mutants", .. var rest] => Mutants(rest),
-        // As the runner's own entry point would be.
+        // Mirrors the entry point that the test runner would generate.
         _ when words.Any(word => word is "--server" or "--internal-msbuild-node") =>
             await Xunit.MicrosoftTestingPlatform.TestPlatformTestFramework.RunAsync(
                 words, SelfRegisteredExtensions.AddSelfRegisteredExtensions),
@@ -43,8 +44,9 @@ internal static class Program
         return MutationScore.Run(names, threads);
     }
 
-    /// <summary><c>seeds COUNT [--from FIRST] [--threads N]</c>: runs that many seeds and stops at the first that
-    /// fails.</summary>
+    /// <summary>
+    /// <c>seeds COUNT [--from FIRST] [--threads N]</c>: runs that many seeds and stops at the first failure.
+    /// </summary>
     private static int Seeds(string[] words)
     {
         var arguments = new Arguments(words);
@@ -71,7 +73,7 @@ internal static class Program
         Console.WriteLine(string.Create(CultureInfo.InvariantCulture,
             $"{done} seeds at {SeedRun.Commit}: {seconds:F0} simulated seconds in {clock.Elapsed.TotalSeconds:F1} s " +
             $"({cpuSeconds:F1} s of CPU, {seconds / cpuSeconds:F0} a second of CPU)"));
-        Console.WriteLine(failed is null ? "all promises kept" : $"seed {failed.Seed} failed");
+        Console.WriteLine(failed is null ? "all checks passed" : $"seed {failed.Seed} failed");
         return failed is null ? 0 : 1;
     }
 }

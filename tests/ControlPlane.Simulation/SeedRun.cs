@@ -4,14 +4,14 @@ using ControlPlane.Simulation.Clusters;
 namespace ControlPlane.Simulation;
 
 /// <summary>The result of one seed.</summary>
-/// <param name="TraceHash">Equal whenever the same program runs the same seed.</param>
-/// <param name="SimulatedMicroseconds">How long it took in virtual time.</param>
-/// <param name="Failure">The broken promise, or null.</param>
+/// <param name="TraceHash">Equal whenever the same binary runs the same seed.</param>
+/// <param name="SimulatedMicroseconds">The duration in virtual time.</param>
+/// <param name="Failure">The violation, or null.</param>
 internal sealed record SeedRun(
     ulong Seed, ulong TraceHash, long SimulatedMicroseconds, SimulationFailedException? Failure, string Description,
     IReadOnlyList<string> Story)
 {
-    /// <summary>The version with the commit that this program was built from.</summary>
+    /// <summary>The commit that this binary was built from.</summary>
     public static string Commit => typeof(SeedRun).Assembly
         .GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+').Last()
         ?? "unknown";
@@ -33,7 +33,7 @@ internal sealed record SeedRun(
             seed, cluster.Trace.Hash, cluster.Schedule.Now, failure, cluster.Describe(), [.. cluster.Trace.Lines]);
     }
 
-    /// <summary>The failure, the command that replays it, and the events before it.</summary>
+    /// <summary>Describes the failure, the command to replay it, and the preceding events.</summary>
     public string Report() =>
         $"seed {Seed} at commit {Commit}: {Failure!.Message}\n"
         + $"replay: SIMULATION_SEED={Seed} dotnet run -c Release --project tests/ControlPlane.Simulation "

@@ -1,7 +1,8 @@
 namespace ControlPlane.Simulation;
 
-/// <summary>All chance of one simulation, from one seed (SplitMix64, so that a seed means the same on every runtime for
-/// ever).</summary>
+/// <summary>
+/// A simulation's only source of randomness. Uses SplitMix64, so that a seed gives the same sequence on every runtime.
+/// </summary>
 internal sealed class SeededRandom(ulong seed)
 {
     private ulong _state = seed * 0x9E3779B97F4A7C15 + 1;
@@ -18,7 +19,7 @@ internal sealed class SeededRandom(ulong seed)
     /// <summary>0 ≤ result &lt; <paramref name="end"/>.</summary>
     public int Below(int end) => (int)(Next() % (ulong)end);
 
-    /// <summary>Both ends may come.</summary>
+    /// <summary>Returns a value in the inclusive range.</summary>
     public long Between(long first, long last) => first + (long)(Next() % (ulong)(last - first + 1));
 
     /// <summary>0 ≤ result &lt; 1.</summary>

@@ -3,9 +3,13 @@ using Xunit;
 
 namespace ControlPlane.Simulation;
 
-/// <summary>Whole groups in one thread: real Raft, log, store and turn, on a seeded network, disk and clock.</summary>
-/// <remarks><c>SIMULATION_SEED=n</c> replays one seed with its story; <c>SIMULATION_SEEDS=n</c> runs that
-/// many.</remarks>
+/// <summary>
+/// Simulates whole clusters in one thread: the real Raft core, WAL, store and replica loop on a seeded network, disk
+/// and clock.
+/// </summary>
+/// <remarks>
+/// <c>SIMULATION_SEED=n</c> replays one seed with its event log. <c>SIMULATION_SEEDS=n</c> runs that many seeds.
+/// </remarks>
 public sealed class SimulationTests
 {
     private const int UsualSeedCount = 100;
@@ -22,7 +26,7 @@ public sealed class SimulationTests
         var count = int.Parse(
             Environment.GetEnvironmentVariable("SIMULATION_SEEDS") ?? $"{UsualSeedCount}",
             CultureInfo.InvariantCulture);
-        // Each group is single-threaded; groups know nothing of each other.
+        // Each cluster is single-threaded and independent of the others.
         Parallel.For(1, count + 1, seed => Keep((ulong)seed));
     }
 

@@ -3,21 +3,22 @@ using ControlPlane.Simulation.Clusters;
 
 namespace ControlPlane.Simulation.Checking;
 
-/// <summary>Budgets of messages, steps, memory and disk: no member exceeds them, whatever the network does.</summary>
+/// <summary>
+/// Checks that no member exceeds its budgets for messages, steps, memory and disk under any network fault.
+/// </summary>
 internal sealed class BudgetChecker(SimulatedCluster cluster)
 {
     public const long UncommittedBytesMax = 64 << 10;
 
-    // Clients, ticks, heartbeats, reads and their answers come to some hundreds a second for each member; a busy loop
-    // to millions.
+    // Normal activity is a few hundred steps per second and member. A busy loop is millions.
     private const long StepsPerSecondMax = 20_000;
 
-    // Of one member in one tick (0.1 s): windows of appends, answers, heartbeats. Late duplicates may bring a burst of
-    // answers.
+    // Per member and tick (0.1 s), for appends, responses and heartbeats. Late duplicates can cause a burst of
+    // responses.
     private const int MessagesPerTickMax = 1_500;
 
-    // Entries kept in memory: what is not yet in a snapshot, what is kept before it, and what a slow disk or a slow
-    // snapshot holds up.
+    // Covers the entries since the last snapshot, those retained before it, and those held up by a slow disk or
+    // snapshot.
     private const ulong EntriesMax = 6_000;
 
     private const long DiskBytesMax = 8 << 20;
@@ -41,8 +42,10 @@ internal sealed class BudgetChecker(SimulatedCluster cluster)
             static m => $"budget: {m.Name} holds {m.Directory.SizeBytes} bytes on its disk");
     }
 
-    /// <summary>However long its disk takes, one leader sends a member no more than the window holds. One entry may
-    /// fill it beyond the brim, and one is a probe.</summary>
+    /// <summary>
+    /// Checks that a leader sends a follower no more than the in-flight window, however slow its disk. Allows one entry
+    /// of overshoot and one probe.
+    /// </summary>
     private void RequireWindow(SimulatedProcess process, RaftNode node)
     {
         var (leader, term, before) = process.CheckedLeader;

@@ -2,8 +2,10 @@ using ControlPlane.Simulation.Clusters;
 
 namespace ControlPlane.Simulation.Checking;
 
-/// <summary>Checks after every step, from outside: the checkers know everything that ever happened to any member. Each
-/// looks at what is new only, so that a run costs as much as it is long.</summary>
+/// <summary>
+/// The invariant checkers, which run after every step with global knowledge of all members' histories. Each is
+/// incremental, so that checking is linear in the length of the run.
+/// </summary>
 internal sealed class Checkers
 {
     public Checkers(SimulatedCluster cluster)
@@ -24,7 +26,7 @@ internal sealed class Checkers
 
     public void AfterTurn(SimulatedMember member, SimulatedProcess process, bool isTick)
     {
-        // In this order: the logs want to know whether the member led before the turn.
+        // Order matters: the log checker needs to know whether the member was the leader before this iteration.
         Logs.AfterTurn(member, process);
         Elections.AfterTurn(member, process);
         if (!isTick) return;

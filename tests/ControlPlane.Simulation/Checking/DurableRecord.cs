@@ -5,8 +5,9 @@ using ControlPlane.Replica.Turns;
 
 namespace ControlPlane.Simulation.Checking;
 
-/// <summary>The content that one member's disk surely holds, seen from outside: everything synced, or found at a start;
-/// and everything written after that.</summary>
+/// <summary>
+/// A model of one member's disk: everything that was synced or recovered at startup, plus the writes since.
+/// </summary>
 internal sealed class DurableRecord
 {
     private readonly List<Term> _terms = [];
@@ -16,21 +17,21 @@ internal sealed class DurableRecord
 
     public HardState HardState { get; private set; }
 
-    /// <summary>The newest snapshot that came from a peer.</summary>
+    /// <summary>The index of the latest snapshot received from a peer.</summary>
     public LogIndex NewestReceived { get; private set; }
 
     public LogIndex Last => new(_snapshot.Value + (ulong)_terms.Count);
 
     public void Written(LogWrite write) => _pending.Enqueue(write);
 
-    /// <summary>A snapshot of a peer lies on the shelf: a start may begin with it.</summary>
+    /// <summary>Records a stored snapshot from a peer, from which a restart may recover.</summary>
     public void Received(SnapshotMark mark)
     {
         _received.Add(mark);
         if (mark.Index > NewestReceived) NewestReceived = mark.Index;
     }
 
-    /// <summary>The oldest write without a sync has it now.</summary>
+    /// <summary>Marks the oldest unsynced write as synced.</summary>
     public void Synced()
     {
         foreach (var apply in StepsOf(_pending.Dequeue())) apply();
@@ -38,17 +39,16 @@ internal sealed class DurableRecord
 
     public bool Holds(LogIndex index, Term term) => index <= _snapshot || TermAt(index) == term;
 
-    /// <summary>Null beyond the end and within the snapshot.</summary>
+    /// <summary>Returns an entry's term, or null past the end and within the snapshot.</summary>
     public Term? TermAt(LogIndex index) =>
         index > _snapshot && index <= Last ? _terms[(int)(index.Value - _snapshot.Value) - 1] : null;
 
-    /// <summary>Whether a vote given in <paramref name="term"/> can not be given again to another member.</summary>
+    /// <summary>Returns true if a vote in <paramref name="term"/> can no longer be granted to another member.</summary>
     public bool IsBound(Term term, ReplicaId vote) =>
         HardState.Term > term || (HardState.Term == term && HardState.Vote == vote);
 
-    /// <summary>A start has read the disk and synced what it read. It found everything that was synced, and of what was
-    /// written later some first part.</summary>
-    /// <returns>What is wrong, or null.</returns>
+    /// <summary>Checks that recovery found everything that was synced, plus some prefix of the later writes.</summary>
+    /// <returns>The violation, or null.</returns>
     public string? Found(RaftNode node)
     {
         var problem = Compare(node);
@@ -56,7 +56,9 @@ internal sealed class DurableRecord
         return problem;
     }
 
-    /// <summary>The member begins anew, on an empty disk or under an operator's eyes.</summary>
+    /// <summary>
+    /// Resets the model to the member's state, after a start on an empty disk or a repair by the operator.
+    /// </summary>
     public void Become(RaftNode node)
     {
         _pending.Clear();
@@ -84,7 +86,7 @@ internal sealed class DurableRecord
             }
         }
 
-        // A received snapshot was complete, and the log was not yet reset to it: the start does that.
+        // A received snapshot was saved but the log was not yet reset to it. Recovery does that.
         var isJoined = node.LastIndex == node.Snapshot.Index
             && _received.Any(mark => mark.Index == node.Snapshot.Index && mark.Term == node.Snapshot.Term)
             && node.HardState.Term >= synced.Term;
@@ -105,12 +107,12 @@ internal sealed class DurableRecord
         return true;
     }
 
-    /// <summary>One step for each record that the write puts into the log.</summary>
+    /// <summary>Returns one step per WAL record of the write.</summary>
     private IEnumerable<Action> StepsOf(LogWrite write)
     {
         if (write.Install is { } install)
         {
-            // One record resets the log, the next brings the hard state.
+            // One record resets the log, and the next holds the hard state.
             yield return () => ResetTo(install.Message.Snapshot.Index);
         }
 
@@ -129,7 +131,7 @@ internal sealed class DurableRecord
         var at = (int)(entry.Index.Value - _snapshot.Value) - 1;
         if (at < 0)
         {
-            // Written before a snapshot that took its place became known here.
+            // The entry was written before the model learned of a snapshot that covers it.
             return;
         }
 

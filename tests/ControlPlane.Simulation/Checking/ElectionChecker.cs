@@ -6,15 +6,17 @@ using ControlPlane.Simulation.Clusters;
 
 namespace ControlPlane.Simulation.Checking;
 
-/// <summary>One leader a term, one vote a term, votes on disk before they are given, leaders that have everything
-/// committed, and leaders that stop when no majority is heard.</summary>
+/// <summary>
+/// Checks election safety, one vote per term, that votes are durable before they are sent, leader completeness and
+/// CheckQuorum.
+/// </summary>
 internal sealed class ElectionChecker(SimulatedCluster cluster, LogChecker logs)
 {
-    // The first elections may collide; after this the group has its leader.
+    // The first elections may split the vote. After this time the cluster must have a leader.
     private const long SettledMicroseconds = 6_000_000;
 
-    // Election timeouts of silence that a leader may sit through: it looks once a timeout, and what it heard last may
-    // lie just behind the look before.
+    // The election timeouts that a leader may survive without a quorum. It checks once per timeout, and its last
+    // contact may have been just after the previous check.
     private const int SilentTimeoutsMax = 3;
 
     private readonly Dictionary<Term, ReplicaId> _leaders = [];
@@ -25,7 +27,7 @@ internal sealed class ElectionChecker(SimulatedCluster cluster, LogChecker logs)
     public void AfterTurn(SimulatedMember member, SimulatedProcess process)
     {
         var node = process.Core.Node;
-        // Before it is ready it may not know yet what is committed.
+        // A leader that is not ready may not know the commit index yet.
         Promise.That(
             !node.IsReady || node.CommittedConfiguration.IsVoter(node.Self), member,
             static m => $"{m.Name} leads although its removal is committed");
@@ -39,12 +41,13 @@ internal sealed class ElectionChecker(SimulatedCluster cluster, LogChecker logs)
                 || _leaders.Count == 1,
             member,
             static m =>
-                $"a follower that comes back deposes no leader: {m.Name} leads although the leader was never cut off");
+                $"a returning follower was disruptive: {m.Name} leads although the leader was never cut off");
         logs.RequireComplete(member, node);
     }
 
-    /// <summary>A vote leaves a member: it is on the disk, and it is the only one of the member's lives in this term
-    /// (Raft §5.2).</summary>
+    /// <summary>
+    /// Checks that an outgoing vote is durable, and is the member's only vote in this term across restarts (Raft §5.2).
+    /// </summary>
     public void Voted(SimulatedMember member, VoteResponse vote)
     {
         Promise.That(
@@ -55,7 +58,7 @@ internal sealed class ElectionChecker(SimulatedCluster cluster, LogChecker logs)
             $"{member.Name} votes twice in term {vote.Term}");
     }
 
-    /// <summary>A candidacy leaves a member: its term and its vote for itself are on the disk.</summary>
+    /// <summary>Checks that the term and the self-vote are durable when a vote request is sent.</summary>
     public void Campaigned(SimulatedMember member, VoteRequest request)
     {
         Promise.That(
@@ -67,8 +70,9 @@ internal sealed class ElectionChecker(SimulatedCluster cluster, LogChecker logs)
             $"{member.Name} votes for itself in term {request.Term}, in which it voted for another member");
     }
 
-    /// <summary>A leader that hears no majority steps down, so that its clients look elsewhere
-    /// (check-quorum).</summary>
+    /// <summary>
+    /// Checks that a leader without an active quorum steps down, so that its clients fail over (CheckQuorum).
+    /// </summary>
     public static void AfterTick(SimulatedMember member, SimulatedProcess process)
     {
         var node = process.Core.Node;
@@ -79,7 +83,7 @@ internal sealed class ElectionChecker(SimulatedCluster cluster, LogChecker logs)
         Promise.That(
             HearsMajority(configuration.Voters)
                 && (configuration.OutgoingVoters.IsEmpty || HearsMajority(configuration.OutgoingVoters)),
-            $"{member.Name} leads term {node.Term} although it has heard no majority for {SilentTimeoutsMax} " +
+            $"{member.Name} leads term {node.Term} without an active quorum for {SilentTimeoutsMax} " +
             "election timeouts");
 
         bool HearsMajority(IReadOnlyCollection<Member> voters) =>

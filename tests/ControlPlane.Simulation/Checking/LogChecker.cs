@@ -10,14 +10,16 @@ using ControlPlane.Simulation.Worlds;
 
 namespace ControlPlane.Simulation.Checking;
 
-/// <summary>Logs match; what is committed is on a majority of disks, is never given up and never changes; what is
-/// acknowledged is on the disk; nothing is applied that is not committed.</summary>
+/// <summary>
+/// Checks log matching, that committed entries are durable on a quorum and never change, that acknowledged entries are
+/// durable, and that only committed entries are applied.
+/// </summary>
 internal sealed class LogChecker(SimulatedCluster cluster)
 {
     private readonly Dictionary<(LogIndex, Term), (Term PreviousTerm, ulong Print)> _entries = [];
     private readonly List<Term> _committed = [Term.Zero];
 
-    // By index, ascending; null is what the group began with.
+    // In ascending index order. Null is the initial configuration.
     private readonly List<(LogIndex Index, Configuration? Group)> _configurations = [(LogIndex.Zero, null)];
 
     public int CommittedCount => _committed.Count - 1;
@@ -32,21 +34,21 @@ internal sealed class LogChecker(SimulatedCluster cluster)
         Promise.That(node.Applied <= node.Durable, member, static m => $"{m.Name}: applied ≤ durable");
         Promise.That(
             node.CompactedTo <= node.Snapshot.Index, member,
-            static m => $"{m.Name}: only what a snapshot holds is compacted");
+            static m => $"{m.Name}: only entries in a snapshot may be compacted");
         Promise.That(
             node.ConfigurationIndex <= node.CompactedTo
                 || node.Log[node.ConfigurationIndex].Kind == EntryKind.Configuration,
-            member, static m => $"{m.Name}: the group in force is one that its log holds");
+            member, static m => $"{m.Name}: the active configuration must be in its log");
         if (node.Commit == process.CheckedCommit)
         {
             process.CheckedConfiguration = node.Configuration;
             return;
         }
 
-        // Earlier terms' entries are committed by what follows them only (Raft §5.4.2, figure 8).
+        // Entries of earlier terms are committed only indirectly, by later entries (Raft §5.4.2, figure 8).
         Promise.That(
             node.Role != Role.Leader || process.CheckedTerm != node.Term || node.TermAt(node.Commit) == node.Term,
-            member, static m => $"{m.Name} commits an entry of an earlier term by counting its copies");
+            member, static m => $"{m.Name} commits an entry of an earlier term by counting replicas");
         Promise.That(node.Commit > process.CheckedCommit, member, static m => $"{m.Name}: the commit index went back");
         var from = process.CheckedCommit > node.CompactedTo ? process.CheckedCommit : node.CompactedTo;
         for (var index = from.Next; index <= node.Commit; index = index.Next)
@@ -71,11 +73,12 @@ internal sealed class LogChecker(SimulatedCluster cluster)
         var expected = _configurations.FindLast(known => known.Index <= node.Commit).Group;
         Promise.That(
             expected is null || IsEqual(expected, node.CommittedConfiguration), member,
-            static m => $"{m.Name} has another group than was committed");
+            static m => $"{m.Name} has a configuration other than the committed one");
     }
 
-    /// <summary>Entries that one member writes: every member that has an entry of this index and term has this one,
-    /// after the same one (Raft §5.3); and what they replace was not committed.</summary>
+    /// <summary>
+    /// Checks log matching for written entries (Raft §5.3), and that the entries they replace were not committed.
+    /// </summary>
     public void Written(SimulatedMember member, LogWrite write)
     {
         Term? previous = null;
@@ -101,12 +104,13 @@ internal sealed class LogChecker(SimulatedCluster cluster)
         RequireKept(member, write.Entries);
     }
 
-    /// <summary>"I have what you have up to here" leaves a member: it is on its disk, and it is what the leader has
-    /// (Raft §5.3).</summary>
+    /// <summary>
+    /// Checks that an outgoing acknowledgment covers only durable entries that match the leader's (Raft §5.3).
+    /// </summary>
     public void Accepted(SimulatedMember member, SimulatedProcess process, AppendAccepted accepted)
     {
-        // An answer to an earlier leader has waited for the disk, and a later leader has replaced entries meanwhile.
-        // That is no different from an answer that is late on the network, and the log no longer shows what it meant.
+        // A response to an earlier leader waited for the disk while a later leader replaced entries. That is equivalent
+        // to a delayed message, and can no longer be checked against the log.
         if (accepted.Term < process.ReplacedInTerm) return;
         if (process.Core.Node.TermAt(accepted.Match) is not { } term || accepted.Match <= process.Core.Node.CompactedTo)
         {
@@ -116,7 +120,7 @@ internal sealed class LogChecker(SimulatedCluster cluster)
         Promise.That(
             member.Durable.Holds(accepted.Match, term), (member, term, accepted),
             static it => $"{it.member.Name} acknowledges {it.term}/{it.accepted.Match} before it is on its disk");
-        // A leader's log only grows, so that one that still leads the term can be looked at now.
+        // A leader's log is append-only, so it can be checked now if that leader is still in the term.
         if (cluster.Find(accepted.To)?.Running?.Core.Node is not { Role: Role.Leader } leader
             || leader.Term != accepted.Term || accepted.Match < leader.CompactedTo)
         {
@@ -129,7 +133,7 @@ internal sealed class LogChecker(SimulatedCluster cluster)
                 $"{it.member.Name} acknowledges {it.term}/{it.accepted.Match}, which its leader does not have");
     }
 
-    /// <summary>A leader has every entry that was committed before (leader completeness, Raft §5.4).</summary>
+    /// <summary>Checks that a leader has every previously committed entry (leader completeness, Raft §5.4).</summary>
     public void RequireComplete(SimulatedMember member, RaftNode node)
     {
         for (var index = node.CompactedTo.Next; index.Value < (ulong)_committed.Count; index = index.Next)
@@ -141,7 +145,7 @@ internal sealed class LogChecker(SimulatedCluster cluster)
         }
     }
 
-    /// <summary>A start gives back every committed entry that the disk had.</summary>
+    /// <summary>Returns true if the entry with this index and term is committed.</summary>
     public bool IsCommitted(LogIndex index, Term term) =>
         index.Value < (ulong)_committed.Count && _committed[(int)index.Value] == term;
 
@@ -160,13 +164,13 @@ internal sealed class LogChecker(SimulatedCluster cluster)
             var offset = (int)(index.Value - first.Value);
             Promise.That(
                 offset < entries.Count && entries[offset].Term == term,
-                $"committed entries stay: {member.Name} cuts its log at {first}, and with it {term}/{index}");
+                $"committed entries stay: {member.Name} truncates at {first}, and with it {term}/{index}");
         }
     }
 
     private void CheckMajority(SimulatedProcess process, LogIndex index, Term term)
     {
-        // The turn may have committed first and changed the group then.
+        // The iteration may have committed the entry before it changed the configuration.
         var configuration = process.Core.Node.Configuration;
         if (IsOnMajority(configuration, index, term) || IsOnMajority(process.CheckedConfiguration, index, term)) return;
         throw new BrokenPromiseException(

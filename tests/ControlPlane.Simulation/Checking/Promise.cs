@@ -1,6 +1,6 @@
 namespace ControlPlane.Simulation.Checking;
 
-/// <summary>A promise was broken.</summary>
+/// <summary>Thrown when an invariant is violated.</summary>
 internal sealed class BrokenPromiseException(string promise) : Exception(promise);
 
 internal static class Promise
@@ -10,7 +10,7 @@ internal static class Promise
         if (!isKept) throw new BrokenPromiseException(promise);
     }
 
-    /// <summary>Builds its sentence only when the promise was broken; for checks that run every step.</summary>
+    /// <summary>Builds the message only on failure. For checks that run on every step.</summary>
     public static void That<T>(bool isKept, T about, Func<T, string> promise)
     {
         if (!isKept) throw new BrokenPromiseException(promise(about));

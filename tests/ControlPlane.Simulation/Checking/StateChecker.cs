@@ -7,11 +7,13 @@ using ControlPlane.Store.Watches;
 
 namespace ControlPlane.Simulation.Checking;
 
-/// <summary>Members at the same revision have the same state and made the same changes; at the same index they also
-/// have the same sessions and leases; and every change follows from the one before it.</summary>
+/// <summary>
+/// Checks that members have the same state and changes at each revision and the same sessions and leases at each index,
+/// and that each change follows from the previous one.
+/// </summary>
 internal sealed class StateChecker
 {
-    // Comparing sessions costs more than all the rest, so that one index in four must do.
+    // Comparing sessions costs more than all other checks, so check only every fourth index.
     private const ulong SessionStride = 4;
 
     private readonly Dictionary<Revision, ulong> _hashes = [];
@@ -20,7 +22,7 @@ internal sealed class StateChecker
     private readonly Dictionary<string, Record> _model = [];
     private Revision _modelled;
 
-    /// <summary>Hears of every change once, in order, when the first member has made it.</summary>
+    /// <summary>Raised once per change, in order, when the first member applies it.</summary>
     public event Action<Change>? Changed;
 
     public Revision Newest { get; private set; }
@@ -43,11 +45,13 @@ internal sealed class StateChecker
         if (index % SessionStride == 0) RequireSessions(member, process, index);
     }
 
-    /// <summary>The changes of one revision, as the first member that made it made them; null when they were compacted
-    /// before a client could see them.</summary>
+    /// <summary>
+    /// Returns the fingerprint of a revision's changes on the first member that applied it, or null if they were
+    /// compacted before a client could see them.
+    /// </summary>
     public ulong? PrintOf(Revision revision) => _changes.TryGetValue(revision, out var print) ? print : null;
 
-    /// <summary>Whether a state that a client read is the one that members had at its revision.</summary>
+    /// <summary>Checks that a state that a client read matches the members' state at that revision.</summary>
     public void RequireHash(SimulatedMember member, StoreView view)
     {
         if (_hashes.TryAdd(view.Revision, view.StateHash)) return;
@@ -56,7 +60,7 @@ internal sealed class StateChecker
             static it => $"{it.member.Name}: another state at revision {it.view.Revision}");
     }
 
-    /// <summary>In the end: the store holds what the changes add up to.</summary>
+    /// <summary>Checks that the final store equals the result of all changes.</summary>
     public void RequireModel(StoreView view)
     {
         if (_modelled != view.Revision) return;
@@ -92,7 +96,7 @@ internal sealed class StateChecker
     {
         if (view.ReadChanges(process.CheckedRevision, int.MaxValue) is not ChangesOutcome.Read read)
         {
-            // A snapshot was installed, or history was compacted in the turn that made it.
+            // A snapshot was installed, or the changes were compacted in the iteration that applied them.
             if (view.Revision > _modelled) Jump(view);
             return;
         }
@@ -122,7 +126,7 @@ internal sealed class StateChecker
     {
         var key = NameOf(change.Key);
         _model.TryGetValue(key, out var before);
-        Promise.That(change.Revision == _modelled.Next, change, static c => $"revision {c.Revision} comes out of turn");
+        Promise.That(change.Revision == _modelled.Next, change, static c => $"revision {c.Revision} is out of order");
         Promise.That(
             (before is null && change.Previous is null)
                 || (before is not null && change.Previous is { } previous && IsEqual(previous, before)),
@@ -142,8 +146,10 @@ internal sealed class StateChecker
         else _model.Remove(key);
     }
 
-    /// <summary>The changes up to this view were compacted in the turn that made them; no client will ever see
-    /// them.</summary>
+    /// <summary>
+    /// Skips the changes up to this view, which were compacted in the iteration that applied them and are never visible
+    /// to clients.
+    /// </summary>
     private void Jump(StoreView view)
     {
         var records = view.Range(default, null).ToDictionary(record => NameOf(record.Key));

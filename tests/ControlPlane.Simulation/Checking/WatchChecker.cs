@@ -5,9 +5,11 @@ using ControlPlane.Store.Watches;
 
 namespace ControlPlane.Simulation.Checking;
 
-/// <summary>One watcher: follows the changes at a member through its crashes and snapshots, sometimes moves to another,
-/// and gets every change once and in order, or is told that they are gone. It looks only when the member has published
-/// something, as watchers of the host do: what is not published is not told.</summary>
+/// <summary>
+/// A watcher that follows one member across crashes and snapshots, and sometimes switches members. It must receive
+/// every change once and in order, or a compaction error. Like real watchers, it reads only after the member publishes
+/// a view, so a missed publish is detected.
+/// </summary>
 internal sealed class WatchChecker(SimulatedCluster cluster, SimulatedMember home)
 {
     private SimulatedMember _member = home;
@@ -45,17 +47,17 @@ internal sealed class WatchChecker(SimulatedCluster cluster, SimulatedMember hom
                 break;
             case ChangesOutcome.Compacted(var floor):
                 Promise.That(
-                    floor > _cursor, $"a watch at {_member.Name} from {_cursor} is told that {floor} is compacted");
+                    floor > _cursor, $"a watch at {_member.Name} from {_cursor} reports {floor} as compacted");
                 Promise.That(
                     floor <= view.CompactionFloor || floor <= process.RestoredRevision,
-                    $"a watch at {_member.Name} is told that {floor} is compacted, but only {view.CompactionFloor} " +
+                    $"a watch at {_member.Name} reports {floor} as compacted, but only {view.CompactionFloor} " +
                     $"is, and the state was restored at {process.RestoredRevision}");
                 RelistCount++;
                 _cursor = view.Revision;
                 break;
         }
 
-        // What does not fit into one answer is asked for without another change.
+        // Changes that do not fit one response are read without waiting for another publish.
         if (_cursor >= view.Revision) _heard = (process, published);
     }
 
@@ -63,7 +65,7 @@ internal sealed class WatchChecker(SimulatedCluster cluster, SimulatedMember hom
     {
         if (_cursor >= view.Revision)
         {
-            // It came from a member that is further, or there is nothing new.
+            // The cursor came from a member that is further ahead, or there is nothing new.
             Promise.That(
                 read.Changes.Count == 0 && read.Through == _cursor,
                 $"a watch at {_member.Name} goes back from {_cursor} to {read.Through}");
@@ -72,7 +74,7 @@ internal sealed class WatchChecker(SimulatedCluster cluster, SimulatedMember hom
 
         Promise.That(
             read.Through > _cursor && read.Through <= view.Revision,
-            $"a watch at {_member.Name} stands still at {_cursor} although revision {view.Revision} is there");
+            $"a watch at {_member.Name} is stuck at {_cursor} although revision {view.Revision} is there");
         var at = 0;
         for (var revision = _cursor.Next; revision <= read.Through; revision = revision.Next)
         {
@@ -82,13 +84,13 @@ internal sealed class WatchChecker(SimulatedCluster cluster, SimulatedMember hom
             Promise.That(at > from, $"a watch at {_member.Name} has a gap at revision {revision}");
             Promise.That(
                 StateChecker.PrintOf(read.Changes.Skip(from).Take(at - from)) == expected,
-                $"a watch at {_member.Name} is told other changes at revision {revision}");
+                $"a watch at {_member.Name} gets different changes at revision {revision}");
             EventCount += at - from;
         }
 
         Promise.That(
             at == read.Changes.Count,
-            $"a watch at {_member.Name} from {_cursor} is told a change out of order: revision " +
+            $"a watch at {_member.Name} from {_cursor} gets a change out of order: revision " +
             $"{(at < read.Changes.Count ? read.Changes[at].Revision : Revision.Zero)}");
         _cursor = read.Through;
     }

@@ -8,11 +8,12 @@ using Compare = ControlPlane.Store.Commands.Compare;
 
 namespace ControlPlane.Simulation.Clients;
 
-/// <summary>One client: does one thing after the other on registers and lists, at whatever member it is connected to,
-/// and writes down what it was told.</summary>
+/// <summary>
+/// A client that runs sequential operations on registers and lists against its current member, and records the results.
+/// </summary>
 internal sealed class Client(SimulatedCluster cluster, Workload workload, int number)
 {
-    // A list is read whole by every append; a fresh one begins before that costs too much.
+    // Every append reads the whole list, so start a new one before that gets expensive.
     private const int ListLengthMax = 30;
 
     private readonly Dictionary<string, Record?> _lastSeen = [];
@@ -27,7 +28,7 @@ internal sealed class Client(SimulatedCluster cluster, Workload workload, int nu
         if (cluster.Random.Chance(0.2)) _member = cluster.Random.Pick(cluster.Members);
         if (!TryAct())
         {
-            // No process runs there.
+            // The member is down.
             _member = cluster.Random.Pick(cluster.Members);
             Begin();
         }
@@ -60,7 +61,7 @@ internal sealed class Client(SimulatedCluster cluster, Workload workload, int nu
         var invoked = cluster.Schedule.Now;
         return workload.TryRead(_member, view =>
         {
-            // A read without an answer says nothing.
+            // A read without a response constrains nothing.
             if (view is not null)
             {
                 _lastSeen[key] = view.Get(Encoding.UTF8.GetBytes(key));
@@ -129,7 +130,7 @@ internal sealed class Client(SimulatedCluster cluster, Workload workload, int nu
         return new Outcome.Found(Values.TokenOf(_lastSeen[key]));
     }
 
-    /// <summary>Reads the list, and puts it back one element longer if no other client was faster.</summary>
+    /// <summary>Appends to the list with a read followed by a compare-and-swap.</summary>
     private bool TryAppend()
     {
         var key = $"list{_listNumber}";

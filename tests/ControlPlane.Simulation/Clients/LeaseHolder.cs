@@ -8,8 +8,10 @@ using ControlPlane.Store.Watches;
 
 namespace ControlPlane.Simulation.Clients;
 
-/// <summary>Holds one lease after another, renews each for a while and lets it go. A key under the lease shows when it
-/// ends: never before its time after the last acknowledged renewal, by the clock of the world.</summary>
+/// <summary>
+/// Acquires one lease after another, renews each for a while and lets it expire. An attached key shows when it expires,
+/// which must not be before its TTL after the last acknowledged renewal, in simulated time.
+/// </summary>
 internal sealed class LeaseHolder
 {
     private const long MicrosecondsPerSecond = 1_000_000;
@@ -28,13 +30,13 @@ internal sealed class LeaseHolder
 
     public int RenewalCount { get; private set; }
 
-    /// <summary>The lease that was held last is no more, or never was.</summary>
+    /// <summary>True if the last lease has expired or was never granted.</summary>
     public bool IsOver => _holding is not { IsKeyThere: true };
 
     public void Begin() => _cluster.Schedule.After(_cluster.Random.Between(10_000, 1_500_000), () =>
     {
         if (_workload.IsStopped) return;
-        // The key of the last one must go before the next begins, so that one ending is one lease's.
+        // Wait for the previous lease's key to be deleted, so that each deletion belongs to one lease.
         if (!IsOver)
         {
             Begin();
@@ -57,7 +59,7 @@ internal sealed class LeaseHolder
     private void PutKey(Holding holding)
     {
         var key = Encoding.UTF8.GetBytes(holding.Key);
-        // A lease that ends takes all of its keys in one revision.
+        // An expiring lease deletes all its keys in one revision.
         Transaction transaction = new(
             [],
             [
@@ -87,7 +89,7 @@ internal sealed class LeaseHolder
             if (outcome is ProposalOutcome.Committed(LeaseResult { Unknown.IsEmpty: true }))
             {
                 RenewalCount++;
-                // It took effect between the call and the answer; only from the call on is certain.
+                // The renewal took effect between the call and the response, so only the call time is a safe bound.
                 holding.RenewedAt = Math.Max(holding.RenewedAt, invokedAt);
                 Promise.That(
                     holding.EndedAt is not { } ended || ended >= invokedAt, holding,
@@ -105,7 +107,7 @@ internal sealed class LeaseHolder
         holding.IsKeyThere = change.Current is not null;
         if (change.Current is not null) return;
         holding.EndedAt = _cluster.Schedule.Now;
-        // A clock that jumps ahead counts seconds that never were; then a lease may be early.
+        // A forward clock jump counts time that never passed, so leases may expire early.
         if (_cluster.Plan.HasClockJumps) return;
         var lived = _cluster.Schedule.Now - holding.RenewedAt;
         var least = holding.TimeToLiveSeconds * MicrosecondsPerSecond * (1 - _cluster.Plan.DriftMax);

@@ -6,8 +6,10 @@ using ControlPlane.Simulation.Clusters;
 
 namespace ControlPlane.Simulation.Clients;
 
-/// <summary>Changes the group while it works: adds members as learners, promotes them, removes others, hands leadership
-/// over. What an operator should not do, the group has to refuse.</summary>
+/// <summary>
+/// Changes membership under load: adds learners, promotes and removes members, and transfers leadership. The cluster
+/// must reject unsafe requests.
+/// </summary>
 internal sealed class Operator(SimulatedCluster cluster, Workload workload)
 {
     private const int MembersMax = 7;
@@ -50,13 +52,13 @@ internal sealed class Operator(SimulatedCluster cluster, Workload workload)
         var name = $"s{++_number}";
         Ask(new MembershipRequest.AddLearner(name, $"{name}:1"), done =>
         {
-            // The new machine starts some time later, on an empty disk.
+            // The new host starts a little later, with an empty disk.
             var id = new ReplicaId(done.Member.Id.Value);
             cluster.Schedule.After(cluster.Random.Between(10_000, 1_000_000), () => cluster.Join(id, name));
         });
     }
 
-    /// <summary>Asks this very member, which may have lost sight of the others.</summary>
+    /// <summary>Sends a change to this specific member, which may be partitioned.</summary>
     public void ChangeAt(SimulatedMember member)
     {
         var name = $"s{++_number}";

@@ -3,14 +3,14 @@ using ControlPlane.Store;
 
 namespace ControlPlane.Simulation.Clients;
 
-/// <summary>The form of values: a token that is written once only, and padding that makes the log roll.</summary>
+/// <summary>The format of values: a unique token, plus padding that makes the WAL roll over.</summary>
 internal static class Values
 {
     private const byte PaddingStart = (byte)'|';
 
     public static bool IsList(string key) => key.StartsWith("list", StringComparison.Ordinal);
 
-    /// <param name="paddingBytes">Zeros after the token: a torn sector looks just like them.</param>
+    /// <param name="paddingBytes">The number of zeros after the token. They look like a torn sector.</param>
     public static byte[] Encode(string token, int paddingBytes)
     {
         var bytes = new byte[Encoding.UTF8.GetByteCount(token) + 1 + paddingBytes];
@@ -19,7 +19,7 @@ internal static class Values
         return bytes;
     }
 
-    /// <summary>Null when there is no record.</summary>
+    /// <summary>Returns the token, or null if there is no record.</summary>
     public static string? TokenOf(Record? record)
     {
         if (record is null) return null;

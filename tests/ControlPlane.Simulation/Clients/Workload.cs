@@ -11,7 +11,7 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.Simulation.Clients;
 
-/// <summary>All clients, and what they were promised.</summary>
+/// <summary>All clients, and the checks on their results.</summary>
 internal sealed class Workload
 {
     private const string LastKey = "last";
@@ -22,8 +22,7 @@ internal sealed class Workload
     private readonly Operator _operator;
     private readonly List<Call> _history = [];
 
-    // Every one of these writes has a key of its own: at the end its record tells whether it was applied not at all,
-    // once, or twice.
+    // Each of these writes has its own key, whose final record shows whether it was applied zero, one or two times.
     private readonly List<UniqueWrite> _writes = [];
     private readonly Dictionary<SimulatedMember, UniqueWrite> _lastPuts = [];
     private readonly Dictionary<SimulatedProcess, List<Action>> _waiting = [];
@@ -46,11 +45,13 @@ internal sealed class Workload
 
     public bool IsStopped { get; private set; }
 
-    /// <summary>The highest revision that any completed operation has shown to a client.</summary>
+    /// <summary>The highest revision that any completed operation has returned.</summary>
     public Revision Seen { get; private set; }
 
-    /// <summary>Every member has had a write acknowledged since the faults stopped. One that ended otherwise is tried
-    /// again: what a member learns from a snapshot it can not answer for.</summary>
+    /// <summary>
+    /// Returns true once every member has acknowledged a write after the faults stopped. Retries other outcomes,
+    /// because a member cannot report results that it learned from a snapshot.
+    /// </summary>
     public bool AreLastPutsCommitted()
     {
         foreach (var member in _cluster.Group)
@@ -80,31 +81,33 @@ internal sealed class Workload
 
     public void ChangeAt(SimulatedMember member) => _operator.ChangeAt(member);
 
-    /// <summary>A process is no more; its callers have lost their connection.</summary>
+    /// <summary>Fails the pending calls of a process that has exited.</summary>
     public void Ended(SimulatedProcess process)
     {
         if (!_waiting.Remove(process, out var waiting)) return;
         foreach (var lost in waiting) lost();
     }
 
-    /// <summary>Proposes at a member. The callback hears once: an outcome, or null when the connection was lost before
-    /// one came.</summary>
-    /// <returns>False when no process runs there; then nothing was proposed.</returns>
+    /// <summary>
+    /// Proposes on a member. The callback is called once, with the outcome or with null if the connection was lost.
+    /// </summary>
+    /// <returns>False if the member is down and nothing was proposed.</returns>
     public bool TryPropose(SimulatedMember member, Command command, Action<ProposalOutcome?> complete)
     {
         if (member.Running is not { } process) return false;
         var call = Open(process, () => complete(null));
         member.Post(new TurnInput.Propose(CommandCodec.Encode(command), outcome =>
         {
-            Promise.That(process.IsAlive, "a dead process answers no client");
-            Promise.That(call.TryEnd(), "one answer a call");
+            Promise.That(process.IsAlive, "a dead process must not respond to clients");
+            Promise.That(call.TryEnd(), "each call completes once");
             complete(outcome);
         }));
         return true;
     }
 
-    /// <summary>Asks a member for a linearizable state; null when it could not have one, or the connection was
-    /// lost.</summary>
+    /// <summary>
+    /// Performs a linearizable read on a member. The callback gets null if it failed or the connection was lost.
+    /// </summary>
     public bool TryRead(SimulatedMember member, Action<StoreView?> complete)
     {
         if (member.Running is not { } process) return false;
@@ -112,7 +115,7 @@ internal sealed class Workload
         var call = Open(process, () => complete(null));
         member.Post(new TurnInput.Read(view =>
         {
-            Promise.That(call.TryEnd(), "one answer a call");
+            Promise.That(call.TryEnd(), "each call completes once");
             if (view is not null) Check(member, view, seen);
             complete(view);
         }));
@@ -121,8 +124,10 @@ internal sealed class Workload
 
     public void Record(Call call) => _history.Add(call);
 
-    /// <summary>An operation ended with a revision. It must not be older than what had ended before it began: that, and
-    /// equal states at equal revisions, is linearizability of the whole store, known at once.</summary>
+    /// <summary>
+    /// Checks that an operation's revision is not older than that of any operation completed before it started. With
+    /// equal states at equal revisions, this verifies linearizability of the whole store online.
+    /// </summary>
     public void Completed(string operation, Revision revision, Revision seenAtStart, bool isWrite)
     {
         Promise.That(isWrite ? revision > seenAtStart : revision >= seenAtStart, (operation, revision, seenAtStart),
@@ -132,10 +137,10 @@ internal sealed class Workload
         if (revision > Seen) Seen = revision;
     }
 
-    /// <summary>Every promise, against the state that all members share in the end.</summary>
+    /// <summary>Checks all outcomes against the final converged state.</summary>
     public void CheckOutcomes(StoreView view)
     {
-        // Calls that still wait at a member that left have no answer any more.
+        // Calls that are pending on a removed member never complete.
         foreach (var lost in _waiting.Values.SelectMany(static waiting => waiting).ToList()) lost();
         foreach (var write in _writes)
         {
@@ -152,7 +157,7 @@ internal sealed class Workload
                 case ProposalOutcome.NotLeader or ProposalOutcome.Rejected:
                     Promise.That(
                         record is null, write,
-                        static w => $"refused writes never happen: {w.Name} is there after {w.Outcome}");
+                        static w => $"rejected writes never apply: {w.Name} is there after {w.Outcome}");
                     break;
             }
 
@@ -162,7 +167,7 @@ internal sealed class Workload
         var now = _cluster.Schedule.Now;
         foreach (var key in _history.Select(call => call.Key).Distinct().Order(StringComparer.Ordinal).ToList())
         {
-            // What the members agree on in the end is one read more: acknowledged writes must explain it.
+            // Add the final state as one more read, which the acknowledged writes must explain.
             var value = Values.TokenOf(view.Get(Encoding.UTF8.GetBytes(key)));
             Outcome outcome = Values.IsList(key)
                 ? new Outcome.Listed(Values.ElementsOf(value))
@@ -195,15 +200,14 @@ internal sealed class Workload
             _cluster.Checkers.States.RequireHash(member, earlier);
         }
 
-        // Both keys of a write are there, or neither.
+        // A write's two keys are both present or both absent.
         if (view.Get(Encoding.UTF8.GetBytes(LastKey)) is { } last)
         {
-            Promise.That(view.Get(last.Value.Span) is not null, "a transaction is whole or nothing");
+            Promise.That(view.Get(last.Value.Span) is not null, "a transaction is atomic");
         }
     }
 
-    /// <summary>Reads at one member and writes at others for a few seconds: were it to answer on its own word, a client
-    /// would see it.</summary>
+    /// <summary>Reads from one member while writing to others for a few seconds, to expose stale reads.</summary>
     public void Probe(SimulatedMember member)
     {
         const int rounds = 12;
@@ -212,7 +216,7 @@ internal sealed class Workload
             _cluster.Schedule.After(_cluster.Random.Between(0, 3_500_000), () =>
             {
                 if (IsStopped) return;
-                // Entries that it takes while it has no followers are cut from its log later.
+                // Entries that it accepts without followers are truncated later.
                 if (_cluster.Random.Chance(0.4)) TryRead(member, static _ => { });
                 else Write(_cluster.Random.Chance(0.5) ? member : _cluster.Random.Pick(_cluster.Members));
             });
@@ -251,7 +255,7 @@ internal sealed class Workload
         var write = new UniqueWrite($"w{_writes.Count}");
         _writes.Add(write);
         var seen = Seen;
-        // Now and then a revision of many keys, more than a watcher takes at once.
+        // Occasionally write more keys in one revision than a watcher reads at once.
         var others = _cluster.Random.Chance(0.2) ? _cluster.Random.Below(12) : 0;
         Transaction transaction = new(
             [],
@@ -282,7 +286,7 @@ internal sealed class Workload
     {
         var call = new OpenCall();
         if (!_waiting.TryGetValue(process, out var waiting)) _waiting.Add(process, waiting = []);
-        // Ended calls are swept now and then, so that the list stays as long as there are open ones.
+        // Remove completed calls periodically, so that the list stays proportional to the pending ones.
         if (waiting.Count > 256) waiting.RemoveAll(static ended => ((OpenCall)ended.Target!).HasEnded);
         call.Lost = lost;
         waiting.Add(call.Lose);

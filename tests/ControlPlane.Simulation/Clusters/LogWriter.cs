@@ -6,8 +6,10 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Simulation.Clusters;
 
-/// <summary>The host's disk thread on virtual time: takes all that waits, writes it in order, and syncs once for it;
-/// what comes meanwhile waits for the next round. A full disk makes it wait and try again.</summary>
+/// <summary>
+/// Simulates the WAL writer thread in virtual time. Writes everything queued, in order, with one fsync, while later
+/// writes wait for the next round. Retries if the disk is full.
+/// </summary>
 internal sealed class LogWriter(
     SimulatedCluster cluster, SimulatedMember member, SimulatedProcess process, MemberDisk disk)
 {
@@ -18,7 +20,7 @@ internal sealed class LogWriter(
     private bool _isWorking;
     private bool _isFull;
 
-    /// <summary>Entries that this member has in memory and not on its disk.</summary>
+    /// <summary>The size of the entries that are in memory but not yet on disk.</summary>
     public long PendingBytes { get; private set; }
 
     public void Write(LogWrite write)
@@ -67,10 +69,10 @@ internal sealed class LogWriter(
         }
         catch (StorageFullException full)
         {
-            Promise.That(member.Directory.IsFull || member.Directory.HasFailed, $"{member.Name} has room for its log");
+            Promise.That(member.Directory.IsFull || member.Directory.HasFailed, $"{member.Name} has space for its log");
             SetFull(full.Message);
             if (work.NewBase is not null) SetFull(null);
-            // Compaction is tried again with the next snapshot.
+            // Compaction is retried after the next snapshot.
             return work.NewBase is not null;
         }
     }

@@ -9,7 +9,7 @@ using ControlPlane.Wal.Members;
 
 namespace ControlPlane.Simulation.Clusters;
 
-/// <summary>Members, the network between them, clients, watchers and a nemesis; one thread, one seed.</summary>
+/// <summary>The members, network, clients, watchers and fault injector of one single-threaded, seeded run.</summary>
 internal sealed class SimulatedCluster
 {
     private const long CalmMicrosecondsMax = 60_000_000;
@@ -22,7 +22,7 @@ internal sealed class SimulatedCluster
     private readonly List<WatchChecker> _watchers = [];
     private readonly Workload _workload;
 
-    /// <param name="isTold">Whether <see cref="Trace"/> keeps its story; what happens is the same.</param>
+    /// <param name="isTold">True to keep the event log in <see cref="Trace"/>. Does not affect the run.</param>
     public SimulatedCluster(ulong seed, bool isTold)
     {
         Random = new SeededRandom(seed);
@@ -52,11 +52,12 @@ internal sealed class SimulatedCluster
 
     public Nemesis Nemesis { get; }
 
-    /// <summary>Those that were not removed.</summary>
+    /// <summary>The members that were not removed.</summary>
     public IReadOnlyList<SimulatedMember> Members => _members;
 
-    /// <summary>The members that the present leader counts as the group's and that have a machine; empty while there is
-    /// no leader.</summary>
+    /// <summary>
+    /// The members in the current leader's configuration that have a host. Empty if there is no leader.
+    /// </summary>
     public IReadOnlyList<SimulatedMember> Group
     {
         get
@@ -73,17 +74,16 @@ internal sealed class SimulatedCluster
 
     public SimulatedMember? Find(ReplicaId id) => _byId.GetValueOrDefault(id);
 
-    /// <summary>Something was done to this member: its clients notice what it answers now, while others write
-    /// elsewhere.</summary>
+    /// <summary>Reads from a member that just had a fault while writing to others, to expose stale reads.</summary>
     public void Probe(SimulatedMember member) => _workload.Probe(member);
 
-    /// <summary>Clients write more than usual for a while: a member that cannot keep up must say so.</summary>
+    /// <summary>Raises the write load for a while. A member that cannot keep up must reject writes.</summary>
     public void Load(long microseconds) => _workload.Load(microseconds);
 
-    /// <summary>The operator changes the group at this member, whatever its state.</summary>
+    /// <summary>Sends a membership change to this member, regardless of its state.</summary>
     public void ChangeAt(SimulatedMember member) => _workload.ChangeAt(member);
 
-    /// <summary>A machine that was added starts for the first time: it is told the group as it is committed.</summary>
+    /// <summary>Starts a newly added member with the committed configuration.</summary>
     public void Join(ReplicaId id, string name)
     {
         var group = _members.Select(member => member.Running?.Committed)
@@ -96,7 +96,7 @@ internal sealed class SimulatedCluster
         _watchers[^1].Begin();
     }
 
-    /// <summary>A change of the group is committed, as one member knows.</summary>
+    /// <summary>Called when a member learns that a configuration is committed.</summary>
     public void Followed(Configuration committed)
     {
         foreach (var id in committed.Removed) _removed.Add(id);
@@ -107,7 +107,7 @@ internal sealed class SimulatedCluster
         }
     }
 
-    /// <summary>The member has learned that it was removed.</summary>
+    /// <summary>Shuts down a member that has learned of its removal.</summary>
     public void Retire(SimulatedMember member)
     {
         if (!_members.Remove(member)) return;
@@ -118,18 +118,20 @@ internal sealed class SimulatedCluster
     public string NameOf(MemberId? id) =>
         id is { } known ? Find(new ReplicaId(known.Value))?.Name ?? $"{known}" : "no member";
 
-    /// <summary>The time that a disk operation of this member takes now.</summary>
+    /// <summary>Returns the current latency of a disk operation on this member.</summary>
     public long DiskDelay(SimulatedMember member)
     {
         var delay = Random.Between(50, Nemesis.DiskMicrosecondsMax) + Math.Max(0, member.HangsUntil - Schedule.Now);
         return member.StalledUntil > Schedule.Now ? delay + Random.Between(0, member.StallMicroseconds) : delay;
     }
 
-    /// <summary>A process ended: calls that wait for it get no answer.</summary>
+    /// <summary>Fails the pending calls of a process that has exited.</summary>
     public void Ended(SimulatedProcess process) => _workload.Ended(process);
 
-    /// <summary>Runs the faulty time and then the calm one, in which the group must converge and serve.</summary>
-    /// <exception cref="SimulationFailedException">A promise was broken, or something threw.</exception>
+    /// <summary>
+    /// Runs the fault phase, and then a fault-free phase in which the cluster must converge and serve.
+    /// </summary>
+    /// <exception cref="SimulationFailedException">An invariant was violated, or an exception was thrown.</exception>
     public void Run()
     {
         try
@@ -144,12 +146,12 @@ internal sealed class SimulatedCluster
             Await(IsConverged, "converges");
             Await(() => _workload.AreLeasesOver, "ends leases");
             Await(() => _workload.AreLastPutsCommitted() && IsConverged(), "serves");
-            // No client writes any more: watchers must have heard of the last change without another one.
+            // Writes have stopped. Watchers must receive the last change without a further write.
             Await(
                 () =>
                     Group is { Count: > 0 } group
                         && _watchers.All(watcher => watcher.HasHeardAll || !group.Contains(watcher.Member)),
-                "tells its watchers of the last change");
+                "delivers the last change to watchers");
             var view = Group[0].Running!.View;
             _workload.CheckOutcomes(view);
             Checkers.States.RequireModel(view);
@@ -173,7 +175,7 @@ internal sealed class SimulatedCluster
         _watchers.Add(new WatchChecker(this, member));
     }
 
-    private void Step() => Promise.That(Schedule.TryStep(), "there is always something to do");
+    private void Step() => Promise.That(Schedule.TryStep(), "the event queue is never empty");
 
     private void Await(Func<bool> isReached, string what)
     {
@@ -182,7 +184,7 @@ internal sealed class SimulatedCluster
         {
             Promise.That(
                 Schedule.Now < deadline,
-                $"without faults the group {what}: {_workload.DescribeLastPuts()}\n{DescribeMembers()}");
+                $"without faults the cluster {what}: {_workload.DescribeLastPuts()}\n{DescribeMembers()}");
             var glance = Schedule.Now + GlanceMicroseconds;
             while (Schedule.Now < glance) Step();
         }
@@ -215,6 +217,6 @@ internal sealed class SimulatedCluster
         : $"{member.Name}: down"));
 }
 
-/// <summary>Carries what a reader needs beside the seed.</summary>
+/// <summary>A simulation failure, with the context needed to diagnose it.</summary>
 internal sealed class SimulationFailedException(string description, Exception inner) : Exception(
     $"{inner.Message}\n{description}", inner);

@@ -10,8 +10,10 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Simulation.Clusters;
 
-/// <summary>One member: a directory that outlives crashes, a clock that drifts, and while it is up, the real turn on
-/// the real log over that directory.</summary>
+/// <summary>
+/// A member with a directory that survives crashes and a drifting clock. While it is up, it runs the real replica core
+/// and WAL on that directory.
+/// </summary>
 internal sealed class SimulatedMember
 {
     public const int ElectionTicks = 10;
@@ -43,21 +45,21 @@ internal sealed class SimulatedMember
 
     public DurableRecord Durable { get; } = new();
 
-    /// <summary>Null while the member is down.</summary>
+    /// <summary>The running process, or null while the member is down.</summary>
     public SimulatedProcess? Running { get; private set; }
 
-    /// <summary>Nothing is processed before this time.</summary>
+    /// <summary>The time until which the process is paused.</summary>
     public long PausedUntil { get; private set; }
 
-    /// <summary>Every disk operation takes this much longer until <see cref="StalledUntil"/>.</summary>
+    /// <summary>The extra latency of each disk operation until <see cref="StalledUntil"/>.</summary>
     public long StallMicroseconds { get; private set; }
 
     public long StalledUntil { get; private set; }
 
-    /// <summary>No disk operation that begins before this time ends before it.</summary>
+    /// <summary>The time before which no disk operation completes.</summary>
     public long HangsUntil { get; private set; }
 
-    /// <summary>Removed from the group, and it knows: its machine is taken away.</summary>
+    /// <summary>True once the member has learned of its removal and its host is gone.</summary>
     public bool IsRetired { get; private set; }
 
     private bool HasStarted { get; set; }
@@ -80,7 +82,7 @@ internal sealed class SimulatedMember
             if (!HasStarted) Durable.Become(process.Core.Node);
             else if (Durable.Found(process.Core.Node) is { } problem)
             {
-                throw new BrokenPromiseException($"{Name} finds at a start what it had on its disk: {problem}");
+                throw new BrokenPromiseException($"{Name} must recover what was on its disk: {problem}");
             }
 
             Promise.That(
@@ -97,30 +99,30 @@ internal sealed class SimulatedMember
         }
         catch (CrashException)
         {
-            // Dies while it starts; the disk must still be good enough for the next start.
+            // A crash during startup must leave the disk recoverable.
             Crash(IsPowerCut());
         }
         catch (Exception refusal) when (refusal is DamagedException or InvalidDataException
             or UnusableDataDirectoryException)
         {
-            // A rotten disk may be refused; then its operator brings the lost sector back from the mirror.
-            Promise.That(Directory.IsRotten, $"{Name} starts on what a crash left: {refusal.Message}");
+            // A corrupt disk may fail recovery. The simulated operator then restores the sector from a mirror.
+            Promise.That(Directory.IsRotten, $"{Name} must start after a crash: {refusal.Message}");
             Promise.That(
                 !Directory.IsSpare(Durable.NewestReceived.Value),
-                $"{Name} has an older snapshot and the log after it, and goes on from there: {refusal.Message}");
-            _cluster.Trace.Story?.Add($"{Name} refuses to start: {refusal.Message}");
+                $"{Name} must recover from its older snapshot and the log: {refusal.Message}");
+            _cluster.Trace.Story?.Add($"{Name} fails to start: {refusal.Message}");
             Directory.Heal();
             PlanStart();
         }
         catch (Exception failure) when (failure is StorageFullException or StorageFailedException or IOException)
         {
             Promise.That(
-                Directory.IsFull || Directory.HasFailed, $"{Name} starts on a disk that works: {failure.Message}");
+                Directory.IsFull || Directory.HasFailed, $"{Name} must start on a healthy disk: {failure.Message}");
             Crash(isPowerCut: false);
         }
     }
 
-    /// <summary>Ends the process. A kill leaves what was written; a power cut takes what was not synced.</summary>
+    /// <summary>Crashes the process. A kill keeps all written data, and a power loss discards unsynced data.</summary>
     public void Crash(bool isPowerCut)
     {
         var ended = Running;
@@ -130,8 +132,8 @@ internal sealed class SimulatedMember
         Directory.CrashAfterOperations = null;
         if (isPowerCut) Directory.CutPower();
         _cluster.Trace.Story?.Add($"{Name} {(isPowerCut ? "loses power" : "is killed")}");
-        // Not before a start has gone well: a last record whose mark a power cut took, and which rots before the next
-        // start has marked it again, looks like a torn write.
+        // Corrupt the disk only after a successful start. If a power loss took the last record's durable mark and the
+        // record is corrupted before it is marked again, it looks like a torn write.
         if (ended is not null && !isPowerCut && !_cluster.Nemesis.IsCalm && _cluster.Plan.HasRot && !Directory.IsRotten
             && _cluster.Random.Chance(0.3))
         {
@@ -159,13 +161,13 @@ internal sealed class SimulatedMember
     public void Stall(long eachMicroseconds, long microseconds) =>
         (StallMicroseconds, StalledUntil) = (eachMicroseconds, _cluster.Schedule.Now + microseconds);
 
-    /// <summary>Ticks that come all at once: the clock jumped ahead.</summary>
+    /// <summary>Simulates a forward clock jump by delivering several ticks at once.</summary>
     public void JumpAhead(int ticks)
     {
         for (var i = 0; i < ticks; i++) _cluster.Schedule.After(i * 1_000, () => Post(TurnInput.Tick.One));
     }
 
-    /// <summary>No more faults: what was planned does not happen, what runs goes on at once.</summary>
+    /// <summary>Cancels planned faults and ends active ones.</summary>
     public void Calm()
     {
         (PausedUntil, StalledUntil, HangsUntil) = (0, 0, 0);
@@ -183,7 +185,7 @@ internal sealed class SimulatedMember
         _cluster.Schedule.After(_cluster.Random.Between(0, 300), Turn);
     }
 
-    /// <summary>Later, in this life of the process only, and not while it is paused.</summary>
+    /// <summary>Schedules work that runs only in this process, and not while it is paused.</summary>
     public void After(SimulatedProcess process, long microseconds, Action work) =>
         _cluster.Schedule.After(microseconds, () =>
     {
@@ -192,8 +194,7 @@ internal sealed class SimulatedMember
         else Guard(work);
     });
 
-    /// <summary>Runs disk or turn work of the present process; a crash or a disk that fails inside it is the process's
-    /// end.</summary>
+    /// <summary>Runs disk or loop work. A crash or disk failure inside it terminates the process.</summary>
     public void Guard(Action work)
     {
         try
@@ -206,7 +207,7 @@ internal sealed class SimulatedMember
         }
         catch (StorageFailedException failure)
         {
-            // Nothing is known of the disk any more: the host stops the process (fsync is not tried again).
+            // The disk contents are unknown, so the host stops the process instead of retrying the fsync.
             Promise.That(Directory.HasFailed || Directory.IsFull, $"{Name}'s disk works: {failure.Message}");
             _cluster.Trace.Story?.Add($"{Name} stops: {failure.Message}");
             Crash(isPowerCut: false);
@@ -238,7 +239,7 @@ internal sealed class SimulatedMember
             return;
         }
 
-        // As the host: what arrived first, and a late tick counts once.
+        // Like the host, process messages first and coalesce late ticks.
         _batch.Clear();
         _batch.AddRange(_inbox);
         _inbox.Clear();

@@ -17,8 +17,9 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Simulation.Clusters;
 
-/// <summary>The part of a member that a crash takes: the turn, and its side effects on the simulated disk and
-/// network.</summary>
+/// <summary>
+/// A member's volatile state, which a crash discards: the replica core and its I/O on the simulated disk and network.
+/// </summary>
 internal sealed class SimulatedProcess : IReplicaRim
 {
     private readonly SimulatedCluster _cluster;
@@ -70,21 +71,21 @@ internal sealed class SimulatedProcess : IReplicaRim
 
     public StoreView View { get; private set; }
 
-    /// <summary>The group as this member knows it to be committed; it says which members may call this one.</summary>
+    /// <summary>The committed configuration as known to this member. Determines which members may connect.</summary>
     public Configuration? Committed { get; private set; }
 
     public bool IsAlive => _member.Running == this;
 
-    /// <summary>Ticks of this life.</summary>
+    /// <summary>The ticks since this process started.</summary>
     public long Ticks { get; private set; }
 
-    /// <summary>When, in ticks of this life, a message of each peer was last taken in.</summary>
+    /// <summary>The tick of the last message processed from each peer.</summary>
     public Dictionary<ReplicaId, long> HeardAtTick { get; } = [];
 
-    /// <summary>Since when this process leads, in its ticks; meaningless while it does not.</summary>
+    /// <summary>The tick at which this process became leader. Meaningful only while it is the leader.</summary>
     public long LedSinceTick { get; private set; }
 
-    /// <summary>The checkers' notes: how far this life was looked at.</summary>
+    /// <summary>The checkers' progress for this process.</summary>
     public LogIndex CheckedCommit { get; set; }
 
     /// <inheritdoc cref="CheckedCommit"/>
@@ -96,31 +97,34 @@ internal sealed class SimulatedProcess : IReplicaRim
     /// <inheritdoc cref="CheckedCommit"/>
     public Revision CheckedRevision { get; set; }
 
-    /// <summary>The state came from a snapshot at this revision; the changes before it are not here.</summary>
+    /// <summary>
+    /// The revision of the snapshot that the state was restored from. Earlier changes are not available.
+    /// </summary>
     public Revision RestoredRevision { get; set; }
 
-    /// <summary>The number of newer states that were published.</summary>
+    /// <summary>The number of views that were published.</summary>
     public int PublishedCount { get; private set; }
 
     /// <inheritdoc cref="LogWriter.PendingBytes"/>
     public long PendingBytes => _writer.PendingBytes;
 
-    /// <summary>The last term in which this life has replaced entries of its log.</summary>
+    /// <summary>The last term in which this process replaced log entries.</summary>
     public Term ReplacedInTerm { get; private set; }
 
-    /// <summary>The largest entry that this life has written.</summary>
+    /// <summary>The size of the largest entry that this process has written.</summary>
     public long LargestEntryBytes { get; private set; }
 
-    /// <summary>The checkers' note: the leader that this process follows, and the size of what it had in memory only
-    /// when it began to.</summary>
+    /// <summary>
+    /// The checkers' record of the current leader, and of the unsynced bytes when this process began to follow it.
+    /// </summary>
     public (ReplicaId? Leader, Term Term, long PendingBytes) CheckedLeader { get; set; }
 
-    /// <summary>Messages sent since the last tick.</summary>
+    /// <summary>The number of messages sent since the last tick.</summary>
     public int SentSinceTick { get; private set; }
 
     public void Begin() => _cluster.Checkers.States.Began(_member, this);
 
-    /// <summary>A turn is about to take these in.</summary>
+    /// <summary>Called before an iteration processes these inputs.</summary>
     public void Before(IReadOnlyList<TurnInput> inputs, bool isTick)
     {
         if (isTick)
@@ -181,7 +185,7 @@ internal sealed class SimulatedProcess : IReplicaRim
         }
         catch (Exception gone) when (gone is IOException or DamagedException)
         {
-            // Replaced by a newer one meanwhile, or rotten; the next attempt sends what is there then.
+            // The snapshot was replaced or is corrupt. The next attempt sends the current one.
             file = null;
         }
 
@@ -191,15 +195,17 @@ internal sealed class SimulatedProcess : IReplicaRim
         });
     }
 
-    /// <summary>True when the snapshot is on the shelf and handed in.</summary>
-    /// <param name="cutAt">The connection breaks when this much has arrived; what has is kept for the next one.</param>
+    /// <summary>Returns true if the snapshot was stored and posted to the core.</summary>
+    /// <param name="cutAt">
+    /// The offset at which the connection breaks. Received bytes are kept for the next attempt.
+    /// </param>
     public bool TryReceive(byte[] encoded, SnapshotFile file, int cutAt)
     {
         var isReceived = false;
         _member.Guard(() =>
         {
             var message = (InstallSnapshot)((PeerMessage.Consensus)PeerCodec.Decode(encoded)).Message;
-            // Disposing removes what did not become a snapshot; a process that dies here removes nothing.
+            // Disposing deletes an incomplete snapshot, but a process that crashes here deletes nothing.
             SnapshotReceiver? receiver = null;
             try
             {
@@ -209,7 +215,7 @@ internal sealed class SimulatedProcess : IReplicaRim
                 {
                     Promise.That(
                         receiver.TryWrite(known, file.Bytes.AsSpan(known..cutAt)),
-                        "a snapshot goes on where it stopped");
+                        "a snapshot resumes where it stopped");
                 }
 
                 if (receiver.Received < file.Bytes.Length)
@@ -218,7 +224,7 @@ internal sealed class SimulatedProcess : IReplicaRim
                     return;
                 }
 
-                // Before it is complete: a crash within may leave it there already.
+                // Record it before completing, because a crash during completion may already leave it on disk.
                 _member.Durable.Received(message.Snapshot);
                 _member.Post(
                     new TurnInput.SnapshotReceived(
@@ -230,9 +236,9 @@ internal sealed class SimulatedProcess : IReplicaRim
                 or InvalidDataException)
             {
                 receiver?.Dispose();
-                // Cut off, or there was no room.
+                // The transfer was interrupted, or the disk is full.
                 _cluster.Trace.Story?.Add(
-                    $"{_member.Name} does not take the snapshot at {message.Snapshot.Index}: {refusal.Message}");
+                    $"{_member.Name} rejects the snapshot at {message.Snapshot.Index}: {refusal.Message}");
             }
         });
         return isReceived;
@@ -247,7 +253,7 @@ internal sealed class SimulatedProcess : IReplicaRim
         catch (StorageFullException)
         {
             Promise.That(
-                _member.Directory.IsFull || _member.Directory.HasFailed, $"{_member.Name} has room for a snapshot");
+                _member.Directory.IsFull || _member.Directory.HasFailed, $"{_member.Name} has space for a snapshot");
             _member.Post(new TurnInput.SnapshotNotSaved());
         }
     });
@@ -258,7 +264,7 @@ internal sealed class SimulatedProcess : IReplicaRim
     {
         View = view;
         PublishedCount++;
-        // The constructor of the core publishes before there is a process to look at.
+        // The core's constructor publishes before the process is initialized.
         if (Core is not null) _cluster.Checkers.States.Published(_member, this);
     }
 
@@ -271,7 +277,7 @@ internal sealed class SimulatedProcess : IReplicaRim
     {
         Committed = committed;
         _cluster.Followed(committed);
-        // As the host: who was removed stops.
+        // Like the host, stop a removed member.
         if (committed.Removed.Contains(_member.Id)) _cluster.Schedule.After(0, () => _cluster.Retire(_member));
     }
 

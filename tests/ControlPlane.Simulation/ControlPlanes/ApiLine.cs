@@ -6,32 +6,36 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 
-/// <summary>The API as one process reaches it: calls take their time and get lost, before or after they were carried
-/// out; watches lag behind, break, and are told to list again.</summary>
+/// <summary>
+/// One process's faulty connection to the API. Calls are delayed, and are lost before or after they execute. Watches
+/// lag, break and force relists.
+/// </summary>
 internal sealed class ApiLine(IResourceClient api, SimulatedTime time, SeededRandom random) : IResourceClient
 {
-    // Kinds whose history no longer reaches back to what this process has seen. It must list them.
+    // The kinds whose history was compacted past this process's position, so that it must relist them.
     private readonly HashSet<GroupVersionKind> _forgotten = [];
 
-    /// <summary>0 … 1: the share of calls that get lost.</summary>
+    /// <summary>The fraction of calls that are lost, from 0 to 1.</summary>
     public double LossRate { get; set; }
 
-    /// <summary>The longest way of a call, in one direction.</summary>
+    /// <summary>The maximum one-way latency of a call.</summary>
     public int LatencyMillisecondsMax { get; set; } = 2;
 
-    /// <summary>The longest time by which an event of a watch comes late; later ones wait behind it.</summary>
+    /// <summary>The maximum delay of a watch event. Later events queue behind it.</summary>
     public int LagMillisecondsMax { get; set; }
 
-    /// <summary>Until then no watch delivers anything: the process is busy, or its server is behind.</summary>
+    /// <summary>
+    /// The time until which watches deliver nothing, as if the process were busy or its server lagging.
+    /// </summary>
     public TimeSpan StalledUntil { get; set; }
 
-    /// <summary>Null: every watch stands still. Otherwise those of one kind.</summary>
+    /// <summary>The kind whose watches stall, or null for all kinds.</summary>
     public GroupVersionKind? StalledKind { get; set; }
 
-    /// <summary>No server answers.</summary>
+    /// <summary>True if no server is reachable.</summary>
     public bool IsCut { get; set; }
 
-    /// <summary>The process is gone: nothing that it does from now on reaches the API.</summary>
+    /// <summary>True if the process has crashed, so that none of its calls reaches the API.</summary>
     public bool IsDead { get; set; }
 
     public Task<ResourceObject> GetAsync(ResourceKey key, CancellationToken cancellationToken) =>
@@ -89,7 +93,7 @@ internal sealed class ApiLine(IResourceClient api, SimulatedTime time, SeededRan
         IReadOnlyList<PodBinding> bindings, CancellationToken cancellationToken) =>
         CallAsync(() => api.BindAsync(bindings, cancellationToken), cancellationToken);
 
-    private static ApiException Lost() => ApiErrors.Timeout("the outcome is unknown: no answer came");
+    private static ApiException Lost() => ApiErrors.Timeout("the outcome is unknown: there was no response");
 
     private async Task<T> CallAsync<T>(Func<Task<T>> call, CancellationToken cancellationToken)
     {
@@ -102,7 +106,7 @@ internal sealed class ApiLine(IResourceClient api, SimulatedTime time, SeededRan
         }
         finally
         {
-            // A refusal travels back as well.
+            // An error response has latency too.
             await TravelAsync(cancellationToken);
         }
 
@@ -119,7 +123,7 @@ internal sealed class ApiLine(IResourceClient api, SimulatedTime time, SeededRan
     private Task PauseAsync(int millisecondsMax, CancellationToken cancellationToken) =>
         time.PauseAsync(TimeSpan.FromMilliseconds(random.Between(1, millisecondsMax)), cancellationToken);
 
-    // A dead process waits for an answer until its tasks are cancelled.
+    // Calls of a crashed process hang until its tasks are canceled.
     private async Task StayAliveAsync(CancellationToken cancellationToken)
     {
         if (IsDead) await time.PauseAsync(Timeout.InfiniteTimeSpan, cancellationToken);

@@ -22,19 +22,23 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 
-/// <summary>Plays scenarios on a whole control plane without faults: the real API pipeline, every controller, the
-/// scheduler and four simulated nodes. After each command the cluster comes to rest.</summary>
-/// <remarks>It tells what has changed by then, sorted and without names that are drawn. The order of the writes is left
-/// out, because every change of a controller alters it.</remarks>
+/// <summary>
+/// Runs scenarios on a fault-free control plane: the real API pipeline, all controllers, the scheduler and four
+/// simulated nodes. Waits for the cluster to converge after each command.
+/// </summary>
+/// <remarks>
+/// Prints the resulting changes, sorted and without generated names. The write order is omitted, because any change to
+/// a controller alters it.
+/// </remarks>
 internal sealed partial class ClusterStage : IStage
 {
     private const string Namespace = "default";
     private const int NodeCount = 4;
 
-    // Longer than a scheduling round and a batch of events take.
+    // Longer than a scheduling round plus an event batch.
     private static readonly TimeSpan Quiet = TimeSpan.FromSeconds(5);
 
-    // Signs of life, which come all the time.
+    // These kinds change constantly because of heartbeats.
     private static readonly string[] NotTold = ["Lease", "Node"];
 
     private readonly SimulatedTime _time = new();
@@ -46,7 +50,7 @@ internal sealed partial class ClusterStage : IStage
     private readonly StringBuilder _refused = new();
     private readonly Dictionary<string, string> _changed = [];
 
-    // Names with a drawn ending, and the same with a number instead.
+    // Maps names with a generated suffix to the same names with a number.
     private readonly Dictionary<string, string> _numbered = [];
     private Leader? _leader;
     private Exception? _bug;
@@ -73,8 +77,8 @@ internal sealed partial class ClusterStage : IStage
         _changed.Clear();
     }
 
-    /// <summary>Plays one file of the repository. It takes the thread pool of the process.</summary>
-    /// <returns>The exit code: 0 when all happened as written.</returns>
+    /// <summary>Runs one scenario file. Takes over the process's thread pool.</summary>
+    /// <returns>The exit code: 0 if the output matches the file.</returns>
     public static int Play(string path)
     {
         SingleThread.Claim();
@@ -105,12 +109,14 @@ internal sealed partial class ClusterStage : IStage
         return output;
     }
 
-    /// <summary>One command and all that follows from it.</summary>
-    /// <remarks><c>create RESOURCE JSON</c>, <c>patch RESOURCE NAME JSON</c> (a merge patch), <c>delete RESOURCE
-    /// NAME</c>, <c>evict POD</c> (or the beginning of its name: a ready one), <c>wait SECONDS</c>, <c>stall RESOURCE
-    /// SECONDS</c> (the controllers' cache of that kind stands still), <c>depose SECONDS MILLISECONDS</c> (another
-    /// server leads, whose calls take up to so long; the old leader learns of it so late). Commands of one line,
-    /// between semicolons, follow each other at once. A refusal is told.</remarks>
+    /// <summary>Runs one command and waits for its effects.</summary>
+    /// <remarks>
+    /// The commands are <c>create RESOURCE JSON</c>, <c>patch RESOURCE NAME JSON</c> (a merge patch), <c>delete
+    /// RESOURCE NAME</c>, <c>evict POD</c> (or a name prefix, which selects a ready pod), <c>wait SECONDS</c>, <c>stall
+    /// RESOURCE SECONDS</c> (freezes the controllers' cache of that kind) and <c>depose SECONDS MILLISECONDS</c>
+    /// (elects a new leader with that call latency, which the old leader notices after that delay). Commands separated
+    /// by semicolons run back to back. Rejections are printed.
+    /// </remarks>
     public void Run(string line) => Complete(async () =>
     {
         foreach (var command in line.Split("; ")) await TryAsync(command);
@@ -128,7 +134,7 @@ internal sealed partial class ClusterStage : IStage
         }
     }
 
-    // The API refuses; whatever else a controller meets is a mistake of its own.
+    // API errors are expected. Any other exception in a controller is a bug.
     private static Exception? BugIn(Exception error) =>
         error is ApiException or OperationCanceledException ? null : error;
 
@@ -192,7 +198,7 @@ internal sealed partial class ClusterStage : IStage
             resource, home, Encoding.UTF8.GetBytes(json), WriteQuery.Default, CancellationToken.None);
     }
 
-    /// <summary>Carries something out on the pool's thread, and returns when it is done and all is quiet.</summary>
+    /// <summary>Runs an action on the pool's thread, and returns once it is done and the cluster is idle.</summary>
     private void Complete(Func<Task> action)
     {
         var task = Task.Run(action);
@@ -237,7 +243,7 @@ internal sealed partial class ClusterStage : IStage
     private string WithoutDrawn(string text) => DrawnName().Replace(
         Drawn().Replace(text, "…"), match => _numbered.GetValueOrDefault(match.Value, match.Value));
 
-    // In the order in which they were made, so that a scenario holds whatever was drawn.
+    // Number them in creation order, so that a scenario does not depend on the generated names.
     private void Number(string name)
     {
         if (!DrawnName().IsMatch(name) || _numbered.ContainsKey(name)) return;
@@ -249,7 +255,7 @@ internal sealed partial class ClusterStage : IStage
     [GeneratedRegex(@"\b[\w-]+-[bcdfghjklmnpqrstvwxz2456789]{5}\b")]
     private static partial Regex DrawnName();
 
-    // Uids, and the nodes that the scheduler has chosen.
+    // UIDs, and the nodes that the scheduler chose.
     [GeneratedRegex("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|m[0-9]-00000")]
     private static partial Regex Drawn();
 

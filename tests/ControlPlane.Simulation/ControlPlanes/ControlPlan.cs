@@ -2,23 +2,23 @@ using System.Globalization;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 
-/// <summary>The cluster that a seed draws: its size, its work and its faults.</summary>
+/// <summary>The cluster size, workload and faults generated from a seed.</summary>
 internal sealed record ControlPlan
 {
     public required int NodeCount { get; init; }
 
-    /// <summary>Work goes on, and faults happen, for so long. Then everything is well.</summary>
+    /// <summary>The duration of the workload and the faults. The run is fault-free afterward.</summary>
     public required TimeSpan Trouble { get; init; }
 
-    /// <summary>0 … 1: the share of calls that get lost.</summary>
+    /// <summary>The fraction of calls that are lost, from 0 to 1.</summary>
     public required double LossRate { get; init; }
 
     public required int LatencyMillisecondsMax { get; init; }
 
-    /// <summary>The longest time by which one cache is behind the others; 0: they are not.</summary>
+    /// <summary>The maximum lag of one cache behind the others, or 0 for none.</summary>
     public required int LagMillisecondsMax { get; init; }
 
-    /// <summary>Between two faults; zero: there are none.</summary>
+    /// <summary>The interval between faults, or zero for none.</summary>
     public required TimeSpan FaultInterval { get; init; }
 
     public required bool HasClockJumps { get; init; }
@@ -43,7 +43,7 @@ internal sealed record ControlPlan
             FaultInterval > TimeSpan.Zero ? $"a fault every {FaultInterval.TotalSeconds:F0} s" : null,
             HasClockJumps ? "clock jumps" : null,
         ];
-        return $"{NodeCount} nodes, latency ≤ {LatencyMillisecondsMax} ms, {Trouble.TotalSeconds:F0} s of trouble; "
+        return $"{NodeCount} nodes, latency ≤ {LatencyMillisecondsMax} ms, {Trouble.TotalSeconds:F0} s of faults; "
             + string.Join(", ", faults.Where(fault => fault is not null));
     }
 }

@@ -5,8 +5,9 @@ using Xunit;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 
-/// <summary>Whole control planes in one thread, each in a process of its own, because a run takes the thread
-/// pool.</summary>
+/// <summary>
+/// Simulates whole control planes. Each runs in its own process, because a run takes over the thread pool.
+/// </summary>
 public sealed class ControlPlaneTests
 {
     private const int UsualSeedCount = 4;
@@ -34,10 +35,10 @@ public sealed class ControlPlaneTests
     {
         var (exitCode, output, _) = ControlRun.RunApart(1, UsualSeedCount);
         Assert.True(exitCode == 0, output);
-        Assert.Contains("all promises kept", output);
+        Assert.Contains("all checks passed", output);
     }
 
-    // This seed once depended on the order in which garbage collection went through the kinds.
+    // This seed is sensitive to the order in which the garbage collector visits kinds.
     [Fact]
     public void A_seed_happens_the_same_way_in_two_processes() => Assert.Equal(0, ControlRun.RunTwice(36, 1));
 }

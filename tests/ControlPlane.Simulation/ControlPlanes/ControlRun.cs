@@ -5,16 +5,16 @@ using ControlPlane.Simulation.Mutants;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 
-/// <summary>Runs seeds of whole control planes: <c>controlplane COUNT [--from FIRST] [--processes N |
-/// --twice]</c>.</summary>
+/// <summary>Runs control plane seeds: <c>controlplane COUNT [--from FIRST] [--processes N | --twice]</c>.</summary>
 internal static class ControlRun
 {
     private const int NodeCountMax = 4;
 
-    /// <summary>Stops at the first seed that fails.</summary>
-    /// <param name="processCount">A run takes the thread pool of its process, so several at once need several
-    /// processes.</param>
-    /// <returns>The exit code: 0 when all promises were kept.</returns>
+    /// <summary>Runs seeds until the first failure.</summary>
+    /// <param name="processCount">
+    /// The number of parallel processes. Each run takes over its process's thread pool.
+    /// </param>
+    /// <returns>The exit code: 0 if all invariants held.</returns>
     public static int Run(ulong first, ulong count, int processCount)
     {
         if (processCount <= 1) return RunHere(first, count);
@@ -32,8 +32,8 @@ internal static class ControlRun
         return results.Max(result => result.ExitCode);
     }
 
-    /// <summary>Runs the same seeds in two processes, which hash texts differently.</summary>
-    /// <returns>The exit code: 0 when all promises were kept, and both wrote the same.</returns>
+    /// <summary>Runs the same seeds in two processes, which have different string hash seeds.</summary>
+    /// <returns>The exit code: 0 if all invariants held and both made the same writes.</returns>
     public static int RunTwice(ulong first, ulong count)
     {
         var results = new (int ExitCode, string Output, bool IsOverdue)[2];
@@ -46,7 +46,7 @@ internal static class ControlRun
         return 1;
     }
 
-    /// <summary>Runs seeds in a process of their own.</summary>
+    /// <summary>Runs seeds in a child process.</summary>
     public static (int ExitCode, string Output, bool IsOverdue) RunApart(ulong first, ulong count) => Tool.Run(
         "dotnet",
         [
@@ -89,7 +89,7 @@ internal static class ControlRun
 
         Console.WriteLine(string.Create(
             CultureInfo.InvariantCulture,
-            $"seeds {first} to {first + count - 1}: all promises kept; {writeCount} writes in " +
+            $"seeds {first} to {first + count - 1}: all checks passed; {writeCount} writes in " +
             $"{simulated.TotalHours:F1} simulated hours, {clock.Elapsed.TotalSeconds:F1} s; print {print:x16}"));
         return 0;
     }
@@ -107,7 +107,7 @@ internal static class ControlRun
         }
     }
 
-    // Once more, with its story.
+    // Rerun the seed with its event log.
     private static void Report(ulong seed, IReadOnlyList<string> folders)
     {
         var world = new ControlWorld(seed, folders, isTold: true);

@@ -15,11 +15,13 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 
-/// <summary>A whole control plane on a store in memory: the real API pipeline, controllers, scheduler and agents, with
-/// the faults of one seed. First they work under faults, then all is well, and the cluster must come to rest.</summary>
+/// <summary>
+/// A whole control plane on an in-memory store, with the real API pipeline, controllers, scheduler and agents. It runs
+/// under one seed's faults, and must converge after they stop.
+/// </summary>
 internal sealed class ControlWorld
 {
-    // Longer than every back-off of a controller, and than it takes to give up a lost node.
+    // Longer than any controller backoff, and than the eviction timeout of a lost node.
     private static readonly TimeSpan SettlingMax = TimeSpan.FromMinutes(30);
 
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(5);
@@ -56,7 +58,7 @@ internal sealed class ControlWorld
     private Exception? _bug;
     private int _quietLookCount;
 
-    /// <param name="folders">One for each machine.</param>
+    /// <param name="folders">One data directory per host.</param>
     public ControlWorld(ulong seed, IReadOnlyList<string> folders, bool isTold)
     {
         _isTold = isTold;
@@ -75,17 +77,16 @@ internal sealed class ControlWorld
 
     public TimeSpan Elapsed => _time.Elapsed;
 
-    /// <summary>Equal for two runs of one seed by one program.</summary>
+    /// <summary>A fingerprint that is equal for two runs of one seed by the same binary.</summary>
     public ulong Print => _ledger.Print;
 
     public int WriteCount => _ledger.WriteCount;
 
     public IEnumerable<string> Story => _story.Concat(_ledger.Written.Skip(_toldCount).Where(IsWork));
 
-    /// <summary>Called when nothing is left to do at this moment: looks at what was written, and moves time to the next
-    /// event.</summary>
-    /// <returns>False when the run is over.</returns>
-    /// <exception cref="BrokenPromiseException">Something that must be true is not.</exception>
+    /// <summary>Called when no task is runnable. Checks the new writes and advances time to the next event.</summary>
+    /// <returns>False if the run is over.</returns>
+    /// <exception cref="BrokenPromiseException">An invariant was violated.</exception>
     public bool MoveOn()
     {
         if (!_hasBegun)
@@ -125,7 +126,7 @@ internal sealed class ControlWorld
         _nextLook = LookInterval;
     }
 
-    /// <summary>Whether the run goes on.</summary>
+    /// <summary>Checks for convergence. Returns true if the run continues.</summary>
     private bool Look()
     {
         _nextLook = _time.Elapsed + LookInterval;
@@ -136,26 +137,26 @@ internal sealed class ControlWorld
         _missing = Settlement.Missing(_store.Latest, Plan.NodeCount);
         if (_restingSince is { } since)
         {
-            Promise.That(busy is null, busy, static busy => $"all is done, and still something is written: {busy}");
+            Promise.That(busy is null, busy, static busy => $"the cluster has converged but still writes: {busy}");
             return _time.Elapsed - since < Rest;
         }
 
-        // The last events and counts may come a moment after the last pod.
+        // The last events and status counts may follow shortly after the last pod change.
         _quietLookCount = _missing is null && busy is null ? _quietLookCount + 1 : 0;
         if (_quietLookCount == QuietLooks)
         {
-            Tell("the cluster has come to rest");
+            Tell("the cluster has converged");
             _restingSince = _time.Elapsed;
         }
 
         Promise.That(
             _time.Elapsed < Plan.Trouble + SettlingMax, this,
             static world =>
-                $"the cluster does not come to rest: {world._missing ?? "something is written all the time"}");
+                $"the cluster does not converge: {world._missing ?? "something is written all the time"}");
         return true;
     }
 
-    // A cluster without work writes only the signs of life of its nodes, and forgets old events.
+    // An idle cluster only writes node heartbeats and deletes expired events.
     private static bool IsWork(string written) =>
         !written.Contains("/leases/") && !written.Contains("/core/nodes/")
         && !written.StartsWith("deleted /registry/core/events/", StringComparison.Ordinal);
@@ -167,13 +168,13 @@ internal sealed class ControlWorld
         Tell("another server leads");
     }
 
-    // Faults interrupt watches all the time; the story would hold nothing else.
+    // Faults interrupt watches constantly, and those messages would flood the log.
     private void Hear(string line)
     {
         if (!line.StartsWith("the watch of", StringComparison.Ordinal)) Tell(line);
     }
 
-    // The API refuses and does not answer; whatever else a controller meets is a mistake of its own.
+    // API errors and timeouts are expected. Any other exception in a controller is a bug.
     private void Judge(Exception met)
     {
         if (met is not ApiException and not OperationCanceledException) _bug ??= met;
@@ -198,7 +199,7 @@ internal sealed class ControlWorld
         }
 
         Heal(_leader!.Line);
-        Tell("all is well from now on");
+        Tell("faults stop");
     }
 
     private async Task FailAsync()
@@ -213,18 +214,18 @@ internal sealed class ControlWorld
                 Lead();
                 break;
             case 2:
-                // It learns late that another one leads.
+                // The old leader learns late that it was deposed.
                 Tell("the leader is deposed");
                 var deposed = _leader!;
                 _ledger.HasTwoLeaders = true;
                 Lead();
-                // The other one writes on, and the new one hears of some of it late.
+                // The old leader keeps writing, and the new one sees some of those writes late.
                 var late = _random.Pick<GroupVersionKind?>([null, Job.Resource.Kind, Pod.Resource.Kind]);
                 StandStill(_leader!.Line, late, 5_000);
                 await PauseAsync(TimeSpan.FromMilliseconds(_random.Between(1, 1_000)));
                 deposed.Crash();
 
-                // The ledger reads what was written once the step is over.
+                // The ledger reads the writes after this step.
                 await PauseAsync(TimeSpan.FromMilliseconds(1));
                 _ledger.HasTwoLeaders = false;
                 break;
@@ -242,7 +243,7 @@ internal sealed class ControlWorld
                 machine.Line!.IsCut = false;
                 break;
             case 5:
-                Tell("the leader does not reach its store");
+                Tell("the leader cannot reach its store");
                 var line = _leader!.Line;
                 line.IsCut = true;
                 await PauseAsync(TimeSpan.FromMilliseconds(_random.Between(1, 20_000)));
@@ -258,12 +259,12 @@ internal sealed class ControlWorld
         }
     }
 
-    // Null: all caches.
+    // A null kind stalls all caches.
     private void StandStill(ApiLine line, GroupVersionKind? kind, int millisecondsMax)
     {
         var stall = TimeSpan.FromMilliseconds(_random.Between(1, millisecondsMax));
         var which = kind is { } one ? $" of {one.Kind}s" : "";
-        Tell($"the leader's caches{which} stand still for {stall.TotalSeconds:F1} s");
+        Tell($"the leader's caches{which} stall for {stall.TotalSeconds:F1} s");
         (line.StalledKind, line.StalledUntil) = (kind, _time.Elapsed + stall);
     }
 

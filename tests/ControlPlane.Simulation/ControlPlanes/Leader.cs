@@ -7,7 +7,7 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 
-/// <summary>The controllers and the scheduler of one server, while it leads.</summary>
+/// <summary>The controllers and scheduler of one server while it is the leader.</summary>
 internal sealed class Leader
 {
     private readonly CancellationTokenSource _stopping = new();
@@ -29,7 +29,7 @@ internal sealed class Leader
 
     public ApiLine Line { get; }
 
-    /// <summary>Ends between any two writes.</summary>
+    /// <summary>Crashes the leader, possibly between any two writes.</summary>
     public void Crash()
     {
         Line.IsDead = true;

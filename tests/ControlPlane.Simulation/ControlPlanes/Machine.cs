@@ -7,12 +7,12 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 
-/// <summary>A machine whose agent plays one node. The agent crashes and comes back; its folder stays.</summary>
+/// <summary>A host whose agent simulates one node. Its data directory survives agent crashes.</summary>
 internal sealed class Machine(
     int number, string folder, IResourceClient api, SimulatedTime time, SeededRandom random, NodeLossTimes nodeLoss,
     Action<string> tell)
 {
-    /// <summary>In thousandths of a processor.</summary>
+    /// <summary>The CPU capacity in millicores.</summary>
     public const int Capacity = 4_000;
 
     private AgentHost? _agent;
@@ -40,7 +40,7 @@ internal sealed class Machine(
         _ = _agent.StartAsync(CancellationToken.None);
     }
 
-    /// <summary>Ends between any two reports.</summary>
+    /// <summary>Crashes the agent, possibly between any two status updates.</summary>
     public void Crash()
     {
         if (_agent is not { } agent) return;

@@ -13,8 +13,7 @@ using ControlPlane.Store.Watches;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 
-/// <summary>Reads every change of the store as it is made, and checks what must be true between any two of
-/// them.</summary>
+/// <summary>Reads every change of the store and checks the invariants after each.</summary>
 internal sealed class ObjectLedger
 {
     private const string ScheduledAnnotation = "batch.kubernetes.io/cronjob-scheduled-timestamp";
@@ -23,33 +22,33 @@ internal sealed class ObjectLedger
 
     private readonly Dictionary<string, Pod> _pods = [];
 
-    // Pods that were bound while two schedulers believed to lead. Neither knew what the other did.
+    // Pods bound while two schedulers both acted as the leader, unaware of each other.
     private readonly HashSet<string> _boundByTwo = [];
     private readonly HashSet<(string Job, string Index)> _succeeded = [];
-    // Of Jobs without indexes, by uid: the pods they want to succeed, and those that did and were counted.
+    // For non-indexed Jobs, by UID: the required completions, and the successes counted.
     private readonly Dictionary<string, int> _completions = [];
     private readonly Dictionary<string, int> _counted = [];
 
-    // Pods, by uid, that a Job has counted as failed while they were being stopped. A success comes too late then.
+    // The UIDs of pods that a Job counted as failed while they were terminating. A later success does not count.
     private readonly HashSet<string> _countedAsFailed = [];
     private readonly HashSet<(string CronJob, string Slot)> _started = [];
 
-    // Pods of the guarded service, by uid, that have been ready and were not evicted while they were.
+    // The UIDs of the guarded service's pods that have been ready and were not evicted while ready.
     private readonly HashSet<string> _guarded = [];
     private readonly string _podPrefix = Encoding.UTF8.GetString(ObjectKeys.Prefix(Pod.Resource, null));
     private readonly string _jobPrefix = Encoding.UTF8.GetString(ObjectKeys.Prefix(Job.Resource, null));
     private Revision _read;
     private Fingerprint _print;
 
-    /// <summary>Equal for two runs that wrote the same things in the same order.</summary>
+    /// <summary>A fingerprint that is equal for two runs with the same writes in the same order.</summary>
     public ulong Print => _print.Value;
 
     public int WriteCount { get; private set; }
 
-    /// <summary>A deposed leader has not learned yet that another one leads.</summary>
+    /// <summary>True while a deposed leader has not yet noticed the new one.</summary>
     public bool HasTwoLeaders { get; set; }
 
-    /// <summary>What was done to which keys since <see cref="Forget"/>, in order.</summary>
+    /// <summary>The writes since <see cref="Forget"/>, in order.</summary>
     public List<string> Written { get; } = [];
 
     public void Forget() => Written.Clear();
@@ -106,8 +105,8 @@ internal sealed class ObjectLedger
         var counted = _counted.GetValueOrDefault(job.Metadata.Uid);
         Promise.That(
             job.Status.Succeeded <= counted, (job, counted),
-            static at => $"job {at.job.Metadata.Name} says that {at.job.Status.Succeeded} pods have succeeded, and it"
-                + $" has let go of {at.counted}");
+            static at => $"job {at.job.Metadata.Name} reports {at.job.Status.Succeeded} succeeded pods, and it"
+                + $" has released {at.counted}");
     }
 
     private void CheckJob(Record made)
@@ -125,7 +124,7 @@ internal sealed class ObjectLedger
         _pods.Remove(key, out var before);
         if (change.Current is not { } current)
         {
-            // Being deleted, it waited only for the finalizer.
+            // The pod was terminating and only waited for its finalizer.
             if (before is not null) CountRelease(before);
             return;
         }
@@ -142,8 +141,8 @@ internal sealed class ObjectLedger
                 !pod.IsAlive || !_pods.Values.Any(other => other.IsAlive && other.Metadata.ControllerRef?.Uid == job.Uid
                     && other.Metadata.Annotations?.GetValueOrDefault(IndexAnnotation) == index),
                 pod, pod => $"index {index} of job {job.Name} runs twice at once; the second is {pod.Metadata.Name}");
-            // A pod that the Job has let go of before it ended was counted as failed. Its success comes too late, and
-            // so may that of a pod being deleted, which the Job replaces as soon as it hears of the deletion.
+            // A pod that the Job released before it finished was counted as failed, so its success does not count. The
+            // same may apply to a terminating pod, which the Job replaces as soon as it sees the deletion.
             if (pod.Status.Phase == "Succeeded" && IsTracked(pod) && !pod.Metadata.IsBeingDeleted)
             {
                 _succeeded.Add((job.Uid, index));
@@ -155,7 +154,7 @@ internal sealed class ObjectLedger
             CheckCount(pod, before, owner, wanted);
         }
 
-        // A queue of the highest tier is entitled to all that it asks for.
+        // A queue in the highest tier is entitled to its full demand.
         Promise.That(
             pod.Metadata.Namespace != Tenant.Important || pod.Status.Conditions.Find("DisruptionTarget")?.Message?
                 .Contains("of queue", StringComparison.Ordinal) != true,
@@ -165,7 +164,7 @@ internal sealed class ObjectLedger
         if (pod.IsBound && !pod.IsFinished) CheckRoom(pod.Spec.NodeName!);
     }
 
-    // A pod that was lost in another way still counts: the budget's controller may not have heard of that yet.
+    // A pod that was lost in another way still counts, because the disruption controller may not have seen that yet.
     private void CheckBudget(Pod pod, Pod? before)
     {
         if (pod is { IsReady: true, IsAlive: true }) _guarded.Add(pod.Metadata.Uid);
@@ -176,7 +175,7 @@ internal sealed class ObjectLedger
             static pod => $"pod {pod.Metadata.Name} is evicted, and its budget has too few left");
     }
 
-    // A success is counted when the Job's finalizer leaves a pod that has succeeded.
+    // A success is counted when the Job's finalizer is removed from a succeeded pod.
     private void CheckCount(Pod pod, Pod? before, OwnerReference job, int wanted)
     {
         var counted = _counted.GetValueOrDefault(job.Uid);
@@ -214,6 +213,6 @@ internal sealed class ObjectLedger
 
         Promise.That(
             used <= Machine.Capacity, (node, used),
-            static at => $"node {at.node} has {Machine.Capacity}m of processors, and pods of {at.used}m");
+            static at => $"node {at.node} has {Machine.Capacity}m of CPU, and pods of {at.used}m");
     }
 }

@@ -3,7 +3,7 @@ using ControlPlane.ApiServer.Pipeline;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 
-/// <summary>Uids and ends of names that depend on the seed alone.</summary>
+/// <summary>Generates UIDs and name suffixes that depend only on the seed.</summary>
 internal sealed class SeededIds(SeededRandom random) : IdSource
 {
     public override string NewUid()

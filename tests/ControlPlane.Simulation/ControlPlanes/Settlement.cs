@@ -10,10 +10,10 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 
-/// <summary>The state that a cluster must reach when nothing goes wrong any more.</summary>
+/// <summary>The state that a cluster must converge to once faults stop.</summary>
 internal static class Settlement
 {
-    /// <summary>The first thing that is not as it should be, or null.</summary>
+    /// <summary>Returns the first unmet condition, or null.</summary>
     public static string? Missing(StoreView view, int nodeCount)
     {
         var pods = All<Pod>(view);

@@ -1,6 +1,6 @@
 namespace ControlPlane.Simulation.ControlPlanes;
 
-/// <summary>A clock that stands still until the run moves it to the next alarm. Used by one thread.</summary>
+/// <summary>A virtual clock that advances only when the run moves it to the next timer. Not thread-safe.</summary>
 internal sealed class SimulatedTime : TimeProvider
 {
     private static readonly DateTimeOffset Start = new(2026, 1, 5, 8, 0, 30, TimeSpan.Zero);
@@ -9,10 +9,10 @@ internal sealed class SimulatedTime : TimeProvider
     private long _ticks;
     private long _order;
 
-    /// <summary>Since the run began; jumps of the clock do not count.</summary>
+    /// <summary>The time since the run started, excluding clock jumps.</summary>
     public TimeSpan Elapsed => new(_ticks);
 
-    /// <summary>By how much the machines' clock is ahead of the time that has passed.</summary>
+    /// <summary>The offset of the hosts' wall clock from the elapsed time.</summary>
     public TimeSpan Jump { get; set; }
 
     public override long TimestampFrequency => TimeSpan.TicksPerSecond;
@@ -30,7 +30,7 @@ internal sealed class SimulatedTime : TimeProvider
         return alarm;
     }
 
-    /// <summary>Completes after that time; never, when it is infinite.</summary>
+    /// <summary>Completes after the given time, or never if it is infinite.</summary>
     public async Task PauseAsync(TimeSpan span, CancellationToken cancellationToken)
     {
         var isOver = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -38,8 +38,10 @@ internal sealed class SimulatedTime : TimeProvider
         await isOver.Task.WaitAsync(cancellationToken);
     }
 
-    /// <summary>Moves to the next alarm and lets it ring.</summary>
-    /// <returns>False when there is none before <paramref name="end"/>; then it is that late now.</returns>
+    /// <summary>Advances to the next timer and fires it.</summary>
+    /// <returns>
+    /// False if no timer is due before <paramref name="end"/>, in which case time advances to that point.
+    /// </returns>
     public bool MoveOn(TimeSpan end)
     {
         while (_alarms.TryPeek(out var next, out var place) && place.Due <= end.Ticks)
@@ -65,7 +67,7 @@ internal sealed class SimulatedTime : TimeProvider
             _setting++;
             _period = period;
             if (dueTime == Timeout.InfiniteTimeSpan) return true;
-            // Timers of a machine count in milliseconds, and none rings at the moment when it is set.
+            // Real timers have millisecond resolution and never fire immediately.
             var wait = Math.Max(1, (long)Math.Ceiling(dueTime.TotalMilliseconds)) * TimeSpan.TicksPerMillisecond;
             time._alarms.Enqueue((this, _setting), (time._ticks + wait, time._order++));
             return true;

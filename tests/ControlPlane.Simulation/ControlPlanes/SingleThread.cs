@@ -1,9 +1,13 @@
 namespace ControlPlane.Simulation.ControlPlanes;
 
-/// <summary>Runs a program of many tasks on one thread, in an order that depends on nothing but the program: the thread
-/// pool gets a single thread, and time moves only when that thread has nothing left to do.</summary>
-/// <remarks>So the tasks need no context of their own, and code that calls <c>Task.Run</c> runs as it is. It takes the
-/// whole process: two runs at once need two processes.</remarks>
+/// <summary>
+/// Runs asynchronous code deterministically on one thread. Limits the thread pool to one thread, and advances time only
+/// when that thread is idle.
+/// </summary>
+/// <remarks>
+/// Tasks need no synchronization context, and code that calls <c>Task.Run</c> works unchanged. This takes over the
+/// process, so concurrent runs need separate processes.
+/// </remarks>
 internal sealed class SingleThread : IThreadPoolWorkItem
 {
     private readonly TaskCompletionSource _ended = new();
@@ -11,18 +15,17 @@ internal sealed class SingleThread : IThreadPoolWorkItem
 
     private SingleThread(Func<bool> moveOn) => _moveOn = moveOn;
 
-    /// <summary>Leaves the pool with one thread for the rest of the process.</summary>
+    /// <summary>Limits the thread pool to one thread for the rest of the process.</summary>
     public static void Claim()
     {
         if (!ThreadPool.SetMinThreads(1, 1) || !ThreadPool.SetMaxThreads(1, 1))
         {
-            throw new InvalidOperationException("the thread pool can not be limited to one thread");
+            throw new InvalidOperationException("the thread pool cannot be limited to one thread");
         }
     }
 
-    /// <summary>Returns when <paramref name="moveOn"/> has answered false. Must not be called on a thread of the
-    /// pool.</summary>
-    /// <param name="moveOn">Called on the pool's thread whenever nothing else is left to do there.</param>
+    /// <summary>Runs until <paramref name="moveOn"/> returns false. Must not be called on a pool thread.</summary>
+    /// <param name="moveOn">Called on the pool thread whenever it is otherwise idle.</param>
     public static void Run(Func<bool> moveOn)
     {
         var run = new SingleThread(moveOn);
@@ -49,6 +52,6 @@ internal sealed class SingleThread : IThreadPoolWorkItem
         Queue();
     }
 
-    // Behind everything that waits already.
+    // Queue behind all pending work items.
     private void Queue() => ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);
 }

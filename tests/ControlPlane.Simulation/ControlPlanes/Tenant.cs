@@ -18,21 +18,21 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 
-/// <summary>The user of the cluster: makes work, changes it and deletes it, one thing after the other.</summary>
+/// <summary>A simulated user that sequentially creates, updates and deletes workloads.</summary>
 internal sealed class Tenant(
     IResourceClient api, Func<ResourceKey, Task> evict, SimulatedTime time, SeededRandom random, Action<string> tell)
 {
-    /// <summary>The namespace whose queue is of the highest tier.</summary>
+    /// <summary>The namespace whose queue is in the highest tier.</summary>
     public const string Important = "shop";
 
-    /// <summary>The service whose disruption budget wants <see cref="GuardedMin"/> of its pods.</summary>
+    /// <summary>The service whose disruption budget requires <see cref="GuardedMin"/> available pods.</summary>
     public const string Guarded = "guarded";
 
     public const int GuardedMin = 2;
 
     private const string Usual = "default";
 
-    // Services never end. Were they all on one node, it would still have room for the largest pod of a job.
+    // Services never exit. Even if all their pods ran on one node, it would still fit the largest Job pod.
     private const int ReplicasMax = 15;
 
     private readonly List<string> _cronJobs = [];
@@ -65,7 +65,7 @@ internal sealed class Tenant(
             await time.PauseAsync(TimeSpan.FromMilliseconds(random.Between(500, 20_000)), CancellationToken.None);
         }
 
-        // A cron job never comes to rest, so it is told to.
+        // Suspend the CronJobs, which would otherwise never converge.
         foreach (var name in _cronJobs) await ChangeAsync(CronJob.Resource, name, """{"spec":{"suspend":true}}""");
     }
 
@@ -91,7 +91,7 @@ internal sealed class Tenant(
         _ => DeleteSomePodAsync(),
     };
 
-    // Gives a deployment as many replicas as it asks for, and as there is room.
+    // Grants a Deployment as many of the requested replicas as capacity allows.
     private int Claim(string deployment, int wanted)
     {
         _replicas.Remove(deployment);
@@ -107,8 +107,8 @@ internal sealed class Tenant(
             ("$name", name), ("$spec", JobSpec(isFailing: random.Chance(0.1)))));
     }
 
-    // Three pods that start together. They fit on one node beside all services. The job is never deleted: its pods
-    // would stay and, without one to replace them, wait for each other.
+    // A gang of three pods, which fit on one node together with all services. The Job is never deleted, because its
+    // orphaned pods would wait for each other indefinitely.
     private async Task MakeGangAsync()
     {
         var name = Next("gang");
@@ -155,7 +155,7 @@ internal sealed class Tenant(
             ("$name", name), ("$count", Claim(name, replicas)), ("$spec", PodSpec("Always", 100))));
     }
 
-    // Asks for the eviction of every pod, as a drain of all nodes does.
+    // Requests the eviction of every pod, like a drain of all nodes.
     private async Task DrainGuardedAsync()
     {
         if (!_replicas.ContainsKey(Guarded))
@@ -189,7 +189,7 @@ internal sealed class Tenant(
         ("$seconds", random.Below(30)), ("$code", isFailing ? 1 : 0),
         ("$spec", PodSpec("Never", random.Pick([200, 1_000, 2_500]), isUrgent: random.Chance(0.2))));
 
-    // Urgent pods take the place of others when there is no room.
+    // Urgent pods preempt others if there is no capacity.
     private static string PodSpec(string restartPolicy, int milliCpu, bool isUrgent = false) => Fill(
         """
         {"restartPolicy":"$policy","priorityClassName":"$class","terminationGracePeriodSeconds":5,

@@ -1,11 +1,11 @@
 namespace ControlPlane.Simulation.Disks;
 
-/// <summary>The bytes behind a file's name: as programs see them, and as they would be after a power cut.</summary>
+/// <summary>A file's contents, both as processes see them and as they would be after a power loss.</summary>
 internal sealed class Inode
 {
     private const int SectorSizeBytes = 512;
 
-    // A few records.
+    // The size of a few records.
     private const int TailSizeBytes = 300;
 
     private readonly List<Change> _unsynced = [];
@@ -29,16 +29,17 @@ internal sealed class Inode
         _unsynced.Clear();
     }
 
-    /// <summary>The sync failed: some of the changes are on the disk, and no later sync will write the others, since
-    /// their pages count as clean ("fsyncgate"). Programs still see all of them, until the power goes.</summary>
+    /// <summary>
+    /// Simulates a failed fsync ("fsyncgate"). Some changes reach the disk, and no later fsync writes the rest, because
+    /// their pages are marked clean. Processes still see all of them until a power loss.
+    /// </summary>
     public void FailSync(SeededRandom random)
     {
         foreach (var change in _unsynced.Where(_ => random.Chance(0.5))) _durable.Apply(change);
         _unsynced.Clear();
     }
 
-    /// <summary>Each change since the last sync is there, is not, or is there in some of its sectors, whatever came
-    /// after it.</summary>
+    /// <summary>Simulates a power loss. Each unsynced change is independently kept, lost or torn by sector.</summary>
     public void CutPower(SeededRandom random)
     {
         foreach (var change in _unsynced)
@@ -51,7 +52,7 @@ internal sealed class Inode
         _seen = _durable.Copy();
     }
 
-    /// <param name="isTail">Near the last byte that is not zero, else anywhere.</param>
+    /// <param name="isTail">True to corrupt near the last nonzero byte, and false for anywhere.</param>
     public string Rot(SeededRandom random, bool isTail)
     {
         var last = _durable.LastWritten;

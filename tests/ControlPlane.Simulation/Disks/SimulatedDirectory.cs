@@ -2,11 +2,13 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Simulation.Disks;
 
-/// <summary>The machine loses its power, or the process is killed, in the middle of disk work.</summary>
+/// <summary>Thrown to simulate a power loss or a kill during a disk operation.</summary>
 internal sealed class CrashException() : Exception("the simulated process died here");
 
-/// <summary>A directory that forgets, at a power cut, what was not synced: files' bytes sector by sector in any
-/// combination, names from some point on. It can also be full, fail, and rot.</summary>
+/// <summary>
+/// A directory that loses unsynced data on power loss: any subset of file sectors, and a suffix of the directory
+/// operations. It can also fill up, fail and corrupt bits.
+/// </summary>
 internal sealed class SimulatedDirectory(string path, SeededRandom random) : IStorageDirectory
 {
     private readonly List<Action<Dictionary<string, Inode>>> _unsynced = [];
@@ -18,19 +20,19 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
 
     public string Path { get; } = path;
 
-    /// <summary>Dies at this many operations from now; null is never.</summary>
+    /// <summary>The number of operations until a crash, or null for never.</summary>
     public int? CrashAfterOperations { get; set; }
 
-    /// <summary>Fails at this many operations from now, once; null is never.</summary>
+    /// <summary>The number of operations until a one-time failure, or null for never.</summary>
     public int? FailAfterOperations { get; set; }
 
-    /// <summary>Nothing can grow.</summary>
+    /// <summary>True if no file can grow.</summary>
     public bool IsFull { get; set; }
 
-    /// <summary>An operation failed since the last start; the content of the disk is not known.</summary>
+    /// <summary>True if an operation has failed since the last start, so that the disk contents are unknown.</summary>
     public bool HasFailed { get; set; }
 
-    /// <summary>A bit is not as it was written, and no write has covered it since; or a file is gone.</summary>
+    /// <summary>True if a flipped bit has not been overwritten, or a file is lost.</summary>
     public bool IsRotten =>
         _rotten is { } rotten
             && (_isLost ? !_seen.ContainsKey(_rottenName!) : rotten.IsRotten && _seen.ContainsValue(rotten));
@@ -74,7 +76,7 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
 
     public void CutPower()
     {
-        // Names are journalled in order: what is kept is everything up to some point.
+        // Directory operations are journaled in order, so a prefix of them survives.
         foreach (var change in _unsynced.Take(random.Below(_unsynced.Count + 1))) change(_durable);
         _unsynced.Clear();
         _seen = new(_durable);
@@ -82,7 +84,7 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
         _durable = new(_seen);
     }
 
-    /// <summary>Empties the directory, as an operator does before a member is added anew.</summary>
+    /// <summary>Empties the directory, as an operator does before adding a member again.</summary>
     public void Wipe()
     {
         _unsynced.Clear();
@@ -91,17 +93,19 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
         _rotten = null;
     }
 
-    /// <summary>Whether what rots is a snapshot that the member itself has made, and another one is there: then so is
-    /// the log after that.</summary>
-    /// <param name="received">The newest snapshot that came from a peer; the log begins with it.</param>
+    /// <summary>
+    /// Returns true if the corrupt file is a locally created snapshot and another snapshot exists. The log after that
+    /// one then exists too.
+    /// </summary>
+    /// <param name="received">The latest snapshot from a peer, at which the log starts.</param>
     public bool IsSpare(ulong received) => _rottenName?.StartsWith("snapshot-", StringComparison.Ordinal) == true
         && _seen.Keys.Any(name => name != _rottenName && name.EndsWith(".snap", StringComparison.Ordinal))
         && ulong.Parse(
             _rottenName.AsSpan(9, 16), System.Globalization.NumberStyles.HexNumber,
             System.Globalization.CultureInfo.InvariantCulture) > received;
 
-    /// <summary>One file is gone; what was written before has reached the disk by then.</summary>
-    /// <returns>Which, or null when there is nothing to lose.</returns>
+    /// <summary>Deletes one file, after flushing earlier writes.</summary>
+    /// <returns>The file, or null if there is none to delete.</returns>
     public string? Lose()
     {
         var names = _seen.Keys.Where(name => name == "incarnation" || name.EndsWith(".snap", StringComparison.Ordinal))
@@ -115,14 +119,14 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
         return $"{_rottenName} is gone";
     }
 
-    /// <summary>Turns one bit of one file over; what was written before has reached the disk by then.</summary>
-    /// <returns>Where, or null when there is nothing to rot.</returns>
+    /// <summary>Flips one bit in one file, after flushing earlier writes.</summary>
+    /// <returns>The location, or null if there is nothing to corrupt.</returns>
     public string? Rot()
     {
         var names = _seen.Where(
             file => file.Value.Length > 0).Select(file => file.Key).Order(StringComparer.Ordinal).ToList();
         if (names.Count == 0) return null;
-        // What was written last is where damage is easily taken for a torn write.
+        // Prefer the tail, where corruption is easily mistaken for a torn write.
         var isTail = random.Chance(0.6) && names.Exists(IsSegment);
         var name = isTail ? names.FindLast(IsSegment)! : random.Chance(0.4)
             && names.FindLast(IsSnapshot) is { } newest ? newest : random.Pick(names);
@@ -135,13 +139,13 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
         static bool IsSnapshot(string file) => file.EndsWith(".snap", StringComparison.Ordinal);
     }
 
-    /// <summary>The member has started without the file that was lost; it is not looked for any more.</summary>
+    /// <summary>Accepts the loss of a file after the member has started without it.</summary>
     public void DoWithout()
     {
         if (_isLost) _rotten = null;
     }
 
-    /// <summary>The operator brings the bit, or the file, back.</summary>
+    /// <summary>Restores the flipped bit or the lost file.</summary>
     public void Heal()
     {
         if (_rotten is { } rotten && _isLost) _seen[_rottenName!] = _durable[_rottenName!] = rotten;
@@ -175,7 +179,7 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
 
     public void FailSync(Inode inode) => inode.FailSync(random);
 
-    /// <summary>The part of a write that still found room.</summary>
+    /// <summary>Returns the number of bytes of a write that still fit.</summary>
     public int RoomFor(int length) => random.Below(length + 1);
 
     private void Settle()

@@ -14,7 +14,7 @@ internal sealed class SimulatedFile(SimulatedDirectory directory, Inode inode, s
         directory.CountOperation();
         if (directory.IsFull && offset + bytes.Length > inode.Length)
         {
-            // A full disk takes what still fits and refuses the rest.
+            // A full disk writes the part that fits and fails the rest.
             var room = directory.RoomFor((int)Math.Max(0, inode.Length - offset));
             if (room > 0) inode.Write(offset, bytes[..room]);
             throw directory.Full(name);
@@ -54,6 +54,6 @@ internal sealed class SimulatedFile(SimulatedDirectory directory, Inode inode, s
 
     public void Dispose()
     {
-        // Nothing is held: a process that dies leaves its handles behind just so.
+        // Nothing to release. A crashed process does not close its handles either.
     }
 }

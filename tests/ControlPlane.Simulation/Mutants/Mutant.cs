@@ -2,30 +2,29 @@ using System.Globalization;
 
 namespace ControlPlane.Simulation.Mutants;
 
-/// <summary>A bug that consensus systems really had, as a patch of one source file.</summary>
+/// <summary>A bug known from real consensus systems, as a patch to one source file.</summary>
 /// <remarks>
-/// The file's name is the bug's. Its text:
+/// The file name is the bug's name. The format is:
 /// <code>
-/// # What goes wrong, and what it costs; any number of lines.
+/// # A description of the bug and its impact, on any number of lines.
 /// class 10
 /// file src/ControlPlane.Raft/RaftNode.cs
 /// seeds 300
 /// ---- find
 /// text that occurs exactly once in the file
 /// ---- replace
-/// text that takes its place
+/// text that replaces it
 /// </code>
-/// Instead of <c>seeds</c>, <c>scenario NAME.txt</c> names the scenario that shows a bug which chance hardly ever
-/// meets.
+/// For a bug that random seeds rarely reach, <c>scenario NAME.txt</c> replaces <c>seeds</c>.
 /// </remarks>
-/// <param name="Name">The file's name without its ending.</param>
-/// <param name="Class">The number of the bug's class in docs/simulation.md.</param>
-/// <param name="Story">What goes wrong.</param>
-/// <param name="SourcePath">Of the patched file, from the repository's root.</param>
-/// <param name="SeedCountMax">It must be found within this many seeds.</param>
-/// <param name="Scenario">Shows the bug. Null: seeds find it.</param>
-/// <param name="Find">Occurs exactly once in the source.</param>
-/// <param name="Replacement">Takes its place.</param>
+/// <param name="Name">The file name without its extension.</param>
+/// <param name="Class">The bug's class number in docs/simulation.md.</param>
+/// <param name="Story">The description.</param>
+/// <param name="SourcePath">The patched file, relative to the repository root.</param>
+/// <param name="SeedCountMax">The number of seeds within which it must be found.</param>
+/// <param name="Scenario">The scenario that exposes the bug, or null if seeds find it.</param>
+/// <param name="Find">The text to replace, which must occur exactly once.</param>
+/// <param name="Replacement">The replacement text.</param>
 internal sealed record Mutant(
     string Name, int Class, string Story, string SourcePath, int SeedCountMax, string? Scenario, string Find,
     string Replacement)
@@ -39,7 +38,9 @@ internal sealed record Mutant(
     /// <summary>The project whose assembly the patch changes, such as <c>ControlPlane.Raft</c>.</summary>
     public string Project => SourcePath.Split('/')[1];
 
-    /// <summary>The command that looks for it: the store is simulated apart from what stands above it.</summary>
+    /// <summary>
+    /// The command that searches for the bug. The store is simulated separately from the layers above it.
+    /// </summary>
     public string Command => StoreProjects.Contains(Project) ? "seeds" : "controlplane";
 
     public static IReadOnlyList<Mutant> All(string root) =>
@@ -49,8 +50,9 @@ internal sealed record Mutant(
             .Select(path => Parse(Path.GetFileNameWithoutExtension(path), File.ReadAllLines(path))),
     ];
 
-    /// <exception cref="InvalidDataException">The text is not a mutant; the message says which line is
-    /// missing.</exception>
+    /// <exception cref="InvalidDataException">
+    /// The file is not a valid mutant. The message names the missing line.
+    /// </exception>
     public static Mutant Parse(string name, IReadOnlyList<string> lines)
     {
         var findAt = Require(FindLine);
@@ -81,8 +83,9 @@ internal sealed record Mutant(
         string Text(int first, int end) => string.Join('\n', lines.Skip(first).Take(end - first)).TrimEnd('\n');
     }
 
-    /// <summary>The number of places that the patch fits; anything but 1 means that the source has moved on and the
-    /// mutant must follow.</summary>
+    /// <summary>
+    /// Returns the number of matches. Anything but 1 means that the source has changed and the mutant needs updating.
+    /// </summary>
     public int FitCount(string root)
     {
         var source = Source(root);
@@ -97,7 +100,7 @@ internal sealed record Mutant(
         return count;
     }
 
-    /// <summary>The source with the bug in it.</summary>
+    /// <summary>Returns the source with the bug applied.</summary>
     public string Apply(string root) => Source(root).Replace(Find, Replacement);
 
     private string Source(string root)

@@ -4,10 +4,10 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Simulation.Mutants;
 
-/// <summary>Plants each bug in turn and lets the simulator look for it.</summary>
+/// <summary>Applies each planted bug and checks that the simulator finds it.</summary>
 internal static class MutationScore
 {
-    // A bug may make the program spin. On a busy machine that proves nothing, so it does not count as found.
+    // A bug may cause a hang, but so can a busy host, so a timeout does not count as found.
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
     private static readonly TimeSpan PatiencePerSeed = TimeSpan.FromSeconds(2);
 
@@ -15,8 +15,8 @@ internal static class MutationScore
 
     private static readonly string[] LeftAlone = [".pdb", ".xml"];
 
-    /// <param name="names">Only these, by name; empty: all.</param>
-    /// <returns>The exit code: 0 when all were found.</returns>
+    /// <param name="names">The mutants to run, or empty for all.</param>
+    /// <returns>The exit code: 0 if all were found.</returns>
     public static int Run(IReadOnlyList<string> names, int threads)
     {
         var root = RepositoryRoot();
@@ -24,7 +24,7 @@ internal static class MutationScore
         if (names.Except(mutants.Select(mutant => mutant.Name)).FirstOrDefault() is { } unknown)
         {
             throw new WrongWordException(
-                $"no mutant is called {unknown}; the names are those of the files in Mutants/");
+                $"no mutant is named {unknown}; the names are those of the files in Mutants/");
         }
 
         var projects = mutants.Select(mutant => mutant.Project).Distinct()
@@ -70,7 +70,7 @@ internal static class MutationScore
             return (false, $"the text to find is there {fits} times in {mutant.SourcePath}; it must be once");
         }
 
-        // The program as it was built, with one assembly exchanged.
+        // Copy the build output and replace one assembly.
         foreach (var file in Directory.EnumerateFiles(AppContext.BaseDirectory))
         {
             if (LeftAlone.Contains(Path.GetExtension(file))) continue;
@@ -99,19 +99,19 @@ internal static class MutationScore
         var first = run.Output.Split('\n')[0];
         if (mutant.Scenario is not null)
         {
-            // Only a scenario that was played to its end tells how it differs.
+            // Only a scenario that ran to completion reports a difference.
             return run.ExitCode != 0 && first.Contains(mutant.Scenario, StringComparison.Ordinal)
-                ? (true, $"{mutant.Scenario} unfolds in another way")
-                : (false, run.ExitCode == 0 ? $"{mutant.Scenario} unfolds as written" : Shortened(run.Output));
+                ? (true, $"{mutant.Scenario} has different output")
+                : (false, run.ExitCode == 0 ? $"{mutant.Scenario} has the expected output" : Shortened(run.Output));
         }
 
         if (run.ExitCode == Arguments.Refused) return (false, $"the simulator did not run: {Shortened(first)}");
         if (run.ExitCode == 0) return (false, $"not seen in {mutant.SeedCountMax} seeds");
-        // "seed 12 at commit …: what broke": the seed's number is how many it took.
+        // The line is "seed 12 at commit …: violation". The seed is also the number of seeds needed.
         var colon = first.IndexOf(": ", StringComparison.Ordinal);
         return first.StartsWith("seed ", StringComparison.Ordinal) && colon > 0
             ? (true, $"seed {first.Split(' ')[1]}, {Shortened(first[(colon + 2)..])}")
-            : (true, $"the program ended with {run.ExitCode}: {Shortened(first)}");
+            : (true, $"the process exited with {run.ExitCode}: {Shortened(first)}");
     }
 
     private static string Shortened(string text) => text.Length <= 150 ? text : $"{text[..147]}...";

@@ -2,11 +2,13 @@ using System.Text.Json;
 
 namespace ControlPlane.Simulation.Mutants;
 
-/// <summary>Compiles one project with one of its files replaced: the compiler is called as the build calls it, without
-/// the build around it, which takes a second instead of ten.</summary>
+/// <summary>
+/// Compiles a project with one file replaced. Invokes the compiler directly with the build's arguments, which takes one
+/// second instead of ten.
+/// </summary>
 internal sealed class PatchedProject
 {
-    // What only costs time here: documentation, reference assemblies, symbols, style.
+    // Options that only cost time here: documentation, reference assemblies, symbols and style checks.
     private static readonly string[] LeftOut = [
         "/doc:", "/refout:", "/out:", "/embed:", "/debug", "/additionalfile:", "/analyzerconfig:", "/warnaserror",
         "/reportanalyzer"];
@@ -19,8 +21,9 @@ internal sealed class PatchedProject
     private PatchedProject(string directory, List<string> arguments) =>
         (_directory, _arguments) = (directory, arguments);
 
-    /// <summary>Asks the build how it calls the compiler. The project must have been built before, so that what it
-    /// refers to is there.</summary>
+    /// <summary>
+    /// Gets the compiler arguments from MSBuild. The project must already be built, so that its references exist.
+    /// </summary>
     public static PatchedProject Of(string root, string project)
     {
         var directory = Path.Combine(root, "src", project);
@@ -32,7 +35,7 @@ internal sealed class PatchedProject
         ], root);
         if (answer.ExitCode != 0)
         {
-            throw new InvalidOperationException($"{project} can not be compiled:\n{answer.Output}");
+            throw new InvalidOperationException($"{project} cannot be compiled:\n{answer.Output}");
         }
 
         using var json = JsonDocument.Parse(answer.Output);
@@ -41,8 +44,8 @@ internal sealed class PatchedProject
         return new PatchedProject(directory, arguments);
     }
 
-    /// <summary>Null, or what the compiler said.</summary>
-    /// <param name="sourcePath">The file that is replaced, from the project's folder.</param>
+    /// <summary>Returns null on success, and otherwise the compiler's output.</summary>
+    /// <param name="sourcePath">The file to replace, relative to the project directory.</param>
     public string? Compile(string sourcePath, string source, string outputPath)
     {
         var folder = Path.GetDirectoryName(outputPath)!;
@@ -51,10 +54,10 @@ internal sealed class PatchedProject
         var kept = _arguments.Where(
             argument => !LeftOut.Any(part => argument.StartsWith(part, StringComparison.Ordinal))).ToList();
         var at = kept.IndexOf(sourcePath);
-        if (at < 0) return $"{sourcePath} is no file of the project";
+        if (at < 0) return $"{sourcePath} is not part of the project";
         kept[at] = patched;
         var response = Path.Combine(folder, "csc.rsp");
-        // Generators run, analyzers do not.
+        // Run source generators, but not analyzers.
         File.WriteAllLines(
             response,
             kept.Where(argument => argument != "/noconfig").Append("/skipanalyzers+").Append($"/out:{outputPath}")
@@ -70,7 +73,7 @@ internal sealed class PatchedProject
     {
         var sdk = Tool.Run("dotnet", ["--version"], AppContext.BaseDirectory).Output.Trim();
         var host = Path.GetDirectoryName(Environment.ProcessPath!)!;
-        // The program may have been started by its own executable: then the host is where the runtime is.
+        // If the process was started through its apphost, locate dotnet from the runtime directory.
         if (!Directory.Exists(Path.Combine(host, "sdk")))
         {
             host = Path.GetFullPath(Path.Combine(Path.GetDirectoryName(typeof(object).Assembly.Location)!, "../../.."));

@@ -2,10 +2,10 @@ using System.Diagnostics;
 
 namespace ControlPlane.Simulation.Mutants;
 
-/// <summary>Runs another program to its end.</summary>
+/// <summary>Runs a process to completion.</summary>
 internal static class Tool
 {
-    /// <param name="patience">After it the program is killed; null waits for ever.</param>
+    /// <param name="patience">The time after which the process is killed, or null to wait indefinitely.</param>
     public static (int ExitCode, string Output, bool IsOverdue) Run(
         string program, IReadOnlyList<string> arguments, string directory, TimeSpan? patience = null)
     {

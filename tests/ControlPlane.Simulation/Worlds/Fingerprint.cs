@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace ControlPlane.Simulation.Worlds;
 
-/// <summary>Folds numbers and bytes into 64 bits; the same on every machine and in every process.</summary>
+/// <summary>Hashes numbers and bytes to 64 bits, identically on every host and in every process.</summary>
 internal struct Fingerprint
 {
     private ulong _value;

@@ -4,7 +4,7 @@ using ControlPlane.Simulation.Clusters;
 
 namespace ControlPlane.Simulation.Worlds;
 
-/// <summary>Strikes at random, as the plan allows, until it is told to stop; then the world is good.</summary>
+/// <summary>Injects the random faults that the plan allows, until it is stopped.</summary>
 internal sealed class Nemesis
 {
     private const int CalmLatencyMicrosecondsMax = 1_000;
@@ -39,7 +39,7 @@ internal sealed class Nemesis
         _weightSum = _strikes.Sum(strike => strike.Weight);
     }
 
-    /// <summary>The faults have stopped.</summary>
+    /// <summary>True once faults have stopped.</summary>
     public bool IsCalm { get; private set; }
 
     public double Loss => IsCalm ? 0 : _cluster.Plan.Loss;
@@ -84,7 +84,7 @@ internal sealed class Nemesis
         if (isAllowed) _strikes.Add((weight, strike));
     }
 
-    /// <summary>The leader half the time, because its failures do most harm.</summary>
+    /// <summary>Chooses the leader half of the time, because its failures do the most harm.</summary>
     private SimulatedMember Victim() =>
         Random.Chance(0.5) && Leader() is { } leader ? leader : Random.Pick(_cluster.Members);
 
@@ -98,7 +98,7 @@ internal sealed class Nemesis
         if (Victim() is { Running: not null } victim) victim.Crash(IsPowerCut());
     }
 
-    /// <summary>Dies inside one of its next disk operations.</summary>
+    /// <summary>Crashes a member during one of its next disk operations.</summary>
     private void CrashWithin()
     {
         if (Victim() is { Running: not null } victim) victim.Directory.CrashAfterOperations = Random.Below(40);
@@ -122,8 +122,7 @@ internal sealed class Nemesis
         CutWhere((from, to) => side.Contains(from) != side.Contains(to));
     }
 
-    /// <summary>A member sends and does not receive, or receives and does not send: what heartbeats say and what
-    /// elections say differ.</summary>
+    /// <summary>Creates a one-way partition, in which heartbeats and elections give conflicting signals.</summary>
     private void CutOneWay()
     {
         _cluster.Network.Heal();
@@ -146,7 +145,7 @@ internal sealed class Nemesis
         if (Leader() is not { } leader) return;
         CutWhere((from, to) => from == leader || to == leader);
         _cluster.Probe(leader);
-        // What it begins now is cut from its log later.
+        // A change that it starts now is truncated from its log later.
         if (_cluster.Plan.HasMembershipChanges && Random.Chance(0.5)) _cluster.ChangeAt(leader);
     }
 
@@ -234,7 +233,7 @@ internal sealed class Nemesis
     {
         if (Leader() is not { } leader) return;
         leader.Post(new TurnInput.Transfer(Random.Pick(_cluster.Members).Id));
-        // Gone from the network the moment it has handed over, or has not: what does it still answer?
+        // Partition the leader during the transfer, to check what it still serves.
         if (_cluster.Plan.HasPartitions && Random.Chance(0.5))
         {
             _cluster.Schedule.After(Random.Between(1_000, 400_000), IsolateLeader);

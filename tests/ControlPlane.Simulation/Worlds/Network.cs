@@ -7,8 +7,9 @@ using ControlPlane.Simulation.Clusters;
 
 namespace ControlPlane.Simulation.Worlds;
 
-/// <summary>The links between members, each direction by itself: cut, slow, lossy, and messages that come twice, late
-/// or in another order.</summary>
+/// <summary>
+/// The directed links between members. They can be cut, slow or lossy, and can duplicate, delay and reorder messages.
+/// </summary>
 internal sealed class Network(SimulatedCluster cluster)
 {
     private const int LateMicrosecondsMin = 500_000;
@@ -22,11 +23,11 @@ internal sealed class Network(SimulatedCluster cluster)
     public void Cut(ReplicaId from, ReplicaId to)
     {
         if (!_cut.Add((from, to)) || !cluster.Random.Chance(0.3)) return;
-        // Sometimes the connection is seen to break, sometimes it is a black hole.
+        // The sender sometimes sees the connection break, and sometimes it is a black hole.
         cluster.Find(from)?.Post(new TurnInput.PeerLost(to));
     }
 
-    /// <summary>Every message on the link takes up to this much longer.</summary>
+    /// <summary>Adds up to this much latency to every message on the link.</summary>
     public void Slow(ReplicaId from, ReplicaId to, long microseconds) => _slow[(from, to)] = microseconds;
 
     public void Heal()
@@ -54,9 +55,10 @@ internal sealed class Network(SimulatedCluster cluster)
         }
     }
 
-    /// <param name="file">Null when there is nothing to send any more.</param>
-    /// <param name="end">Told whether the receiver confirmed it; on a slow link that may be long after the receiver has
-    /// it.</param>
+    /// <param name="file">The snapshot, or null if it no longer exists.</param>
+    /// <param name="end">
+    /// Called with whether the receiver confirmed it. On a slow link that can be long after it arrived.
+    /// </param>
     public void SendSnapshot(InstallSnapshot message, SnapshotFile? file, SimulatedProcess sender, Action<bool> end)
     {
         var random = cluster.Random;
@@ -71,7 +73,7 @@ internal sealed class Network(SimulatedCluster cluster)
         {
             cluster.Schedule.After(takes + (i * takes / 2), () =>
             {
-                // The stream ends with the process at either end, and with the link.
+                // The transfer fails if either process exits or the link is cut.
                 var receiver = cluster.Find(message.To)?.Running;
                 var arrives = !isLost && sender.IsAlive && receiver is not null
                     && !_cut.Contains((message.From, message.To));
@@ -92,7 +94,7 @@ internal sealed class Network(SimulatedCluster cluster)
         if (cluster.Find(to) is not { Running: { } process } receiver) return;
         if (process.Committed?.Removed.Contains(from) == true)
         {
-            // As the host does: a removed member is refused, and told so.
+            // Like the host, reject a removed member and notify it.
             if (cluster.Find(from) is { } removed) cluster.Retire(removed);
             return;
         }

@@ -1,19 +1,19 @@
 namespace ControlPlane.Simulation.Worlds;
 
-/// <summary>Virtual time: what will happen, in order. Equal times keep the order in which they were planned.</summary>
+/// <summary>The event queue in virtual time. Events with equal times run in scheduling order.</summary>
 internal sealed class Schedule
 {
-    // Microseconds above, the number of the plan below: one comparison orders both. 16 million plans and twelve days
-    // are more than any run.
+    // The key is the time in microseconds followed by a sequence number, so one comparison orders both. No run exceeds
+    // 16 million events or twelve days.
     private const int NumberBits = 24;
 
     private readonly PriorityQueue<Action, ulong> _plans = new();
     private ulong _number;
 
-    /// <summary>Microseconds since the start.</summary>
+    /// <summary>The microseconds since the start.</summary>
     public long Now { get; private set; }
 
-    /// <summary>The number of plans that were carried out.</summary>
+    /// <summary>The number of events that have run.</summary>
     public long StepCount { get; private set; }
 
     public void After(long microseconds, Action action)
@@ -25,7 +25,7 @@ internal sealed class Schedule
 
         if (_number >> NumberBits != 0)
         {
-            throw new InvalidOperationException("a run of more than 16 million plans; make it shorter");
+            throw new InvalidOperationException("a run of more than 16 million events; make it shorter");
         }
 
         _plans.Enqueue(action, ((ulong)(Now + microseconds) << NumberBits) | _number++);

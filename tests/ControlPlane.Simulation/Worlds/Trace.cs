@@ -1,7 +1,8 @@
 namespace ControlPlane.Simulation.Worlds;
 
-/// <summary>The events of a run: always as a hash, so that two runs can be compared, and as sentences when a reader
-/// wants them.</summary>
+/// <summary>
+/// The events of a run. Always hashed, so that runs can be compared, and optionally kept as a readable log.
+/// </summary>
 internal sealed class Trace(Schedule schedule, bool isTold)
 {
     private const int KeptLines = 120;
@@ -11,8 +12,9 @@ internal sealed class Trace(Schedule schedule, bool isTold)
 
     public ulong Hash => _hash.Value;
 
-    /// <summary>Null when the story is not wanted, so that <c>trace.Story?.Add(…)</c> does not build its sentence for
-    /// nothing.</summary>
+    /// <summary>
+    /// Null if the log is disabled, so that <c>trace.EventLog?.Add(…)</c> does not format its message.
+    /// </summary>
     public Trace? Story => isTold ? this : null;
 
     public IEnumerable<string> Lines => _lines;

@@ -1,28 +1,30 @@
 namespace ControlPlane.Simulation.Worlds;
 
-/// <summary>The world that one seed draws: sizes, limits, and which faults may strike. Each seed draws a few faults,
-/// not all: a bug that needs calm disks and bad links would drown in a world where everything fails at once.</summary>
+/// <summary>
+/// The sizes, limits and enabled faults generated from a seed. Each seed enables only a few faults (swarm testing),
+/// because a bug that needs healthy disks and bad links would be masked if everything failed at once.
+/// </summary>
 internal sealed record WorldPlan
 {
     public required int MemberCount { get; init; }
 
     public required long FaultyMicroseconds { get; init; }
 
-    /// <summary>Between two strikes of the nemesis, at most.</summary>
+    /// <summary>The maximum interval between faults.</summary>
     public required int StrikeMicrosecondsMax { get; init; }
 
     public required double Loss { get; init; }
 
     public required double Duplication { get; init; }
 
-    /// <summary>The share of messages of which a second copy comes seconds later.</summary>
+    /// <summary>The fraction of messages that are duplicated seconds later.</summary>
     public required double LateDuplication { get; init; }
 
     public required int LatencyMicrosecondsMax { get; init; }
 
     public required int DiskMicrosecondsMax { get; init; }
 
-    /// <summary>Ticks of a member come this much faster or slower, at most.</summary>
+    /// <summary>The maximum drift of a member's tick rate.</summary>
     public required double DriftMax { get; init; }
 
     public required long SnapshotEntries { get; init; }
@@ -35,7 +37,7 @@ internal sealed record WorldPlan
 
     public required int AppendSizeBytesMax { get; init; }
 
-    /// <summary>As in a real group some appends, or practically without bound.</summary>
+    /// <summary>Either a few appends, as in a real cluster, or practically unlimited.</summary>
     public required long WindowBytesMax { get; init; }
 
     public required int ClientCount { get; init; }
@@ -56,14 +58,14 @@ internal sealed record WorldPlan
 
     public bool HasStalls { get; init; }
 
-    /// <summary>A disk that does not answer for a long time, while its member goes on.</summary>
+    /// <summary>True if disks can hang for a long time while their member keeps running.</summary>
     public bool HasHangs { get; init; }
 
     public bool HasFullDisks { get; init; }
 
     public bool HasDiskErrors { get; init; }
 
-    /// <summary>While a member is down one bit of a file changes, or a whole file is gone.</summary>
+    /// <summary>True if a bit can flip or a file can be lost while a member is down.</summary>
     public bool HasRot { get; init; }
 
     public bool HasClockJumps { get; init; }
@@ -72,23 +74,24 @@ internal sealed record WorldPlan
 
     public bool HasSlowSnapshots { get; init; }
 
-    /// <summary>Members often put proposals off, and sometimes lose the word that ends the wait.</summary>
+    /// <summary>True if members often defer proposals, and sometimes lose the input that flushes them.</summary>
     public bool HasBusyMembers { get; init; }
 
     public bool HasMembershipChanges { get; init; }
 
-    /// <summary>Between two changes of the group, at most.</summary>
+    /// <summary>The maximum interval between membership changes.</summary>
     public required int ChangeMicrosecondsMax { get; init; }
 
-    /// <summary>Nothing happens but that single followers are cut off for a while: then the leader must stay the
-    /// leader.</summary>
+    /// <summary>
+    /// True if the only fault is the temporary isolation of single followers. The leader must not change then.
+    /// </summary>
     public bool IsStable { get; init; }
 
     public static WorldPlan Draw(SeededRandom random)
     {
         var isStable = random.Chance(0.06);
-        // The proportions of a real member's settings: 100,000 entries and 5,000 kept, 1 MiB an append and 16 in the
-        // window.
+        // Keep the proportions of the real settings: a snapshot every 100,000 entries with 5,000 retained, and 1 MiB
+        // appends with 16 in flight.
         var snapshotEntries = random.Pick([12, 30, 30, 80, 1_000]);
         var appendSizeBytesMax = random.Pick([100, 400, 4_000]);
         var memberCount = isStable ? random.Pick([3, 5]) : random.Pick([3, 3, 3, 3, 3, 3, 5, 5, 5, 5, 1, 2, 4]);
@@ -129,7 +132,7 @@ internal sealed record WorldPlan
             HasMembershipChanges = random.Chance(0.4),
             ChangeMicrosecondsMax = random.Pick([400_000, 3_000_000]),
         };
-        // Rot shows at a start after a kill.
+        // Corruption is detected on the restart after a kill.
         if (plan.HasRot) plan = plan with { HasCrashes = true };
         return isStable ? plan.OnlyIsolation() : plan;
     }
