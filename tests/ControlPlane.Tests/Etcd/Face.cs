@@ -11,7 +11,7 @@ using Grpc.Net.Client;
 
 namespace ControlPlane.Tests.Etcd;
 
-/// <summary>The face of a store in memory, and clients of it.</summary>
+/// <summary>An etcd endpoint on an in-memory store, with its clients.</summary>
 internal sealed class Face : IAsyncDisposable
 {
     public static readonly TimeSpan Deadline = TimeSpan.FromSeconds(20);
@@ -65,7 +65,7 @@ internal sealed class Face : IAsyncDisposable
     public async Task<long> PutAsync(string key, string value, long lease = 0) =>
         (await Keys.PutAsync(new PutRequest { Key = Bytes(key), Value = Bytes(value), Lease = lease })).Header.Revision;
 
-    /// <summary>Past the wire, where many are wanted.</summary>
+    /// <summary>Writes directly to the store, which is faster for bulk data.</summary>
     public Task PutDirectAsync(string key, string value) =>
         Store.ProposeAsync(
             new Transaction([], [new Operation.Put(Bytes(key).Memory, Bytes(value).Memory, LeaseId.None)], []),
@@ -74,16 +74,16 @@ internal sealed class Face : IAsyncDisposable
     public async Task<long> DeleteAsync(string key) =>
         (await Keys.DeleteRangeAsync(new DeleteRangeRequest { Key = Bytes(key) })).Header.Revision;
 
-    /// <summary>Everything from <paramref name="key"/> on.</summary>
+    /// <summary>Returns a request for all keys from <paramref name="key"/> on.</summary>
     public static RangeRequest From(string key) => new() { Key = Bytes(key), RangeEnd = ByteString.CopyFrom(0) };
 
     public static ByteString Bytes(string text) => ByteString.CopyFromUtf8(text);
 
-    /// <summary>The records in one line: <c>a=1 b=2</c>.</summary>
+    /// <summary>Formats records on one line: <c>a=1 b=2</c>.</summary>
     public static string Line(IEnumerable<KeyValue> records) =>
         string.Join(' ', records.Select(record => $"{record.Key.ToStringUtf8()}={record.Value.ToStringUtf8()}"));
 
-    /// <summary>Expects a refusal with this code and exactly this text, which is what etcd's clients compare.</summary>
+    /// <summary>Asserts an error with this code and exactly this message, since etcd clients match on both.</summary>
     public static async Task RefusedAsync(StatusCode code, string text, Func<Task> call)
     {
         var refused = await Assert.ThrowsAsync<RpcException>(call);

@@ -5,9 +5,10 @@ using ControlPlane.Tests.Raft.Scenarios;
 
 namespace ControlPlane.Tests.Raft;
 
-/// <summary>Scenarios that a seed writes: elections, delays, losses, crashes, slow disks, snapshots, transfers, reads
-/// and changes of all sizes. What must never happen is checked after every command; a failure prints the
-/// scenario.</summary>
+/// <summary>
+/// Runs scenarios generated from a seed, with elections, delays, losses, crashes, slow disks, snapshots, transfers,
+/// reads and configuration changes. Checks safety after every command, and prints the scenario on failure.
+/// </summary>
 public sealed class RandomScheduleTests
 {
     private const int MemberCount = 5;
@@ -119,7 +120,7 @@ public sealed class RandomScheduleTests
             return $"{string.Join(' ', numbers.Take(count))} learners {string.Join(' ', learners)}";
         }
 
-        // The faults end; the group must find together, and go on.
+        // Stop the faults. The cluster must converge and make progress.
         private void Settle()
         {
             Do("heal");

@@ -7,19 +7,21 @@ using ControlPlane.Tests.Replica.Turns;
 
 namespace ControlPlane.Tests.Replica;
 
-/// <summary>Runs when no other test does: what the process holds is then what the test holds.</summary>
+/// <summary>Runs without parallel tests, so that the process's live memory is the test's.</summary>
 [CollectionDefinition(nameof(AloneInTheProcess), DisableParallelization = true)]
 public sealed class AloneInTheProcess;
 
-/// <summary>The memory that whole members keep alive after a collection: turn, log, store, history and count of leases,
-/// without disks and sockets. The bounds are generous; what breaks them grows with what was written, not with what is
-/// there.</summary>
+/// <summary>
+/// Measures the live memory of whole members after a GC: replica core, log, store, history and lease tracking, without
+/// disks or sockets. The bounds are generous, and catch memory that grows with the writes instead of with the live
+/// data.
+/// </summary>
 [Collection(nameof(AloneInTheProcess))]
 public sealed class MemoryBudgetTests
 {
     private const long HistoryBytes = 8 << 20;
 
-    // The log in memory: what was applied since the last snapshot, and what is kept before it.
+    // Bounds the in-memory log: the entries since the last snapshot, and those retained before it.
     private static readonly TurnOptions Options = TurnOptions.Usual with
     {
         SnapshotBytes = 4 << 20,
@@ -27,7 +29,7 @@ public sealed class MemoryBudgetTests
         HistoryTicks = null,
     };
 
-    // Log and history at their limits, a chunk more of each, and what other tests leave behind.
+    // The log and history at their limits, one more chunk of each, and leftovers from other tests.
     private const long RestBytes = (4 + 2 + 8 + 6) << 20;
 
     [Fact]
@@ -82,7 +84,7 @@ public sealed class MemoryBudgetTests
             group.Tick();
         }
 
-        // Beside what all have: the window of 16 MiB, and a second member's history, whose values are its own.
+        // Add the 16 MiB in-flight window, and a second member's history with its own values.
         RequireAtMost((16L << 20) + (2 * RestBytes), before);
         GC.KeepAlive(group);
     }

@@ -6,7 +6,7 @@ using static ControlPlane.Tests.Store.Keys;
 
 namespace ControlPlane.Tests.Store;
 
-/// <summary>History long enough that most chunks have let go of their bases.</summary>
+/// <summary>Tests a history so long that most chunks have released their base trees.</summary>
 public sealed class HistoryDepthTests
 {
     private const int RevisionCount = 40_000;
@@ -65,13 +65,13 @@ public sealed class HistoryDepthTests
             Assert.Equal(hashes[floor], RehashedAt(state.View, floor));
         }
 
-        // About 330 bytes a change: some 6,000 changes fit.
+        // At about 330 bytes per change, about 6,000 changes fit.
         Assert.InRange(state.View.Floor.Value, 12_000, 16_000);
     }
 
     private void RequireAsItWas(int revision) => Assert.Equal(_hashes[revision], RehashedAt(_state.View, revision));
 
-    /// <summary>From the records themselves, not from the sum that history keeps.</summary>
+    /// <summary>Computes the hash from the records instead of the sum stored in history.</summary>
     private static ulong RehashedAt(StoreView view, int revision)
     {
         var at = view.At(new Revision(revision))!;

@@ -6,13 +6,13 @@ using static ControlPlane.Tests.Store.Keys;
 
 namespace ControlPlane.Tests.Store;
 
-/// <summary>Memory that the store lets go of is free for the collector, whatever the size of the values.</summary>
+/// <summary>Tests that the GC can reclaim what the store discards, for any value size.</summary>
 public sealed class HistoryMemoryTests
 {
     private const int ValueSizeBytes = 64 << 10;
     private const int HistoryBytesMax = 8 << 20;
 
-    // What dropped history may hold until the next copy, and the group of changes that is being written.
+    // Allows for dropped history until the next array copy, and for the current group of changes.
     private const int SlackBytes = 2 << 20;
 
     private readonly StoreState _state = new(HistoryBytesMax);
@@ -43,7 +43,7 @@ public sealed class HistoryMemoryTests
         GC.KeepAlive(_state);
     }
 
-    // Methods of their own, so that no frame of the test holds a value.
+    // Separate methods, so that the test's stack frame keeps no value alive.
     [MethodImpl(MethodImplOptions.NoInlining)]
     private List<WeakReference> Replace(int count)
     {
@@ -58,8 +58,9 @@ public sealed class HistoryMemoryTests
         return values;
     }
 
-    /// <summary>Each entry of the log replaces one large value and adds a small key; both lie in the entry's
-    /// array.</summary>
+    /// <summary>
+    /// Each log entry replaces one large value and adds a small key, both backed by the entry's array.
+    /// </summary>
     [MethodImpl(MethodImplOptions.NoInlining)]
     private List<WeakReference> PutBesideLargeValues(int count)
     {

@@ -6,7 +6,7 @@ using Record = ControlPlane.Store.Record;
 
 namespace ControlPlane.Tests.Store;
 
-/// <summary>Short words for the tests of the store.</summary>
+/// <summary>Shorthand helpers for store tests.</summary>
 internal static class Keys
 {
     public static ReadOnlyMemory<byte> Bytes(string text) => Encoding.UTF8.GetBytes(text);
@@ -29,7 +29,7 @@ internal static class Keys
 
     public static Record? Get(this StoreView view, string key) => view.Get(Bytes(key).Span);
 
-    /// <summary>The whole view in one line: <c>a=1 b=2</c>.</summary>
+    /// <summary>Formats the whole view on one line: <c>a=1 b=2</c>.</summary>
     public static string Line(this StoreView view) =>
         string.Join(' ', view.Range(default, null).Select(record => $"{Text(record.Key)}={Text(record.Value)}"));
 }

@@ -7,7 +7,7 @@ using Record = ControlPlane.Store.Record;
 
 namespace ControlPlane.Tests.Store;
 
-/// <summary>The plain twin of the store: one sorted dictionary a revision, copied whole.</summary>
+/// <summary>A reference model of the store, with a full sorted dictionary per revision.</summary>
 internal sealed class StoreModel
 {
     private readonly List<SortedDictionary<string, Record>> _revisions = [new(StringComparer.Ordinal)];
@@ -29,7 +29,7 @@ internal sealed class StoreModel
 
     public IReadOnlyDictionary<string, Record> At(long revision) => _revisions[(int)revision];
 
-    /// <summary>The answer that the store must give, in one line.</summary>
+    /// <summary>Returns the expected result, formatted on one line.</summary>
     public string Apply(Command command)
     {
         switch (command)

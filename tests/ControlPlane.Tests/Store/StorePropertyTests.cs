@@ -9,8 +9,7 @@ using Record = ControlPlane.Store.Record;
 
 namespace ControlPlane.Tests.Store;
 
-/// <summary>The store and its plain twin agree after every command, and about every revision that can still be
-/// read.</summary>
+/// <summary>Checks the store against its reference model after every command, at every readable revision.</summary>
 public sealed class StorePropertyTests
 {
     [Theory]
@@ -143,8 +142,7 @@ public sealed class StorePropertyTests
         _ => AnyTransaction(random, keyCount, model),
     };
 
-    // A quota a little above, at, or below what is there; alarms that are ended sooner than raised, so that most
-    // commands run.
+    // Choose a quota near the current size. Clear alarms more often than they are raised, so that most commands run.
     private static Command AnyLimit(Random random, StoreModel model) => random.Next(4) switch
     {
         0 => new SetAlarm(new Alarm(7, AlarmKind.NoSpace), IsRaised: random.Next(3) == 0),
@@ -156,7 +154,7 @@ public sealed class StorePropertyTests
     private static Command AnyLeaseCommand(Random random, StoreModel model)
     {
         var lease = new LeaseId(random.Next(1, 4));
-        // Seen in the present life, or in one that is over or was never.
+        // Use the current renewal number, or a stale or invalid one.
         var seen = new LeaseSighting(
             lease,
             (model.Leases.FirstOrDefault(known => known.Id == lease)?.Renewal ?? 1) - (random.Next(4) == 0 ? 1 : 0));
@@ -255,8 +253,9 @@ public sealed class StorePropertyTests
         }
     }
 
-    /// <summary>Every revision above the floor can be read, and the changes between any two lead from one to the
-    /// other.</summary>
+    /// <summary>
+    /// Checks that every revision above the floor is readable, and that the changes between any two are consistent.
+    /// </summary>
     private static void RequireSameHistory(Random random, StoreModel model, StoreView view)
     {
         Assert.Equal(model.CompactionFloor, view.Floor.Value);
@@ -269,7 +268,7 @@ public sealed class StorePropertyTests
             Assert.Equal(revision, at.Revision.Value);
             var rebuilt = new SortedDictionary<string, Record>(
                 model.At(revision).ToDictionary(), StringComparer.Ordinal);
-            // What the floor itself changed can still be told.
+            // The changes of the floor revision itself are still readable.
             if (revision == view.CompactionFloor.Value && revision > 0) RequireChangesOf(revision, model, view);
             for (var cursor = at.Revision; cursor < view.Revision;)
             {
@@ -306,7 +305,7 @@ public sealed class StorePropertyTests
         if (revision > 1) Assert.IsType<ChangesOutcome.Compacted>(view.ReadChanges(new Revision(revision - 2), 1));
     }
 
-    /// <summary>Leases that the past knew and the present does not.</summary>
+    /// <summary>Returns the leases that exist in the past view but not in the present one.</summary>
     private static IEnumerable<Lease> Missing(StoreView past, StoreView present) => past.Range(default, null)
         .Select(record => record.Lease).Distinct()
         .Where(lease => lease != LeaseId.None && present.GetLease(lease) is null)

@@ -8,9 +8,11 @@ using Grpc.Core;
 
 namespace ControlPlane.Tests.Etcd.Client;
 
-/// <summary>The store and a real etcd, driven by the same commands, give the same answers.</summary>
-/// <remarks><c>ETCD_DIFFERENTIAL_STEPS=20000 ETCD_DIFFERENTIAL_SEED=7</c> makes it longer, or another one. What is
-/// meant to differ stands in docs/adr/0018.</remarks>
+/// <summary>Runs the same commands on the store and on a real etcd, and compares the results.</summary>
+/// <remarks>
+/// Set <c>ETCD_DIFFERENTIAL_STEPS=20000 ETCD_DIFFERENTIAL_SEED=7</c> for a longer or different run. docs/adr/0018 lists
+/// the intended differences.
+/// </remarks>
 public sealed class DifferentialTests
 {
     private const int StepsUsual = 200;
@@ -28,7 +30,7 @@ public sealed class DifferentialTests
         await using var store = await EtcdStore.OpenAsync(
             new EtcdStoreOptions { Endpoints = [new Uri(etcd.Url)], HistoryDuration = null }, CancellationToken.None);
         using var direct = new EtcdConnection(new Uri(etcd.Url), null);
-        // etcd is born at revision 1.
+        // etcd starts at revision 1.
         var model = StoreState.Restore(new StoreHead(store.Latest.Revision, Revision.Zero), []);
         var commands = new RandomCommands(seed);
         for (var step = 0; step < steps; step++)
@@ -60,7 +62,7 @@ public sealed class DifferentialTests
                 Spelling.Of(ours.ReadChanges(revision, 5)), Spelling.Of(copy.ReadChanges(revision, 5)),
                 $"the changes after {revision}");
             Same(At(ours, revision), await AtAsync(direct, revision), $"etcd's own state at {revision}");
-            // From the floor itself etcd tells of puts only (etcd-io/etcd#19179).
+            // For the compaction revision itself, etcd reports only puts (etcd-io/etcd#19179).
             if (revision >= ours.Floor
                 && ours.ReadChanges(revision, int.MaxValue) is ChangesOutcome.Read { Changes.Count: > 0 } read)
             {

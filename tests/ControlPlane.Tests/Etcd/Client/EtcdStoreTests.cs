@@ -9,7 +9,7 @@ using Grpc.Core;
 
 namespace ControlPlane.Tests.Etcd.Client;
 
-/// <summary>Reads, writes and followers of changes while an etcd misbehaves.</summary>
+/// <summary>Tests reads, writes and watches against a faulty etcd.</summary>
 public sealed class EtcdStoreTests
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(20);

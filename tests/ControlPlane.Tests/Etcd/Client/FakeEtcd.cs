@@ -18,8 +18,10 @@ using Record = ControlPlane.Store.Record;
 
 namespace ControlPlane.Tests.Etcd.Client;
 
-/// <summary>As much of etcd's protocol as its client uses, over real HTTP, with faults on request: what a real etcd
-/// does once a year.</summary>
+/// <summary>
+/// A fake etcd server over real HTTP. Implements the subset of the API that the client uses, and injects faults that
+/// are rare in a real etcd.
+/// </summary>
 internal sealed class FakeEtcd : IAsyncDisposable
 {
     private readonly WebApplication _app;
@@ -31,7 +33,7 @@ internal sealed class FakeEtcd : IAsyncDisposable
 
     public StoreView View => _brain.Store.Latest;
 
-    /// <summary>The number of writes that have arrived.</summary>
+    /// <summary>The number of writes received.</summary>
     public int WriteCount => _brain.WriteCount;
 
     public static async Task<FakeEtcd> StartAsync(string version = "3.5.9")
@@ -51,25 +53,25 @@ internal sealed class FakeEtcd : IAsyncDisposable
         return new FakeEtcd(app, brain);
     }
 
-    /// <summary>Another user of etcd writes a key outside of the prefix.</summary>
+    /// <summary>Writes a key outside the prefix, as another etcd user would.</summary>
     public Task WriteElsewhereAsync() => _brain.PutAsync("elsewhere"u8.ToArray(), "x"u8.ToArray());
 
-    /// <summary>Another user of the prefix writes one of the store's keys.</summary>
+    /// <summary>Writes a store key, as another server with the same prefix would.</summary>
     public Task WriteAsync(string key, string value) => _brain.PutAsync(
         new KeyLayout("/controlplane/").InEtcd(System.Text.Encoding.UTF8.GetBytes(key)).ToByteArray(),
         System.Text.Encoding.UTF8.GetBytes(value));
 
     public Task CompactAsync(Revision floor) => _brain.Store.ProposeAsync(new Compact(floor), CancellationToken.None);
 
-    /// <summary>Ends every open watch, and refuses new ones until <see cref="AllowWatches"/>.</summary>
+    /// <summary>Closes all watches, and rejects new ones until <see cref="AllowWatches"/>.</summary>
     public void CutWatches() => _brain.CutWatches();
 
     public void AllowWatches() => _brain.AllowWatches();
 
-    /// <summary>Leaves this key's next event out of every watch.</summary>
+    /// <summary>Drops the next event from every watch.</summary>
     public void LoseNextEvent() => _brain.LosesNextEvent = true;
 
-    /// <summary>The next write ends so; carried out or not.</summary>
+    /// <summary>Fails the next write with this status, with or without executing it.</summary>
     public void EndNextWrite(Status status, bool isCarriedOut) => _brain.NextEnd = (status, isCarriedOut);
 
     public async ValueTask DisposeAsync()
@@ -126,7 +128,7 @@ internal sealed class FakeEtcd : IAsyncDisposable
         public Task PutAsync(byte[] key, byte[] value) => Store.ProposeAsync(
             new Transaction([], [new Operation.Put(key, value, LeaseId.None)], []), CancellationToken.None);
 
-        /// <summary>Carries a write out, or not, and lets it fail as the test has asked.</summary>
+        /// <summary>Executes or fails a write, as configured by the test.</summary>
         public async Task<TransactionResult> WriteAsync(Transaction transaction)
         {
             Interlocked.Increment(ref WriteCount);
@@ -168,7 +170,7 @@ internal sealed class FakeEtcd : IAsyncDisposable
             return new PutResponse { Header = brain.Header(result.Revision) };
         }
 
-        /// <summary>Puts only, without comparisons.</summary>
+        /// <summary>Supports only puts without comparisons.</summary>
         public override async Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
         {
             var puts = request.Success.Select(operation => operation.RequestPut).OfType<PutRequest>();

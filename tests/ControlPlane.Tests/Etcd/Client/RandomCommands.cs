@@ -5,7 +5,7 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.Tests.Etcd.Client;
 
-/// <summary>Commands of every kind on a few keys, so that they meet; the same for the same seed.</summary>
+/// <summary>Generates seeded commands of every kind on a few keys, so that they conflict.</summary>
 internal sealed class RandomCommands(int seed)
 {
     private static readonly string[] Keys = ["a", "a/1", "a/2", "b", "b/x", "c", "ÿ", "\u0001"];
@@ -31,7 +31,7 @@ internal sealed class RandomCommands(int seed)
         [.. Enumerable.Range(0, _random.Next(4)).Select(_ => NextOperation(view, depth))],
         [.. Enumerable.Range(0, _random.Next(3)).Select(_ => NextOperation(view, depth))]);
 
-    /// <summary>Each touches one key in common: etcd's order of independent ones is its own.</summary>
+    /// <summary>All transactions share one key, because etcd may reorder independent ones.</summary>
     private Batch NextBatch(StoreView view) => new(
         [.. Enumerable.Range(0, _random.Next(4)).Select(_ => NextTransaction(view, depth: 2) with
     {

@@ -10,7 +10,7 @@ using Google.Protobuf;
 
 namespace ControlPlane.Tests.Etcd.Client;
 
-/// <summary>Leadership, leases and batches on a real etcd, which keeps the time.</summary>
+/// <summary>Tests leader election, leases and batches on a real etcd, in real time.</summary>
 public sealed class RealEtcdTests : IAsyncLifetime
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
@@ -177,8 +177,7 @@ public sealed class RealEtcdTests : IAsyncLifetime
     private static async Task UntilAsync(EtcdStore store, Func<StoreView, bool> isReached)
     {
         using var patience = new CancellationTokenSource(Deadline);
-        // Leases change without a revision, and only tests wait for them: reading again is a round trip to etcd, which
-        // is pause enough.
+        // Leases change without a revision, so poll. The round trip to etcd is delay enough.
         while (!isReached(store.Latest)) await store.ReadAsync(patience.Token);
     }
 }

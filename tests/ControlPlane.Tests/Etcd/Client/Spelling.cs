@@ -6,7 +6,7 @@ using Record = ControlPlane.Store.Record;
 
 namespace ControlPlane.Tests.Etcd.Client;
 
-/// <summary>Answers as text, so that two stores' can be compared and a difference can be read.</summary>
+/// <summary>Formats results as strings, so that two stores can be compared with a readable diff.</summary>
 internal static class Spelling
 {
     public static string Of(ProposalOutcome outcome) =>
@@ -18,7 +18,7 @@ internal static class Spelling
             $"{(transaction.Succeeded ? "yes" : "no")} @{transaction.Revision}: {Of(transaction.Operations)}",
         BatchResult batch => string.Join(" | ", batch.Transactions.Select(Of)),
         LeaseResult lease => $"unknown [{string.Join(' ', lease.Unknown)}] @{lease.Revision}",
-        // What a person reads may differ, what a program decides by may not.
+        // Messages may differ, but the machine-readable reason must not.
         RefusedResult refused => $"refused: {refused.Refusal}",
         _ => result.ToString(),
     };

@@ -8,7 +8,7 @@ using Google.Protobuf;
 
 namespace ControlPlane.Tests.Etcd.Client;
 
-/// <summary>Responses of a watch become revisions, and a batch becomes calls.</summary>
+/// <summary>Tests the reassembly of watch responses into revisions, and the partitioning of batches.</summary>
 public sealed class WatchBatchTests
 {
     private static readonly KeyLayout Layout = new("/controlplane/");

@@ -9,18 +9,17 @@ public sealed class AuthorityFilterTests
     private static readonly byte[] Opening = [
         .. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(4, 0, []), .. Frame(8, 0, [0, 0, 1, 0])];
 
-    // POST, http, a path not to be remembered, then the authority.
+    // POST, http, and a path without indexing. The authority follows.
     private static readonly byte[] Before = [0x83, 0x86, 0x04, 0x02, (byte)'/', (byte)'a'];
     private static readonly byte[] After = [0x40, 0x01, (byte)'x', 0x01, (byte)'y'];
 
     [Theory]
-    // Of RFC 7541, C.4.1: www.example.com in Huffman's code; it is left as it is.
+    // Huffman-coded www.example.com from RFC 7541, C.4.1, which is left unchanged.
     [InlineData("8CF1E3C2E5F23A6BA0AB90F4FF", null)]
-    // http://127.0.0.1:1 plain, and https://[::1]:2.
+    // Plain http://127.0.0.1:1 and https://[::1]:2.
     [InlineData("12687474703A2F2F3132372E302E302E313A31", "0B3132372E302E302E313A31")]
     [InlineData("0F68747470733A2F2F5B3A3A315D3A32", "075B3A3A315D3A32")]
-    // http:// in Huffman's code, followed by a-1: 100111 01001 01001 101011 1011100 011000 011000 00011 010110 00001,
-    // filled up with ones.
+    // Huffman-coded http://a-1: 100111 01001 01001 101011 1011100 011000 011000 00011 010110 00001, padded with ones.
     [InlineData("889D29AEE30C0D60FF", "03612D31")]
     public async Task An_authority_that_is_a_url_loses_its_scheme(string authority, string? expected)
     {
@@ -29,7 +28,7 @@ public sealed class AuthorityFilterTests
         byte[] rest = [.. Frame(0, 1, new byte[300]), .. Headers("0161"), .. Frame(0, 1, [1, 2, 3])];
         byte[] all = [.. Opening, .. sent, .. rest];
 
-        // Whole, cut at every byte, and byte by byte.
+        // Send it whole, split at many offsets, and byte by byte.
         for (var cut = 0; cut <= Opening.Length + sent.Length + 20; cut += 3)
         {
             Assert.Equal((byte[])[.. Opening, .. wanted, .. rest], await PassAsync(all[..cut], all[cut..]));
@@ -79,7 +78,7 @@ public sealed class AuthorityFilterTests
             while (true)
             {
                 var read = await filter.ReadAsync();
-                // Seven bytes at a time, as a reader with little room takes them.
+                // Consume seven bytes at a time, like a reader with a small buffer.
                 var taken = read.Buffer.Slice(0, Math.Min(7, read.Buffer.Length));
                 passed.AddRange(taken.ToArray());
                 filter.AdvanceTo(taken.End);

@@ -14,7 +14,7 @@ using static ControlPlane.Tests.Etcd.Face;
 
 namespace ControlPlane.Tests.Etcd.Hosting;
 
-/// <summary>One port for gRPC and plain HTTP, with and without TLS.</summary>
+/// <summary>Tests the shared port for gRPC and plain HTTP, with and without TLS.</summary>
 public sealed class PortTests
 {
     [Theory]
@@ -52,7 +52,7 @@ public sealed class PortTests
 
         var header = new byte[9];
         await stream.ReadExactlyAsync(header);
-        Assert.Equal(4, header[3]); // A SETTINGS frame: HTTP/2 is spoken.
+        Assert.Equal(4, header[3]); // A SETTINGS frame, so this is HTTP/2.
 
         using var plain = new TcpClient { NoDelay = true };
         await plain.ConnectAsync(IPAddress.Loopback, face.Url.Port);
@@ -76,7 +76,7 @@ public sealed class PortTests
         await socket.ConnectAsync(IPAddress.Loopback, face.Url.Port);
         await socket.GetStream().WriteAsync(Encoding.ASCII.GetBytes(opening));
         var closed = EndAsync(socket.GetStream());
-        // The server may see the connection only after some of that time.
+        // The server may accept the connection only after some of that time has passed.
         for (var clock = Stopwatch.StartNew(); !closed.IsCompleted && clock.Elapsed < Deadline; await Task.Yield())
         {
             time.Advance(TimeSpan.FromSeconds(1));
@@ -92,7 +92,7 @@ public sealed class PortTests
             }
             catch (IOException)
             {
-                return; // Reset: closed as well.
+                return; // A reset also counts as closed.
             }
         }
     }

@@ -7,7 +7,7 @@ using static ControlPlane.Tests.Etcd.Face;
 
 namespace ControlPlane.Tests.Etcd.Leases;
 
-/// <summary>One client's stream of renewals, with a group whose writes end when the test says so.</summary>
+/// <summary>Tests one keep-alive stream, with writes that the test completes explicitly.</summary>
 public sealed class RenewalStreamTests : IDisposable
 {
     private readonly Channel<LeaseKeepAliveRequest> _requests = Channel.CreateUnbounded<LeaseKeepAliveRequest>();

@@ -5,8 +5,9 @@ using static ControlPlane.Tests.Etcd.Face;
 
 namespace ControlPlane.Tests.Etcd.Services;
 
-/// <summary>The promises of etcd's <c>KV</c>, over the wire. The answers were compared with those of etcd 3.4 to the
-/// same calls.</summary>
+/// <summary>
+/// Tests the etcd <c>KV</c> service over gRPC. The expected responses were compared with those of etcd 3.4.
+/// </summary>
 public sealed class KeyServiceTests : IAsyncLifetime
 {
     private Face _face = null!;

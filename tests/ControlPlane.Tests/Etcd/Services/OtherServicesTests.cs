@@ -4,7 +4,7 @@ using static ControlPlane.Tests.Etcd.Face;
 
 namespace ControlPlane.Tests.Etcd.Services;
 
-/// <summary>Leases, members, maintenance and users.</summary>
+/// <summary>Tests the Lease, Cluster, Maintenance and Auth services.</summary>
 public sealed class OtherServicesTests : IAsyncLifetime
 {
     private Face _face = null!;
@@ -17,7 +17,7 @@ public sealed class OtherServicesTests : IAsyncLifetime
     public async Task A_lease_is_granted_lists_its_keys_and_takes_them_along()
     {
         var granted = await _face.Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 77, TTL = 1 });
-        Assert.Equal((77, 2), (granted.ID, granted.TTL)); // Raised to what an election needs.
+        Assert.Equal((77, 2), (granted.ID, granted.TTL)); // Raised to the minimum TTL.
         await _face.PutAsync("b", "1", lease: 77);
         await _face.PutAsync("a", "2", lease: 77);
 

@@ -145,7 +145,7 @@ public sealed class WatchTests : IAsyncLifetime
         var cancelled = await NextAsync(call);
         Assert.Equal((true, 2, 0), (cancelled.Canceled, cancelled.CompactRevision, cancelled.Events.Count));
 
-        // The floor itself can be watched: a client that goes on there must not be sent away again.
+        // The floor itself can be watched, so a client that resumes there must not be canceled again.
         await CreateAsync(call, new WatchCreateRequest { Key = Bytes("a"), StartRevision = 2 });
         Assert.Equal(["put a=2 @2", "put a=3 @3"], await EventsAsync(call, 2));
     }
@@ -159,7 +159,7 @@ public sealed class WatchTests : IAsyncLifetime
         await using var restored = await StartAsync(state: StoreState.Restore(view.Head, view.Range(default, null)));
         using var call = restored.Watches.Watch();
 
-        // The deletion is revision 2, and so is the snapshot: saying nothing would lose it.
+        // The deletion and the snapshot are both at revision 2. Without a compaction error, the deletion would be lost.
         await CreateAsync(call, new WatchCreateRequest { Key = Bytes("a"), StartRevision = 2 });
         var cancelled = await NextAsync(call);
         Assert.Equal((true, 3, 0), (cancelled.Canceled, cancelled.CompactRevision, cancelled.Events.Count));
@@ -219,7 +219,7 @@ public sealed class WatchTests : IAsyncLifetime
         while ((response = await NextAsync(call)).Events.Count > 0) seen = response.Events[^1].Kv.ModRevision;
         Assert.Equal(-1, response.WatchId);
         Assert.InRange(response.Header.Revision, seen, 50);
-        // An even revision is an event of this watch: it was seen if progress has passed it.
+        // Even revisions are events of this watch, and must arrive before progress passes them.
         Assert.True(seen >= response.Header.Revision - 1, $"progress {response.Header.Revision} after event {seen}");
     }
 
@@ -232,7 +232,7 @@ public sealed class WatchTests : IAsyncLifetime
         await _face.PutAsync("a", "2");
         Assert.Equal(["put a=2 @2"], await EventsAsync(call, 1));
 
-        _time.Advance(TimeSpan.FromMinutes(10)); // Something was sent since: nothing to tell.
+        _time.Advance(TimeSpan.FromMinutes(10)); // An event was sent in this interval, so there is no notification.
         await call.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
         Assert.Equal(-1, (await NextAsync(call)).WatchId);
         _time.Advance(TimeSpan.FromMinutes(10));
@@ -253,7 +253,7 @@ public sealed class WatchTests : IAsyncLifetime
         for (var number = 0; number < count; number++) await _face.PutDirectAsync("a", value);
 
         Assert.Equal(count, (await reading).Count);
-        // 6 MB by now: more than the windows of the connection and the events that wait; the rest is read from history.
+        // 6 MB exceeds the flow-control windows and the pending events, so the rest is read from history.
         Assert.Equal(
             Enumerable.Range(1, count).Select(number => $"put a={value} @{number}"), await EventsAsync(slow, count));
     }
@@ -276,8 +276,8 @@ public sealed class WatchTests : IAsyncLifetime
     public async Task Busy_watches_of_one_stream_get_every_event_and_the_last_one_without_another_write(
         int transactions)
     {
-        // More keys than one step of the hub holds half of, so that steps end at every place; 20 watches keep the
-        // stream's loop at work meanwhile.
+        // Choose the key count so that the hub's batches end at varying positions. 20 watches keep the stream's loop
+        // busy meanwhile.
         const int watches = 20, keys = 300;
         using var call = _face.Watches.Watch();
         for (var id = 1; id <= watches; id++)
@@ -306,7 +306,7 @@ public sealed class WatchTests : IAsyncLifetime
         {
             var response = await NextAsync(call);
             foreach (var one in response.Events) seen[response.WatchId, one.Kv.ModRevision]++;
-            // A revision is whole in its response, so the last event of the last revision is the end of this watch.
+            // Responses contain complete revisions, so the last revision's response finishes this watch.
             if (response.Events[^1].Kv.ModRevision == transactions) left--;
         }
 

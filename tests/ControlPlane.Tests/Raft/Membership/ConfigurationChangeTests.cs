@@ -3,8 +3,9 @@ using ControlPlane.Raft.Membership;
 
 namespace ControlPlane.Tests.Raft.Membership;
 
-/// <summary>Whatever the way, any majority before a step and any majority after it share a member: checked on all pairs
-/// of sets of up to five voters.</summary>
+/// <summary>
+/// Checks that the quorums before and after every step overlap, for all pairs of sets of up to five voters.
+/// </summary>
 public sealed class ConfigurationChangeTests
 {
     private static readonly List<List<int>> VoterSets =

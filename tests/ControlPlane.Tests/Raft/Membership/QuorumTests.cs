@@ -4,8 +4,9 @@ using CsCheck;
 
 namespace ControlPlane.Tests.Raft.Membership;
 
-/// <summary>Majorities against the plain definition: more than half of all voters, of both sets while a change is
-/// joint.</summary>
+/// <summary>
+/// Checks quorums against their definition: more than half of the voters, in both sets of a joint configuration.
+/// </summary>
 public sealed class QuorumTests
 {
     private static readonly Gen<(int VoterCount, int OutgoingCount, ulong[] Values)> Cases =
@@ -42,7 +43,7 @@ public sealed class QuorumTests
         Assert.False(ConfigurationOf(1, 0).IsOneStepFrom(new Configuration([], [], [])));
     }
 
-    // The outgoing set starts in the middle of the voters, so that the two overlap in some and differ in others.
+    // The outgoing set starts in the middle of the voters, so that the two sets overlap partially.
     private static Configuration ConfigurationOf(int voterCount, int outgoingCount) => new(
         [.. Enumerable.Range(1, voterCount).Select(MemberOf)],
         [.. Enumerable.Range(1 + voterCount / 2, outgoingCount).Select(MemberOf)],

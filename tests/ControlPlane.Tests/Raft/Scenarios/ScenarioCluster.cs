@@ -9,7 +9,7 @@ using ControlPlane.Tests.Scenarios;
 
 namespace ControlPlane.Tests.Raft.Scenarios;
 
-/// <summary>Members and the network between them, driven by the lines of a scenario.</summary>
+/// <summary>The members and network of a scenario, driven by its commands.</summary>
 internal sealed class ScenarioCluster : IStage
 {
     private readonly SortedDictionary<ulong, ScenarioMember> _members = [];
@@ -24,16 +24,17 @@ internal sealed class ScenarioCluster : IStage
     private RaftOptions _options = new() { Self = default, Seed = 0, ElectionTicks = ScenarioMember.ElectionTicks };
     private ulong _nextContext = 1;
 
-    /// <summary>States of snapshots, by what they stand for: equal on every member, or the agreement check has failed
-    /// before.</summary>
+    /// <summary>
+    /// The snapshot states by term and index. They are equal on all members, or the agreement check has already failed.
+    /// </summary>
     public Dictionary<(Term, LogIndex), SortedDictionary<string, string>> States { get; } = [];
 
     public IReadOnlyCollection<ScenarioMember> Members => _members.Values;
 
-    /// <summary>The highest index that any member has applied: it is committed, whichever members know that.</summary>
+    /// <summary>The highest index that any member has applied, and that is therefore committed.</summary>
     public LogIndex Committed => _committed.Count == 0 ? LogIndex.Zero : _committed.Keys.Max();
 
-    /// <summary>The number of the next write or read.</summary>
+    /// <summary>The context of the next write or read.</summary>
     public ulong NextContext => _nextContext;
 
     public string TakeOutput()
@@ -51,7 +52,7 @@ internal sealed class ScenarioCluster : IStage
         _network.AddLast(message);
     }
 
-    /// <summary>Every entry applied anywhere must be the one applied everywhere.</summary>
+    /// <summary>Checks that all members apply the same entry at each index.</summary>
     public void CheckAgreement(Entry entry)
     {
         if (_committed.TryAdd(entry.Index, entry.Term)) return;
@@ -182,7 +183,7 @@ internal sealed class ScenarioCluster : IStage
                 Deliver();
                 break;
             case "join":
-                // Members that are not in the group yet: an empty log, and no idea who votes.
+                // Members that are not in the cluster yet start with an empty log and no configuration.
                 foreach (var number in words[1..]) AddMember(MemberOf(number).Id, new Configuration([], [], []));
                 break;
             case "voters":
@@ -209,7 +210,8 @@ internal sealed class ScenarioCluster : IStage
         }
     }
 
-    // After the count: "one-entry" (a message), "window=2" (messages), "window-bytes=100", "uncommitted=200" (bytes).
+    // The options after the count are "one-entry" (per append), "window=2" (messages), "window-bytes=100" and
+    // "uncommitted=200" (bytes).
     private void Create(int count, string[] words)
     {
         foreach (var word in words)
@@ -238,7 +240,7 @@ internal sealed class ScenarioCluster : IStage
         SayRefusal(member, _nextContext++);
     }
 
-    // "1 2 3 learners 4": the members before the word vote, those after it only follow.
+    // In "1 2 3 learners 4", the members before the keyword are voters and the rest are learners.
     private static Configuration ConfigurationOf(string[] words)
     {
         var voters = words.TakeWhile(word => word != "learners").ToList();
@@ -262,7 +264,7 @@ internal sealed class ScenarioCluster : IStage
             .MaxBy(member => member.Node.Term.Value)
         ?? throw new InvalidOperationException("there is no leader");
 
-    // A message to itself is no message; "1-2" is both directions, "1>2" one.
+    // "1-2" is both directions and "1>2" is one. A member has no link to itself.
     private static List<(ulong, ulong)> Links(string[] words) => [.. words[1..].SelectMany(word => word.Contains('>')
         ? new[] { (Number(word.Split('>')[0]), Number(word.Split('>')[1])) }
         : [
@@ -285,8 +287,8 @@ internal sealed class ScenarioCluster : IStage
         }
     }
 
-    // Followers stop protecting a leader they have not heard for an election timeout. What they send themselves
-    // meanwhile is dropped.
+    // Expires the last leader contact on followers by ticking for an election timeout. Drops the messages that they
+    // send meanwhile.
     private void EndPatience()
     {
         var before = _network.Count;
@@ -298,7 +300,7 @@ internal sealed class ScenarioCluster : IStage
         while (_network.Count > before) _network.RemoveLast();
     }
 
-    // The first message of this kind on a held link goes through.
+    // Delivers the first message of this type on a held link.
     private void Pass(string kind, string link)
     {
         var ends = link.Split('>').Select(ulong.Parse).ToArray();
@@ -346,7 +348,7 @@ internal sealed class ScenarioCluster : IStage
                 || !receiver.IsUp;
             if (_isTracing) Say($"{message.From}→{message.To} {Transcript.Show(message)}{(isLost ? " (lost)" : "")}");
             if (!isLost) _members[message.To.Value].Step(new Input.Receive(message));
-            // The transfer beside the message is as lost as the message.
+            // The snapshot transfer is lost together with its message.
             if (message is InstallSnapshot && _members.TryGetValue(message.From.Value, out var sender))
             {
                 sender.Step(new Input.SnapshotSent(message.To, !isLost));
@@ -367,7 +369,7 @@ internal sealed class ScenarioCluster : IStage
             sent => sent.GetType().Name == kind && sent.From.Value == from && sent.To.Value == to
                 && sent is not Append { Entries.Count: 0 });
 
-    // The last message on a held link goes through before the others.
+    // Delivers the last message on a held link ahead of the others.
     private void Overtake(string link)
     {
         var ends = link.Split('>').Select(ulong.Parse).ToArray();

@@ -7,8 +7,9 @@ using ControlPlane.Raft.Steps;
 
 namespace ControlPlane.Tests.Raft.Scenarios;
 
-/// <summary>One member of a scenario: the real core on a disk that can be held, with a map of strings as its
-/// state.</summary>
+/// <summary>
+/// A scenario member: the real Raft core on a disk that can be stalled, with a string map as its state.
+/// </summary>
 internal sealed class ScenarioMember
 {
     public const int ElectionTicks = 10;
@@ -18,7 +19,7 @@ internal sealed class ScenarioMember
     private readonly Queue<Write> _inFlight = new();
     private readonly RaftOptions _options;
 
-    // The disk: what survives a crash.
+    // The disk, which survives a crash.
     private HardState _hardState = HardState.Initial;
     private SnapshotMark _snapshot;
     private SnapshotMark _logBase;
@@ -39,12 +40,12 @@ internal sealed class ScenarioMember
 
     public bool IsDiskHeld { get; set; }
 
-    /// <summary>Writes are on their way to the disk.</summary>
+    /// <summary>True while writes are in flight.</summary>
     public bool HasWrites => _inFlight.Count > 0;
 
     public SortedDictionary<string, string> State { get; private set; } = [];
 
-    /// <summary>Indexes that are applied, with the term they were applied at.</summary>
+    /// <summary>The term of each applied index.</summary>
     public Dictionary<ulong, Term> AppliedTerms { get; } = [];
 
     public Dictionary<ulong, Answer> Answers { get; } = [];
@@ -63,7 +64,7 @@ internal sealed class ScenarioMember
         }
     }
 
-    /// <summary>Ends the writes that are on their way.</summary>
+    /// <summary>Completes the in-flight writes.</summary>
     public void FlushDisk()
     {
         while (_inFlight.Count > 0) FlushOneWrite();
@@ -128,7 +129,7 @@ internal sealed class ScenarioMember
             + $"durable {Node.Durable}, log{log}";
     }
 
-    /// <summary>The leader's knowledge of a peer.</summary>
+    /// <summary>Describes the leader's progress for a peer.</summary>
     public string ProgressOf(ReplicaId peer) => Node.LeaderTerm!.ProgressOf(peer) is { } progress
         ? $"{peer}: {progress.State.ToString().ToLowerInvariant()}, match {progress.Match}, next " +
         $"{progress.Next}{(progress.MaySend ? "" : ", waits")}"

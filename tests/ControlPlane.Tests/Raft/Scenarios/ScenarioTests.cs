@@ -3,8 +3,10 @@ using ControlPlane.Tests.Scenarios;
 
 namespace ControlPlane.Tests.Raft.Scenarios;
 
-/// <summary>Runs every text file beside this one; <see cref="Scenario"/> tells the form, <see cref="ScenarioCluster"/>
-/// the commands.</summary>
+/// <summary>
+/// Runs every text file in this directory. See <see cref="Scenario"/> for the format and <see cref="ScenarioCluster"/>
+/// for the commands.
+/// </summary>
 public sealed class ScenarioTests
 {
     private const string Folder = "tests/ControlPlane.Tests/Raft/Scenarios";

@@ -5,7 +5,7 @@ using ControlPlane.Raft.Messages;
 
 namespace ControlPlane.Tests.Raft.Scenarios;
 
-/// <summary>The spelling of messages, entries and configurations in a scenario.</summary>
+/// <summary>Formats messages, entries and configurations for scenario output.</summary>
 internal static class Transcript
 {
     public static string Show(Message message) => message switch

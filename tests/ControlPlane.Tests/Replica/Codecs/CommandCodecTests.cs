@@ -9,7 +9,7 @@ using CsCheck;
 
 namespace ControlPlane.Tests.Replica.Codecs;
 
-/// <summary>Commands as docs/formats/commands.md lays them out.</summary>
+/// <summary>Tests the command encoding against docs/formats/commands.md.</summary>
 public sealed class CommandCodecTests
 {
     private static readonly Gen<ReadOnlyMemory<byte>> Bytes = Gen.Byte.Array[0, 20]
@@ -107,7 +107,9 @@ public sealed class CommandCodecTests
             ProposalCodec.Decode(bytes).Select(proposal => proposal.Id));
     }
 
-    /// <summary>One of each kind, as the log of every version keeps it: logs outlive programs.</summary>
+    /// <summary>
+    /// One command of each kind, as written by every version. Logs outlive the binary that wrote them.
+    /// </summary>
     [Theory]
     [InlineData("930307CC1E", "GrantLease { Lease = 7, TimeToLiveSeconds = 30 }")]
     [InlineData("9204920708", "RenewLeases 7 8")]
@@ -143,7 +145,7 @@ public sealed class CommandCodecTests
     }
 
     [Theory]
-    // A sequence without its command, a cut list, and a byte too many.
+    // A sequence number without its command, a truncated list, and a trailing byte.
     [InlineData("940701059105")]
     [InlineData("9407010594" + "05" + "920509")]
     [InlineData("9407010592" + "05" + "920509" + "00")]
@@ -216,7 +218,7 @@ public sealed class CommandCodecTests
     [InlineData("9106", "tag 6 has 1 fields, 0 found")]
     [InlineData("930A920709C3", "unknown alarm: tag 9")]
     [InlineData("940191940906C4016100009090", "")]
-    // A length of -1: the reader itself answers that with an argument exception.
+    // A length of -1, for which the MessagePack reader throws an ArgumentException.
     [InlineData("940190919401C6FFFFFFFFC4013100", "")]
     public void An_unknown_tag_or_a_wrong_count_is_named(string hex, string reason)
     {

@@ -2,7 +2,7 @@ using ControlPlane.Replica.Codecs;
 
 namespace ControlPlane.Tests.Replica.Codecs;
 
-/// <summary>Frames as docs/formats/peers.md lays them out.</summary>
+/// <summary>Tests frames against docs/formats/peers.md.</summary>
 public sealed class FrameTests
 {
     [Fact]

@@ -3,7 +3,7 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Tests.Replica.Hosting;
 
-/// <summary>A member whose state is changed behind the log's back, as by a flipped bit in its memory.</summary>
+/// <summary>Tests a member whose state is changed outside the log, as by a bit flip in memory.</summary>
 public sealed class DivergenceTests
 {
     [Fact]

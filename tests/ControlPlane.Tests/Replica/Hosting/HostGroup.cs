@@ -9,7 +9,7 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.Tests.Replica.Hosting;
 
-/// <summary>Members on loopback in one process, with their data in a folder that is removed at the end.</summary>
+/// <summary>An in-process cluster on loopback, with its data in a temporary directory.</summary>
 internal sealed class HostGroup : IAsyncDisposable
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
@@ -42,9 +42,9 @@ internal sealed class HostGroup : IAsyncDisposable
 
     public string DataDirectory(int index) => Path.Combine(_folder, $"s{index}");
 
-    /// <param name="count">How many to start.</param>
-    /// <param name="configure">Changes their options.</param>
-    /// <param name="more">Further first members, which the test starts itself.</param>
+    /// <param name="count">The number of members to start.</param>
+    /// <param name="configure">Modifies their options.</param>
+    /// <param name="more">The number of additional initial members, which the test starts itself.</param>
     public static async Task<HostGroup> StartAsync(
         int count, Func<ReplicaOptions, ReplicaOptions>? configure = null, int more = 0)
     {
@@ -65,7 +65,7 @@ internal sealed class HostGroup : IAsyncDisposable
         Join = index < _initial.Count ? [] : _initial,
         JoinTimeout = TimeSpan.FromSeconds(2),
         PeerListen = _members[index].Address,
-        // Half the usual, so that tests of elections are short; still far above a turn.
+        // Half the default, to keep election tests short. Still much longer than an iteration.
         Tick = TimeSpan.FromMilliseconds(25),
         Logger = new LineLogger(line =>
         {
@@ -77,7 +77,7 @@ internal sealed class HostGroup : IAsyncDisposable
         },
     });
 
-    /// <summary>Room for one member more; it is added by its name and address, and then started.</summary>
+    /// <summary>Reserves a name and address for another member, which the test then adds and starts.</summary>
     public PeerAddress Reserve()
     {
         _members.Add(new PeerAddress($"s{_members.Count}", $"127.0.0.1:{Scratch.FreePorts(1)[0]}"));
@@ -85,20 +85,20 @@ internal sealed class HostGroup : IAsyncDisposable
         return _members[^1];
     }
 
-    /// <summary>A stopped member listens elsewhere from its next start on; the others do not know.</summary>
+    /// <summary>Changes a stopped member's address for its next start, without updating the cluster.</summary>
     public string Move(int index)
     {
         _members[index] = _members[index] with { Address = $"127.0.0.1:{Scratch.FreePorts(1)[0]}" };
         return _members[index].Address;
     }
 
-    /// <summary>Takes a stopped member's data away.</summary>
+    /// <summary>Deletes a stopped member's data.</summary>
     public void Wipe(int index) => Directory.Delete(DataDirectory(index), recursive: true);
 
     public MemberStatus Member(int index, int asSeenBy = 0) =>
         this[asSeenBy].Members.Single(member => member.Name == $"s{index}");
 
-    /// <summary>Adds, starts and promotes one more member; returns its index.</summary>
+    /// <summary>Adds, starts and promotes a member, and returns its index.</summary>
     public async Task<int> GrowAsync(int asked = 0)
     {
         var (name, address) = Reserve();
@@ -109,7 +109,7 @@ internal sealed class HostGroup : IAsyncDisposable
         return index;
     }
 
-    /// <summary>Promotes a learner as soon as the leader does not say any more that it is not ready.</summary>
+    /// <summary>Promotes a learner, retrying while the leader reports that it is not ready.</summary>
     public async Task PromoteWhenReadyAsync(int asked, int index)
     {
         var id = Member(index, asked).Id;
@@ -122,8 +122,9 @@ internal sealed class HostGroup : IAsyncDisposable
         Assert.True(outcome is MembershipOutcome.Done, outcome.ToString());
     }
 
-    /// <summary>Moves the leadership. On a busy machine the target may take longer than the quarter of a second that it
-    /// has here, so a refusal because of the target is asked again twice.</summary>
+    /// <summary>
+    /// Transfers leadership. On a busy host the target may miss the 250 ms timeout, so that rejection is retried twice.
+    /// </summary>
     public async Task<MembershipOutcome.Done> MoveLeaderAsync(int asked, int target)
     {
         for (var attempt = 1; ; attempt++)
@@ -142,7 +143,7 @@ internal sealed class HostGroup : IAsyncDisposable
         _hosts[index] = null;
     }
 
-    /// <summary>The index of a leader that all running members agree on.</summary>
+    /// <summary>Returns the index of the leader once all running members agree on it.</summary>
     public async Task<int> LeaderAsync()
     {
         var leader = -1;
@@ -165,7 +166,7 @@ internal sealed class HostGroup : IAsyncDisposable
         {
             if (clock.Elapsed > Deadline) throw new TimeoutException($"waited for {what}:\n{Dump()}");
             await Task.Yield();
-            // Members that wait to be let in are no hosts yet: then the loop only turns.
+            // Members that are still joining have no host yet. With none, the loop just polls.
             List<Task> changes = [
                 .. _hosts.Where(host => host is not null)
                     .Select(host => host!.WaitForChangeAsync(host.Latest.Revision, TimeLimit()).AsTask())];
@@ -196,7 +197,7 @@ internal sealed class HostGroup : IAsyncDisposable
         Directory.Delete(_folder, recursive: true);
     }
 
-    // Wakes the waiting loop now and then: leadership changes without a change of the store.
+    // Wakes the wait loop periodically, because leadership can change without a store change.
     private static CancellationToken TimeLimit() => new CancellationTokenSource(TimeSpan.FromMilliseconds(5)).Token;
 
     private string Dump() => string.Join('\n', _hosts.Select((host, index) =>

@@ -5,7 +5,7 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Tests.Replica.Hosting;
 
-/// <summary>Leases of a group with real clocks.</summary>
+/// <summary>Tests lease expiry in a cluster with real clocks.</summary>
 public sealed class LeaseExpiryTests
 {
     private static readonly LeaseId Lease = new(7);

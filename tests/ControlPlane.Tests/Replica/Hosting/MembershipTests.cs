@@ -3,7 +3,7 @@ using ControlPlane.Replica.Hosting;
 
 namespace ControlPlane.Tests.Replica.Hosting;
 
-/// <summary>A group that grows, shrinks and moves, on real disks and a loopback network.</summary>
+/// <summary>Tests membership changes on real disks and loopback.</summary>
 public sealed class MembershipTests
 {
     [Fact]
@@ -17,11 +17,11 @@ public sealed class MembershipTests
         Assert.Equal(
             group[0].Members.Select(member => member.Id).ToHashSet(),
             group[2].Members.Select(member => member.Id).ToHashSet());
-        // A member with an identity asks no other member again.
+        // A member with a stored identity does not query its peers again.
         await group.StopAsync(1);
         await group.StartAsync(1);
         var removed = group.Member(0).Id;
-        // Until the restarted member is heard, the removal would lose the quorum, for all that its leader knows.
+        // Until the leader has contact with the restarted member, it assumes that the removal would lose quorum.
         await group.UntilAsync(
             "the removal",
             () =>
@@ -32,7 +32,7 @@ public sealed class MembershipTests
         await group.LeaderAsync();
         await group.PutCommittedAsync(1, "after", "1");
         Assert.Equal(21, (await group[2].ReadAsync(CancellationToken.None)).KeyCount);
-        // It knows from its own log, or hears it from a member that it calls.
+        // It learns of its removal from its own log or from a peer's rejection.
         await group.StartAsync(0);
         Assert.Contains("was removed from the cluster", await group[0].Expelled);
     }
@@ -200,7 +200,7 @@ public sealed class MembershipTests
             () => group.Notices.Count(
                 line => line.Contains("is empty, and no other server of the cluster has identified")) >= 2);
         Assert.All(emptied, start => Assert.False(start.IsCompleted));
-        // The one that was away comes back, and knows.
+        // The member that was down returns with its data.
         await group.StartAsync(2);
         foreach (var start in emptied)
         {
@@ -269,6 +269,7 @@ public sealed class MembershipTests
             1, options => options with { JoinTimeout = TimeSpan.FromMilliseconds(100) });
         group.Reserve();
         var refusal = await Assert.ThrowsAsync<UnusableDataDirectoryException>(() => group.StartAsync(1));
-        Assert.Contains("no member s1 was added to this cluster; first run `controlplane member add s1", refusal.Message);
+        Assert.Contains(
+            "no member s1 was added to this cluster; first run `controlplane member add s1", refusal.Message);
     }
 }

@@ -4,7 +4,7 @@ using ControlPlane.Replica;
 
 namespace ControlPlane.Tests.Replica.Hosting;
 
-/// <summary>Members prove to each other that they are servers of the same authority.</summary>
+/// <summary>Tests that members authenticate each other as servers of the same CA.</summary>
 public sealed class PeerTlsTests
 {
     private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
@@ -36,7 +36,7 @@ public sealed class PeerTlsTests
             Tls = proofs[int.Parse(options.Name[1..])],
             RequestTimeout = TimeSpan.FromSeconds(1),
         });
-        // No member trusts another, so that no majority comes together.
+        // No member trusts another, so no quorum forms.
         Assert.IsType<ProposalOutcome.NotLeader>(await group.PutAsync(0, "a", "1"));
         Assert.All(Enumerable.Range(0, 3), index => Assert.Null(group[index].Leadership.Leader));
     }

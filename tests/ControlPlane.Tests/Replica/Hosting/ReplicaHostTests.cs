@@ -5,7 +5,7 @@ using ControlPlane.Store.Commands;
 
 namespace ControlPlane.Tests.Replica.Hosting;
 
-/// <summary>Members on a real disk, clock and loopback network.</summary>
+/// <summary>Tests members with real disks and clocks on loopback.</summary>
 public sealed class ReplicaHostTests
 {
     [Fact]
@@ -38,7 +38,7 @@ public sealed class ReplicaHostTests
         var first = await group.LeaderAsync();
         for (var i = 0; i < 100; i++) await group.PutCommittedAsync(i % 3, $"k{i}", "1");
         await group.StopAsync(first);
-        // Proposals wait through the election instead of failing.
+        // Proposals wait for the election instead of failing.
         await group.PutCommittedAsync((first + 1) % 3, "after", "1");
         var view = await group[(first + 2) % 3].ReadAsync(CancellationToken.None);
         Assert.Equal(101, view.KeyCount);
@@ -50,7 +50,7 @@ public sealed class ReplicaHostTests
     [Fact]
     public async Task A_leader_that_stops_hands_leadership_over_first()
     {
-        // The others would not elect a leader by themselves before the test gives up.
+        // The others' election timeout is longer than the test.
         await using var group = await HostGroup.StartAsync(
             3, options => options.Name == "s0" ? options : options with { ElectionTicks = 10_000 });
         Assert.Equal(0, await group.LeaderAsync());
@@ -130,7 +130,7 @@ public sealed class ReplicaHostTests
         for (var i = 0; i < 300; i++) await group.PutCommittedAsync((away + 1) % 3, $"k{i}", new string('v', 1000));
         await group.StartAsync(away);
         await group.UntilAsync("the snapshot to arrive", () => group[away].Latest.KeyCount == 300);
-        // The state says where its history begins: it came from a snapshot, not from the log.
+        // The history floor shows that the state came from a snapshot, not from the log.
         Assert.True(group[away].Latest.Floor > Revision.Zero);
         await group.PutCommittedAsync(away, "after", "1");
         await group.StopAsync(away);
@@ -153,7 +153,7 @@ public sealed class ReplicaHostTests
         Assert.True(outcome is ProposalOutcome.Unknown or ProposalOutcome.NotLeader, outcome.ToString());
         await group.UntilAsync("the leader to step down", () => !group[leader].Leadership.IsLeader);
         Assert.IsType<ProposalOutcome.NotLeader>(await group.PutAsync(leader, "b", "1"));
-        // What is known to be true stays readable without a promise.
+        // Serializable reads of the local state still work.
         Assert.Equal("1", HostGroup.Value(group[leader].Latest, "a"));
     }
 

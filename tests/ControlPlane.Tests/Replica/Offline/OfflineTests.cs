@@ -8,8 +8,9 @@ using ControlPlane.Tests.Replica.Hosting;
 
 namespace ControlPlane.Tests.Replica.Offline;
 
-/// <summary>Snapshots outside their members: saved, read, restored, damaged; and the way back from a lost
-/// quorum.</summary>
+/// <summary>
+/// Tests saving, inspecting and restoring snapshots, corrupt snapshot files, and recovery from quorum loss.
+/// </summary>
 public sealed class OfflineTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("offline-").FullName;
@@ -90,7 +91,7 @@ public sealed class OfflineTests : IDisposable
         Assert.True(group[survivor].Leadership is { IsLeader: true, IsReady: true });
         Assert.NotEqual(before, group[survivor].State.Cluster);
         await group.PutCommittedAsync(survivor, "c", "1");
-        // An old member still calls; it is told that it belongs elsewhere.
+        // An old member reconnects and is rejected as part of another cluster.
         await group.StartAsync(leader);
         await group.UntilAsync(
             "the old member to be refused",
@@ -106,7 +107,7 @@ public sealed class OfflineTests : IDisposable
         await using var group = await HostGroup.StartAsync(1);
         await group.PutCommittedAsync(0, "a", "1");
         await SaveAsync(group[0]);
-        // The client sees more than the backup has.
+        // The client sees revisions that the backup lacks.
         for (var number = 2; number <= 50; number++) await group.PutCommittedAsync(0, "a", $"{number}");
         var seen = group[0].Latest.Revision;
 
@@ -120,7 +121,7 @@ public sealed class OfflineTests : IDisposable
             AssertForgotten(seen, restored.Latest);
         }
 
-        // A second restore of the same backup must not meet the clients of the first one either.
+        // A second restore of the same backup must not reuse the first one's revisions either.
         Assert.NotEqual(
             plan.Revision, RestorePlan.Of(SavedPath, "r0", [new PeerAddress("r0", "127.0.0.1:7")], "second").Revision);
 

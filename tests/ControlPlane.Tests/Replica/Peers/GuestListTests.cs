@@ -8,7 +8,7 @@ using ControlPlane.Wal.Members;
 
 namespace ControlPlane.Tests.Replica.Peers;
 
-/// <summary>Which connections a member accepts.</summary>
+/// <summary>Tests which connections a member accepts.</summary>
 public sealed class GuestListTests
 {
     private static readonly Member Other = new(new ReplicaId(2), "s2", "a:2");
@@ -23,7 +23,7 @@ public sealed class GuestListTests
     [InlineData(ConnectionKind.Messages)]
     public void A_member_that_just_started_knows_a_wiped_one_by_its_log(object kind)
     {
-        // It reads in its log who has which disk, and does not know yet that this is committed.
+        // The log has the disk IDs, but the member does not know yet that they are committed.
         var guests = new GuestList(Self, WithDisks, new PeerBook(new FakeDisk()));
         guests.Follow(newest: WithDisks, committed: WithoutDisks);
 

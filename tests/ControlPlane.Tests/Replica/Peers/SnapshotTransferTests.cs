@@ -15,7 +15,7 @@ using ControlPlane.Wal.Members;
 
 namespace ControlPlane.Tests.Replica.Peers;
 
-/// <summary>Snapshots over connections that break.</summary>
+/// <summary>Tests snapshot transfers over connections that break.</summary>
 public sealed class SnapshotTransferTests
 {
     private static readonly Configuration Group = Configuration.Of(
@@ -32,7 +32,7 @@ public sealed class SnapshotTransferTests
         var rest = await TransferAsync(sender, receiver);
 
         Assert.Equal(sender.State.View.StateHash, rest.Received!.State.View.StateHash);
-        // Frames and pieces of 256 KiB: what was under way when it broke is sent again, and no more.
+        // Only the data that was in flight when the connection broke is resent.
         Assert.InRange(rest.SentBytes, 1, sender.FileLength - 400_000);
     }
 
@@ -106,8 +106,7 @@ public sealed class SnapshotTransferTests
         return (received, line.SentBytes);
     }
 
-    /// <summary>One member's disk; with a state of about 1.2 MB that depends on <c>value</c>, or with
-    /// nothing.</summary>
+    /// <summary>One member's disk. It is empty, or has a state of about 1.2 MB that depends on <c>value</c>.</summary>
     private sealed class Side : IDisposable
     {
         private readonly MemberStorage _storage = MemberStorage.Open(new FakeDisk());
@@ -152,7 +151,7 @@ public sealed class SnapshotTransferTests
         }
     }
 
-    /// <summary>A connection that breaks after so many bytes were sent.</summary>
+    /// <summary>A connection that breaks after a given number of bytes.</summary>
     private sealed class BreakingStream(Stream inner, long sentBytesMax) : Stream
     {
         public long SentBytes { get; private set; }

@@ -43,7 +43,7 @@ public sealed class RenewalWindowTests
         var outcomes = await Task.WhenAll(others);
         Assert.Equal(2, _store.Commands.Count);
         Assert.Equal(100, ((Batch)_store.Commands[1]).Transactions.Length);
-        // The same node twice: the second finds it there and fails its comparison, as it would have alone.
+        // The same node twice. The second fails its comparison, as it would without batching.
         Assert.Equal(Enumerable.Range(2, 60), outcomes.Take(60).Select(Revision));
         Assert.All(
             outcomes.Skip(60),
@@ -90,8 +90,9 @@ public sealed class RenewalWindowTests
         Assert.Same(_store.Refusal, await _window.ProposeAsync(Put("a"), CancellationToken.None));
     }
 
-    /// <summary>A thousand nodes renew together through one member of three on real disks, as the agents of a large
-    /// cluster do.</summary>
+    /// <summary>
+    /// A thousand nodes renew concurrently through one of three members on real disks, as in a large cluster.
+    /// </summary>
     [Fact]
     public async Task A_thousand_renewals_cost_the_group_a_few_entries()
     {
@@ -117,7 +118,7 @@ public sealed class RenewalWindowTests
     private static Transaction Put(string key) =>
         Transaction.PutIf(HostGroup.Bytes(key), ControlPlane.Store.Revision.Zero, HostGroup.Bytes("renewed"));
 
-    /// <summary>Remembers what was proposed.</summary>
+    /// <summary>Records the proposed commands.</summary>
     private sealed class CountingStore(IReplicatedStore? inner = null)
         : IReplicatedStore
     {

@@ -13,7 +13,7 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.Tests.Replica.Snapshots;
 
-/// <summary>The content of snapshots as docs/formats/snapshot-content.md lays it out.</summary>
+/// <summary>Tests the snapshot content encoding against docs/formats/snapshot-content.md.</summary>
 public sealed class SnapshotCodecTests
 {
     private static readonly SnapshotMark Mark = new(
@@ -67,7 +67,7 @@ public sealed class SnapshotCodecTests
     [Fact]
     public void A_snapshot_of_version_1_is_read()
     {
-        // Revision 3, floor 1, lease 5 of 30 s, no sessions, no keys.
+        // Revision 3, floor 1, lease 5 with a TTL of 30 s, no sessions and no keys.
         var hash = StoreState.Restore(new StoreHead(new Revision(3), new Revision(1)), []).View.StateHash;
         var head = Convert.FromHexString($"970103019192051E9000CF{hash:x16}");
         var restored = Read([.. BitConverter.GetBytes(head.Length), .. head, 0, 0, 0, 0]).View;
@@ -79,8 +79,8 @@ public sealed class SnapshotCodecTests
     [Fact]
     public void Version_2_is_read_and_is_written_while_the_floor_is_1()
     {
-        // Revision 3, floor 1, 7 renewals, lease 5 of 30 s with 20 left from renewal 6, quota 100, an alarm, requests 4
-        // and 6 of member 9's second life.
+        // Revision 3, floor 1, 7 renewals, lease 5 with 20 of 30 s left from renewal 6, quota 100, one alarm, and
+        // requests 4 and 6 of member 9's second incarnation.
         var hash = StoreState.Restore(new StoreHead(new Revision(3), new Revision(1)), []).View.StateHash;
         var head = Convert.FromHexString(
             $"9A02030107" + "9194051E1406" + "64" + "91920901" + "91940902049204" + "06" + $"00CF{hash:x16}");

@@ -12,13 +12,15 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.Tests.Replica.Turns;
 
-/// <summary>Members without disks, clocks and sockets: messages arrive at once, writes are durable at once unless a
-/// test holds them back, time moves when a test moves it.</summary>
+/// <summary>
+/// A cluster of replica cores without disks, clocks or sockets. Messages arrive immediately, writes are durable
+/// immediately unless the test holds them, and the test advances time.
+/// </summary>
 internal sealed class CoreGroup
 {
     private readonly Member[] _members;
 
-    /// <param name="historyBytesMax">Of each member's old revisions.</param>
+    /// <param name="historyBytesMax">Each member's history size limit.</param>
     public CoreGroup(int count, TurnOptions? options = null, long historyBytesMax = StoreState.HistoryBytesMaxUsual)
     {
         var configuration = Configuration.Of(
@@ -38,7 +40,7 @@ internal sealed class CoreGroup
 
     public Member Leader => _members.Single(member => member.Core.Node is { Role: Role.Leader, IsReady: true });
 
-    /// <summary>One tick of every member, and all turns that follow from it.</summary>
+    /// <summary>Ticks every member, and runs all resulting iterations.</summary>
     public void Tick(int count = 1)
     {
         for (var tick = 0; tick < count; tick++)
@@ -57,7 +59,7 @@ internal sealed class CoreGroup
         }
     }
 
-    /// <summary>Turns until no member has an input left.</summary>
+    /// <summary>Runs iterations until no member has input.</summary>
     public void Settle()
     {
         while (_members.Any(member => member.Inbox.Count > 0 || member.IsTickDue))
@@ -92,16 +94,16 @@ internal sealed class CoreGroup
 
         public bool IsTickDue { get; set; }
 
-        /// <summary>While true, nothing that is written becomes durable.</summary>
+        /// <summary>While true, no write becomes durable.</summary>
         public bool IsDiskHeld { get; set; }
 
-        /// <summary>While true, the member puts proposals off, and is not told that they have waited.</summary>
+        /// <summary>While true, the member defers proposals and gets no flush input.</summary>
         public bool IsBusy { get; set; }
 
-        /// <summary>Gets the news of saved snapshots instead of the member. Null: the member gets it.</summary>
+        /// <summary>If set, collects the snapshot-saved inputs instead of delivering them.</summary>
         public List<TurnInput>? HeldSnapshots { get; set; }
 
-        /// <summary>Hands in a command; its outcome when there is one.</summary>
+        /// <summary>Proposes a command, and returns a function that yields its outcome once there is one.</summary>
         public Func<ProposalOutcome?> Propose(Command command)
         {
             ProposalOutcome? outcome = null;
@@ -110,7 +112,7 @@ internal sealed class CoreGroup
             return () => outcome;
         }
 
-        /// <summary>Hands in commands that share a turn; all must be committed.</summary>
+        /// <summary>Proposes commands in one iteration, and asserts that all are committed.</summary>
         public void Commit(IEnumerable<Command> commands)
         {
             var (handedIn, committed) = (0, 0);
@@ -153,7 +155,7 @@ internal sealed class CoreGroup
 
         void IReplicaRim.Send(PeerMessage message) => _group.Deliver(message);
 
-        // No member receives one: a test that needs it has a disk.
+        // Snapshots are never delivered. Tests that need them use real disks.
         void IReplicaRim.SendSnapshot(InstallSnapshot message) =>
             Inbox.Add(new TurnInput.SnapshotSent(message.To, Delivered: false));
 

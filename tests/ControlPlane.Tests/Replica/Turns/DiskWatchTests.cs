@@ -3,7 +3,7 @@ using ControlPlane.Replica.Turns;
 
 namespace ControlPlane.Tests.Replica.Turns;
 
-/// <summary>An election time of ten ticks; one write a tick or so.</summary>
+/// <summary>Tests the disk monitor with an election timeout of ten ticks and about one write per tick.</summary>
 public sealed class DiskWatchTests
 {
     private readonly DiskWatch _watch = new(electionTicks: 10);

@@ -9,7 +9,7 @@ using static ControlPlane.Tests.Store.Keys;
 
 namespace ControlPlane.Tests.Replica.Turns;
 
-/// <summary>The duties of a leader that do not concern leases, on a state of their own.</summary>
+/// <summary>Tests the leader tasks other than lease expiry, on a standalone state.</summary>
 public sealed class LeaderDutyTests
 {
     private static readonly MemberId Self = new(5);
@@ -25,7 +25,7 @@ public sealed class LeaderDutyTests
         {
             if (tick < 500) Apply(Always(Put("a", $"{tick}")));
             revisionAt.Add(_state.View.Revision.Value);
-            // Another member leads for a while; what this member has seen meanwhile counts when it leads again.
+            // Another member is the leader for a while. Samples from that time count once this member leads again.
             var isLeading = tick is < 200 or >= 300;
             if (duty.Tick(isLeading, isWaiting: false, _state) is not { } due) continue;
             Assert.True(isLeading);

@@ -5,8 +5,9 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.Tests.Replica.Turns;
 
-/// <summary>One or more members' counts of the same leases, without Raft: every member applies what the test
-/// commits.</summary>
+/// <summary>
+/// Tests lease expiry on one or more members without Raft. Every member applies what the test commits.
+/// </summary>
 public sealed class LeaseKeeperTests
 {
     private static readonly TurnOptions Options = TurnOptions.Usual with
@@ -93,7 +94,7 @@ public sealed class LeaseKeeperTests
         Assert.Null(member.Ticks(50, isLeading: false));
         Assert.Equal(20, member.TicksUntil<ExpireLeases>() - 1);
         Assert.Null(member.Keeper.Tick(isLeading: true, isWaiting: true));
-        // It got lost: the same lease comes up again.
+        // The proposal was lost, so the lease is proposed again.
         Assert.IsType<ExpireLeases>(member.Keeper.Tick(isLeading: true, isWaiting: false));
     }
 
@@ -161,9 +162,10 @@ public sealed class LeaseKeeperTests
         Assert.Equal(60, member.Store.View.GetLease(One)!.RemainingSeconds);
     }
 
-    /// <summary>The plain twin: for every lease, the tick of its last grant or renewal. No member, however late it
-    /// applies, restarts or takes over, may end a lease before its time has passed since the first member applied
-    /// that.</summary>
+    /// <summary>
+    /// The reference model records each lease's last grant or renewal tick. No member may expire a lease before its TTL
+    /// has elapsed since the first member applied that, regardless of lag, restarts or leader changes.
+    /// </summary>
     [Fact]
     public void No_lease_is_ended_early_by_any_member_that_leads_in_turns()
     {
@@ -188,7 +190,7 @@ public sealed class LeaseKeeperTests
                 if (random.Next(300) == 0) members[random.Next(3)] = Restarted(log[..random.Next(log.Count + 1)]);
                 for (var member = 0; member < 3; member++)
                 {
-                    // Followers are behind; the leader has applied all.
+                    // Followers lag, but the leader has applied everything.
                     if (member == leader || random.Next(10) == 0) members[member].CatchUp(log);
                     if (members[member].Tick(member == leader) is { } proposed && random.Next(5) > 0) Commit(proposed);
                 }
@@ -227,7 +229,7 @@ public sealed class LeaseKeeperTests
         {
             var member = new Member();
             member.CatchUp(log);
-            // What a snapshot keeps, and no count of its own.
+            // Restart with only what a snapshot contains, and no local countdowns.
             return new Member(member.Store.View, log.Count);
         }
     }

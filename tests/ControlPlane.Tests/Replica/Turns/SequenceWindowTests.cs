@@ -16,7 +16,7 @@ public sealed class SequenceWindowTests
         {
             if (isFloor)
             {
-                // Floors rise a little at a time, and now and then far beyond the window.
+                // The floor usually rises a little, and occasionally jumps far past the window.
                 var raised = number < 100 ? number * 40 : floor + number % 70;
                 window.RaiseFloor(raised);
                 if (raised > floor) floor = raised;

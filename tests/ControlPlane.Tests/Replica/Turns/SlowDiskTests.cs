@@ -4,7 +4,7 @@ using static ControlPlane.Tests.Store.Keys;
 
 namespace ControlPlane.Tests.Replica.Turns;
 
-/// <summary>A leader whose disk hangs or is full, among members whose disks are well.</summary>
+/// <summary>Tests a leader whose disk hangs or is full while the other disks are healthy.</summary>
 public sealed class SlowDiskTests
 {
     private readonly CoreGroup _group = new(3);

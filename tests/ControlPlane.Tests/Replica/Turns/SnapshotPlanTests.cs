@@ -45,7 +45,7 @@ public sealed class SnapshotPlanTests
 
         Apply(100, 100);
         _plan.Begin();
-        // 800 bytes are eight entries; the step they lie in may hold one more.
+        // 800 bytes are eight entries, and their step may include one more.
         Assert.InRange(_plan.Saved(new LogIndex(200), 100).Value, 190UL, 192UL);
     }
 
@@ -54,7 +54,7 @@ public sealed class SnapshotPlanTests
     {
         Apply(10, 1);
         _plan.Begin();
-        // Much was applied while it was being written.
+        // Many entries were applied while the snapshot was being written.
         Apply(100, 100);
         Assert.Equal(10UL, _plan.Saved(new LogIndex(10), 100).Value);
     }

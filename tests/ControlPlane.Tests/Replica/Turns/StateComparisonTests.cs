@@ -10,7 +10,7 @@ using static ControlPlane.Tests.Store.Keys;
 
 namespace ControlPlane.Tests.Replica.Turns;
 
-/// <summary>States that are compared while entries come; one of them is damaged behind the log's back.</summary>
+/// <summary>Tests hash checks during writes, with one state corrupted outside the log.</summary>
 public sealed class StateComparisonTests
 {
     [Theory]
@@ -101,7 +101,7 @@ public sealed class StateComparisonTests
             _applied = new int[count];
         }
 
-        /// <summary>The member that was at work last.</summary>
+        /// <summary>The member that ran last.</summary>
         public int Active { get; private set; }
 
         public int? Away { get; set; }
@@ -133,7 +133,7 @@ public sealed class StateComparisonTests
             for (var member = 0; member < _states.Length; member++) CatchUp(member);
         }
 
-        /// <summary>Changes a state as no entry does.</summary>
+        /// <summary>Changes a member's state outside the log.</summary>
         public void Damage(int member, Command command)
         {
             var payload = ProposalCodec.Encode(

@@ -6,7 +6,7 @@ using static ControlPlane.Tests.Store.Keys;
 
 namespace ControlPlane.Tests.Store.Commands;
 
-/// <summary>Comparisons of ranges, kept values, and transactions inside transactions.</summary>
+/// <summary>Tests range comparisons, puts that keep values or leases, and nested transactions.</summary>
 public sealed class TransactionTests
 {
     private readonly StoreState _state = new();
@@ -138,7 +138,9 @@ public sealed class TransactionTests
     private bool Holds(Compare compare) =>
         Assert.IsType<TransactionResult>(_state.Apply(new Transaction([compare], [], []))).Succeeded;
 
-    /// <summary><c>put a</c>, <c>delete a</c>, <c>delete a~</c> (from a on), <c>nest(success | failure)</c>.</summary>
+    /// <summary>
+    /// Parses <c>put a</c>, <c>delete a</c>, <c>delete a~</c> (from a on) and <c>nest(success | failure)</c>.
+    /// </summary>
     private static Operation Parse(string text)
     {
         if (text.StartsWith("put ", StringComparison.Ordinal)) return Put(text[4..], "x");

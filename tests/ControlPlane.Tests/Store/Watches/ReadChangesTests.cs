@@ -71,7 +71,7 @@ public sealed class ReadChangesTests
         state.Run(Delete("b"));
         state.Apply(new Compact(new Revision(2)));
 
-        // etcd #18089 and #19179: who starts at the compaction's revision must see what it deleted.
+        // etcd #18089 and #19179: a watch that starts at the compaction revision must see that revision's deletions.
         var read = Assert.IsType<ChangesOutcome.Read>(state.View.ReadChanges(new Revision(1), 10));
         Assert.Equal("a b", string.Join(' ', read.Changes.Select(change => Text(change.Key))));
         Assert.Equal("b=1", state.View.At(new Revision(2))!.Line());

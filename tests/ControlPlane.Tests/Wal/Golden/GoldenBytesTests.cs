@@ -11,9 +11,10 @@ using static ControlPlane.Tests.Wal.Logs.LogWords;
 
 namespace ControlPlane.Tests.Wal.Golden;
 
-/// <summary>The bytes of format version 1, as docs/formats shows them and as files of this version lie on people's
-/// disks: written so, and read for ever. <c>UPDATE_GOLDEN=1</c> rewrites the files beside this test; the documents are
-/// compared, never written.</summary>
+/// <summary>
+/// Pins format version 1, as documented in docs/formats and as found on users' disks. It must be written this way and
+/// remain readable. <c>UPDATE_GOLDEN=1</c> rewrites the golden files, but never the documents.
+/// </summary>
 public sealed class GoldenBytesTests
 {
     private const ulong Term = 7;
@@ -115,7 +116,7 @@ public sealed class GoldenBytesTests
         return disk;
     }
 
-    /// <summary>Sixteen bytes a line, with offsets; lines of zeros left out, the last line always there.</summary>
+    /// <summary>Formats a hex dump with offsets and 16 bytes per line. Omits lines of zeros, except the last.</summary>
     private static string Dump(byte[] bytes)
     {
         var text = new StringBuilder();

@@ -5,11 +5,12 @@ using static ControlPlane.Tests.Wal.Logs.LogWords;
 
 namespace ControlPlane.Tests.Wal.Logs;
 
-/// <summary>Whatever was acknowledged before a crash or a failing disk is there after it, and nothing is there that was
-/// never written.</summary>
+/// <summary>
+/// Tests that acknowledged writes survive crashes and disk failures, and that recovery invents nothing.
+/// </summary>
 public sealed class LogCrashTests
 {
-    // Four sectors: records cross their borders, and a write can be torn in several ways.
+    // Four sectors, so that records cross sector boundaries and a write can tear in several ways.
     private static readonly LogOptions Small = new() { SegmentBytes = 2048, SpareSegmentsMax = 1 };
 
     [Fact]
@@ -121,7 +122,7 @@ public sealed class LogCrashTests
             var log = WriteAheadLog.Open(disk, Small);
             for (var step = 0; step < 70; step++) Step(log, model, random);
             log.Dispose();
-            // A failure of the mark's sync at close is no failure: nothing depends on it.
+            // A failed sync of the mark on close is not an error, because nothing depends on it.
             return (disk, model, disk.Operations > operation + 1 ? new IOException("passed over") : null);
         }
         catch (Exception exception) when (exception is PowerCutException or IOException or StorageFailedException
@@ -136,8 +137,9 @@ public sealed class LogCrashTests
         }
     }
 
-    /// <summary>One random act on the log, and on the model first: a crash may come after the act took
-    /// effect.</summary>
+    /// <summary>
+    /// Applies one random operation, to the model first, because a crash may follow after it took effect.
+    /// </summary>
     private static void Step(WriteAheadLog log, LogModel model, Random random)
     {
         switch (random.Next(10))

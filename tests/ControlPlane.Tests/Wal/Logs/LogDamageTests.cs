@@ -5,7 +5,9 @@ using static ControlPlane.Tests.Wal.Logs.LogWords;
 
 namespace ControlPlane.Tests.Wal.Logs;
 
-/// <summary>A log that was acknowledged comes back exactly, or not at all and with the reason; never shorter.</summary>
+/// <summary>
+/// Tests that a corrupt WAL either recovers exactly or fails with a reason, and is never silently truncated.
+/// </summary>
 public sealed class LogDamageTests
 {
     private static readonly LogOptions Small = new() { SegmentBytes = 512 };
@@ -18,8 +20,7 @@ public sealed class LogDamageTests
         foreach (var name in disk.List())
         {
             var bytes = disk.Bytes(name);
-            // The mark's two slots are mostly padding, and a spare's content is all of the past: a sample of those will
-            // do.
+            // The mark's slots are mostly padding and a spare holds only stale data, so sampling them is enough.
             var step = name.StartsWith("wal-", StringComparison.Ordinal) ? 1 : 5;
             for (var bit = 0; bit < bytes.Length * 8; bit += step)
             {
@@ -124,7 +125,7 @@ public sealed class LogDamageTests
             using (var log = WriteAheadLog.Open(cut, Small))
             {
                 Assert.Equal(before, log.Line());
-                // The same record again: what followed the torn one fits behind it, and must not rise from the dead.
+                // Rewrite the same record. What followed the torn one would chain onto it, and must not reappear.
                 log.Append(Entry(2, 1, new string('t', 40)));
                 log.Sync();
             }
@@ -161,8 +162,9 @@ public sealed class LogDamageTests
         Assert.Contains("format version 2", Assert.Throws<DamagedException>(() => LineOf(disk)).Message);
     }
 
-    /// <summary>Three segments and a spare; replaced entries, a long value of zeros, a base, everything
-    /// synced.</summary>
+    /// <summary>
+    /// Builds a synced log with three segments, a spare, replaced entries, a long zero value and a base.
+    /// </summary>
     private static FakeDisk Acknowledged(out string line)
     {
         var disk = new FakeDisk();
@@ -182,7 +184,7 @@ public sealed class LogDamageTests
         return disk;
     }
 
-    /// <summary>One segment with four records of 56 bytes, each synced before the next.</summary>
+    /// <summary>Builds one segment with four 56-byte records, each synced separately.</summary>
     private static FakeDisk FourSynced()
     {
         var disk = new FakeDisk();

@@ -3,8 +3,7 @@ using ControlPlane.Wal.Logs;
 
 namespace ControlPlane.Tests.Wal.Logs;
 
-/// <summary>The plain twin of the log: a list in memory, and every state it has been through record by
-/// record.</summary>
+/// <summary>A reference model of the WAL: an in-memory list, and its state after each record.</summary>
 internal sealed class LogModel
 {
     private readonly List<string> _lines = [];
@@ -21,7 +20,7 @@ internal sealed class LogModel
 
     public HardState HardState => _hardState;
 
-    /// <summary>The states a restart may find: the last acknowledged one or any after it.</summary>
+    /// <summary>The states that recovery may produce: the last acknowledged one or any later one.</summary>
     public IReadOnlyList<string> Allowed => _lines[_acknowledged..];
 
     public ulong TermAt(ulong index) =>
@@ -55,10 +54,10 @@ internal sealed class LogModel
         Save(state);
     }
 
-    /// <summary>Everything so far is durable.</summary>
+    /// <summary>Marks everything so far as durable.</summary>
     public void Acknowledge() => _acknowledged = _lines.Count - 1;
 
-    /// <summary>Goes on from the state that a restart found.</summary>
+    /// <summary>Continues from the recovered state.</summary>
     public void Adopt(WriteAheadLog log)
     {
         _base = log.Base;

@@ -3,7 +3,7 @@ using ControlPlane.Wal.Logs;
 
 namespace ControlPlane.Tests.Wal.Logs;
 
-/// <summary>Short words for the tests of the log.</summary>
+/// <summary>Shorthand helpers for WAL tests.</summary>
 internal static class LogWords
 {
     public static LogEntry Entry(ulong index, ulong term, string payload) =>
@@ -11,7 +11,7 @@ internal static class LogWords
 
     public static void Append(this WriteAheadLog log, params LogEntry[] entries) => log.Append(null, entries);
 
-    /// <summary>The whole log in one line: <c>state 2/1/3 base 0 | 1:a 1:b 2:c</c>.</summary>
+    /// <summary>Formats the whole log on one line: <c>state 2/1/3 base 0 | 1:a 1:b 2:c</c>.</summary>
     public static string Line(this WriteAheadLog log)
     {
         var entries = log.Last.Index > log.Base.Index

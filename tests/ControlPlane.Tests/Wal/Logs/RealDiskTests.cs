@@ -48,7 +48,7 @@ public sealed class RealDiskTests
         }
     }
 
-    /// <summary>Appends, rolls, compaction, a snapshot, a restart with a torn tail.</summary>
+    /// <summary>Runs appends, rollovers, a compaction, a snapshot and a restart with a torn tail.</summary>
     private static void Live(IStorageDirectory directory)
     {
         var options = new LogOptions { SegmentBytes = 1024 };
@@ -61,7 +61,7 @@ public sealed class RealDiskTests
             }
 
             using var writer = storage.Snapshots.Create(new SnapshotInfo(new LogPoint(50, 1), default));
-            // A block through the cache, two past it, and a rest.
+            // One buffered block, two direct blocks and a remainder.
             writer.Write([.. Enumerable.Range(0, 3_500_000).Select(index => (byte)(index % 251))]);
             writer.Complete();
             storage.Log.Compact(50);

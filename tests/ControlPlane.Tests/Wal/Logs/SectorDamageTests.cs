@@ -5,8 +5,10 @@ using static ControlPlane.Tests.Wal.Logs.LogWords;
 
 namespace ControlPlane.Tests.Wal.Logs;
 
-/// <summary>Disks lose, misplace and forget whole sectors. A log that was acknowledged comes back exactly, or not at
-/// all and with the reason; never shorter.</summary>
+/// <summary>
+/// Tests lost, misdirected and stale sectors. The WAL must either recover exactly or fail with a reason, and is never
+/// silently truncated.
+/// </summary>
 public sealed class SectorDamageTests
 {
     private const int Sector = FakeDisk.SectorSize;
@@ -78,8 +80,8 @@ public sealed class SectorDamageTests
             log.Sync();
         }
 
-        // The same lengths, so that the records' positions and checksums fit; entry 3 begins the second sector. Only
-        // the chain tells them apart.
+        // Equal lengths keep the positions and checksums valid, and entry 3 starts the second sector. Only the checksum
+        // chain differs.
         var past = disk.Copy();
         var name = Assert.Single(disk.List(), file => file.StartsWith("wal-", StringComparison.Ordinal));
         using (var lost = WriteAheadLog.Open(past, Small))
@@ -126,8 +128,10 @@ public sealed class SectorDamageTests
         Assert.Equal(line, LineOf(disk));
     }
 
-    /// <summary>Several segments, replaced entries, a base, a long value of zeros; everything synced. The past is the
-    /// disk after every step.</summary>
+    /// <summary>
+    /// Builds a synced log with several segments, replaced entries, a base and a long zero value. Also returns the disk
+    /// after every step.
+    /// </summary>
     private static FakeDisk Acknowledged(out string line, out IReadOnlyList<FakeDisk> past)
     {
         var disk = new FakeDisk();
@@ -208,7 +212,7 @@ public sealed class SectorDamageTests
             }
         }
 
-        // All refused would mean that nothing can be started any more, all harmless that nothing was damaged.
+        // If all were rejected, recovery would be broken. If all were harmless, nothing would have been corrupted.
         public void RequireBoth() =>
             Assert.True(_harmless > 0 && _refused > 0, $"{_harmless} harmless, {_refused} refused");
     }

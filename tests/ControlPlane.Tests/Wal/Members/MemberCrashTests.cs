@@ -9,8 +9,10 @@ using static ControlPlane.Tests.Wal.Logs.LogWords;
 
 namespace ControlPlane.Tests.Wal.Members;
 
-/// <summary>Log, snapshots and identity together: cut or failing at any operation, what is found afterwards joins
-/// without a gap and holds everything acknowledged.</summary>
+/// <summary>
+/// Tests the WAL, snapshots and identity together. After a crash or failure at any operation, the recovered state has
+/// no gaps and contains every acknowledged write.
+/// </summary>
 public sealed class MemberCrashTests
 {
     private static readonly LogOptions Small = new() { SegmentBytes = 1024, SpareSegmentsMax = 1 };
@@ -77,8 +79,10 @@ public sealed class MemberCrashTests
         }
     }
 
-    /// <summary>A member's life: writes, own snapshots with compaction, a snapshot from the leader with what comes
-    /// after it.</summary>
+    /// <summary>
+    /// Runs a member's workload: writes, local snapshots with compaction, and a snapshot from the leader followed by
+    /// more writes.
+    /// </summary>
     private static void Live(FakeDisk disk, Promise promise)
     {
         using var storage = MemberStorage.Open(disk, Small);
@@ -89,7 +93,7 @@ public sealed class MemberCrashTests
         Save(storage, promise, new LogPoint(3, 1));
         storage.Log.Compact(2);
         Write(storage, promise, new HardState(1, 2, 4), from: 5, count: 6);
-        // The tail is replaced by the next leader's.
+        // The next leader replaces the tail.
         promise.Entries.RemoveAll(entry => entry.Index >= 8);
         Write(storage, promise, new HardState(2, 1, 7), from: 8, count: 2);
 
@@ -143,13 +147,13 @@ public sealed class MemberCrashTests
             receiver.TryWrite(receiver.Received, piece.AsSpan(0, read));
         }
 
-        // From here on it may be found, and then takes the place of the log.
+        // From here on, recovery may find the snapshot, which then replaces the log.
         promise.Received = point;
         receiver.Complete(reader => reader.Info);
         promise.Snapshot = point;
     }
 
-    // Some sectors, so that a cut can tear it.
+    // Several sectors, so that a power cut can tear it.
     private static byte[] ContentOf(LogPoint point) =>
         Encoding.UTF8.GetBytes(string.Concat(Enumerable.Repeat($"state after {point.Index} ", 100)));
 
@@ -160,7 +164,7 @@ public sealed class MemberCrashTests
             using (var storage = MemberStorage.Open(disk, Small))
             {
                 promise.RequireKept(storage);
-                // And it goes on.
+                // The member can continue writing.
                 storage.Log.Append(Entry(storage.Log.Last.Index + 1, storage.Log.HardState.Term, "next"));
                 storage.Log.Sync();
             }

@@ -2,8 +2,10 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Tests.Wal.Storage;
 
-/// <summary>A directory in memory that knows what a power cut would leave: files hold a durable and a current state,
-/// names too. Every operation that changes something is counted; a plan may make one fail.</summary>
+/// <summary>
+/// An in-memory directory that simulates power loss, with a durable and a current state for file contents and names.
+/// Counts every mutating operation, and can fail any of them.
+/// </summary>
 internal sealed class FakeDisk : IStorageDirectory
 {
     public const int SectorSize = 512;
@@ -13,14 +15,15 @@ internal sealed class FakeDisk : IStorageDirectory
 
     public string Path => "/fake";
 
-    /// <summary>Changes so far: writes, syncs, creations, renames, deletions, allocations.</summary>
+    /// <summary>
+    /// The number of mutating operations so far: writes, syncs, creations, renames, deletions and allocations.
+    /// </summary>
     public int Operations { get; private set; }
 
-    /// <summary>Called before each change with its number and name; throws to make it fail.</summary>
+    /// <summary>Called before each operation with its number and name. Throw to fail the operation.</summary>
     public Action<int, string>? OnOperation { get; set; }
 
-    /// <summary>The number of the operation whose write puts down only its first half before failing; null is
-    /// none.</summary>
+    /// <summary>The operation whose write stores only its first half before failing, or null for none.</summary>
     public int? TornOperation { get; set; }
 
     public IReadOnlyList<string> List() => [.. _names.Keys];
@@ -63,9 +66,8 @@ internal sealed class FakeDisk : IStorageDirectory
         _durableNames = new Dictionary<string, FakeFile>(_names);
     }
 
-    /// <summary>The disk as a process finds it after a power cut.</summary>
-    /// <param name="keeps">Decides for each thing not synced (a sector of a write, a name) whether it reached the disk
-    /// all the same.</param>
+    /// <summary>Returns the disk after a power cut.</summary>
+    /// <param name="keeps">Decides whether each unsynced sector or name reached the disk.</param>
     public FakeDisk AfterPowerCut(Func<string, bool> keeps)
     {
         var disk = new FakeDisk();
@@ -81,10 +83,11 @@ internal sealed class FakeDisk : IStorageDirectory
         return disk;
     }
 
-    /// <summary>The disk after power cuts that differ in what of the unsynced reached it: every combination where there
-    /// are at most
-    /// <paramref name="countMax"/>, else as many as that drawn by <paramref name="random"/>, all and nothing among
-    /// them.</summary>
+    /// <summary>
+    /// Returns the possible disks after a power cut: every combination of unsynced changes if there are at most
+    /// <paramref name="countMax"/>, and otherwise that many sampled with <paramref name="random"/>, including all and
+    /// none.
+    /// </summary>
     public IEnumerable<FakeDisk> AfterPowerCuts(int countMax, Random random)
     {
         var questions = 0;
@@ -103,8 +106,7 @@ internal sealed class FakeDisk : IStorageDirectory
         }
     }
 
-    /// <summary>The disk as it is, as after a kill: everything written is there to read, and what was not synced still
-    /// is not.</summary>
+    /// <summary>Returns the disk as after a kill. All writes are readable, and unsynced ones remain unsynced.</summary>
     public FakeDisk Copy()
     {
         var disk = new FakeDisk();
@@ -178,8 +180,7 @@ internal sealed class FakeDisk : IStorageDirectory
             }
             finally
             {
-                // After a failed sync the pages count as clean: what was in them can be read, and no later sync writes
-                // it.
+                // After a failed fsync the pages are marked clean. They stay readable, but no later fsync writes them.
                 _unsynced.Clear();
             }
         }
@@ -206,7 +207,7 @@ internal sealed class FakeDisk : IStorageDirectory
 
         public void Dispose()
         {
-            // Closing changes nothing on a disk.
+            // Closing a file does not change the disk.
         }
 
         private void Change(long offset, byte[]? bytes, long length)
@@ -215,7 +216,7 @@ internal sealed class FakeDisk : IStorageDirectory
             _current = Changed(_current, (offset, bytes, length));
         }
 
-        // A disk writes whole sectors, each or not, in any order.
+        // A disk writes each sector atomically, in any order.
         private static IEnumerable<(long Offset, byte[]? Bytes, long Length)> Sectors(
             (long Offset, byte[]? Bytes, long Length) change)
         {
