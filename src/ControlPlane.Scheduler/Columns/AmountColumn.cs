@@ -3,20 +3,24 @@ using System.Runtime.CompilerServices;
 
 namespace ControlPlane.Scheduler.Columns;
 
-/// <summary>The free amounts of one resource, one element a row: exactly, and rounded down to 24 bits.</summary>
-/// <remarks>Columns may be longer than the table has rows.</remarks>
+/// <summary>
+/// The free amount of one resource for each row, stored both exactly and as a coarse value rounded down to 24 bits.
+/// </summary>
+/// <remarks>Columns may be longer than the table's row count.</remarks>
 internal sealed class AmountColumn
 {
-    // Fine enough to tell nodes apart, and small enough that the sum over 64 resources fits into 32 bits.
+    // Precise enough to distinguish nodes, and small enough that the sum of 64 resources fits in 32 bits.
     private const int ShortBits = 24;
 
-    /// <summary>More than any node has; below zero, less than nothing.</summary>
+    /// <summary>The bound of coarse amounts in both directions. It exceeds any node's capacity.</summary>
     public const int ShortLimit = 1 << (ShortBits + 1);
 
     private readonly bool _isScaled;
     private int _shift;
 
-    /// <param name="isScaled">Whether amounts are brought to the common size. Others count little beside them.</param>
+    /// <param name="isScaled">
+    /// Whether to scale amounts to the common range. Unscaled ones barely affect the score.
+    /// </param>
     public AmountColumn(int length, bool isScaled)
     {
         (Exact, Short, _isScaled) = (new long[length], new int[length], isScaled);
@@ -27,7 +31,7 @@ internal sealed class AmountColumn
 
     public int[] Short { get; private set; }
 
-    /// <summary>The bits by which an amount is moved to the left to become a short one.</summary>
+    /// <summary>The left shift that converts an exact amount to a coarse one.</summary>
     public int Shift => _shift;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -39,17 +43,17 @@ internal sealed class AmountColumn
 
     public void Add(int row, long change) => Set(row, Exact[row] + change);
 
-    /// <summary>An amount as <see cref="Short"/> holds it.</summary>
+    /// <summary>Converts an exact amount to its <see cref="Short"/> form.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public int ShortOf(long amount) => _shift < 0
         ? (int)Math.Clamp(amount >> -_shift, -ShortLimit, ShortLimit)
         : (int)Math.Clamp(amount, -(ShortLimit >> _shift), ShortLimit >> _shift) << _shift;
 
-    /// <summary>Whether nothing of an amount is lost by rounding.</summary>
+    /// <summary>Returns whether an amount converts without rounding.</summary>
     public bool IsWhole(long amount) => _shift >= 0 || (amount & ((1L << -_shift) - 1)) == 0;
 
     /// <summary>Adds rows.</summary>
-    /// <param name="amount">Free on each of them.</param>
+    /// <param name="amount">The free amount of each new row.</param>
     public void Grow(int length, long amount)
     {
         var from = Exact.Length;
@@ -60,7 +64,7 @@ internal sealed class AmountColumn
         for (var row = from; row < length; row++) Set(row, amount);
     }
 
-    /// <summary>Chooses the rounding so that the most that a node has fills 24 bits.</summary>
+    /// <summary>Rescales the column so that the largest node's amount fills 24 bits.</summary>
     public void Scale(long most)
     {
         var shift = _isScaled ? ShortBits - (64 - BitOperations.LeadingZeroCount((ulong)most)) : 0;

@@ -2,27 +2,29 @@ using System.Numerics;
 
 namespace ControlPlane.Scheduler.Columns;
 
-/// <summary>The GPUs of each node, one by one. A pod has a part of one GPU, or whole ones.</summary>
+/// <summary>Tracks the individual GPUs of each node. A pod uses either a fraction of one GPU or whole GPUs.</summary>
 internal sealed class GpuColumn
 {
-    /// <summary>One GPU.</summary>
+    /// <summary>One GPU, in milli-GPUs.</summary>
     public const int Whole = 1000;
 
-    // What is idle of each GPU, in thousandths. Below zero where a GPU has gone that a pod still has.
+    // The idle milli-GPUs of each GPU. Negative if a GPU was removed while a pod still uses it.
     private int[][] _idle = [];
 
-    /// <summary>Raised whenever a node gets or loses GPUs.</summary>
+    /// <summary>Incremented whenever a node's GPU count changes.</summary>
     public int Version { get; private set; }
 
-    /// <summary>The idle thousandths of each GPU of a row.</summary>
+    /// <summary>Returns the idle milli-GPUs of each GPU in a row.</summary>
     public ReadOnlySpan<int> IdleOf(int row) => row < _idle.Length ? _idle[row] : [];
 
-    /// <summary>The most that one pod can get on a row: of one GPU when it asks for a part, else of those that are
-    /// idle as a whole.</summary>
+    /// <summary>
+    /// Returns the most that one pod can get on a row: the largest share of a single GPU for a fractional request,
+    /// otherwise all fully idle GPUs.
+    /// </summary>
     public long UsableOf(int row, long amount) => UsableOf(IdleOf(row), amount);
 
-    /// <param name="idleOf">The idle thousandths of each GPU.</param>
-    /// <param name="amount">The amount that the pod asks for.</param>
+    /// <param name="idleOf">The idle milli-GPUs of each GPU.</param>
+    /// <param name="amount">The pod's request.</param>
     public static long UsableOf(ReadOnlySpan<int> idleOf, long amount)
     {
         var (most, wholeCount) = (0, 0);
@@ -35,8 +37,10 @@ internal sealed class GpuColumn
         return amount < Whole ? most : (long)wholeCount * Whole;
     }
 
-    /// <summary>Clears the bits of rows whose GPUs cannot take a pod, though together they may have enough.</summary>
-    /// <param name="rows">One bit a row, lowest bit first.</param>
+    /// <summary>
+    /// Clears the bits of rows whose individual GPUs cannot fit the request, even if their total could.
+    /// </summary>
+    /// <param name="rows">A row bitmap, lowest bit first.</param>
     public void Close(long amount, Span<byte> rows, int rowCount)
     {
         for (var row = 0; row < rowCount; row++)
@@ -45,7 +49,7 @@ internal sealed class GpuColumn
         }
     }
 
-    /// <summary>A node has another number of GPUs now. What pods have of them stays taken.</summary>
+    /// <summary>Changes a node's GPU count, keeping existing allocations.</summary>
     public void Resize(int row, long from, long to)
     {
         var (before, after) = (CountOf(from), CountOf(to));
@@ -55,7 +59,7 @@ internal sealed class GpuColumn
         for (var gpu = after; gpu < before; gpu++) _idle[row][gpu] -= Whole;
     }
 
-    /// <summary>Forgets a node and what its pods had.</summary>
+    /// <summary>Removes a node's GPUs and their allocations.</summary>
     public void Clear(int row)
     {
         if (row >= _idle.Length || _idle[row].Length == 0) return;
@@ -63,10 +67,12 @@ internal sealed class GpuColumn
         Version++;
     }
 
-    /// <summary>Takes a part of one GPU, or whole ones.</summary>
-    /// <param name="gpus">Those to take. None, or another number than it asks for: the fullest GPU that has the part,
-    /// or the first idle ones.</param>
-    /// <returns>Those that were taken.</returns>
+    /// <summary>Allocates a fraction of one GPU, or whole GPUs.</summary>
+    /// <param name="gpus">
+    /// The GPUs to use. If their count does not match the request, picks the fullest GPU that fits a fraction, or the
+    /// first idle ones.
+    /// </param>
+    /// <returns>The allocated GPUs.</returns>
     public GpuSet Take(int row, long amount, GpuSet gpus)
     {
         if (gpus.Count != Math.Max(1, CountOf(amount))) gpus = Choose(row, amount);
@@ -78,7 +84,9 @@ internal sealed class GpuColumn
 
     private static int CountOf(long amount) => (int)Math.Min(amount / Whole, GpuSet.CountMax);
 
-    /// <summary>When no GPU has enough, the pod shares those that have most: others will leave.</summary>
+    /// <summary>
+    /// Picks GPUs for a request. If none has enough capacity, overcommits the emptiest, expecting other pods to leave.
+    /// </summary>
     private GpuSet Choose(int row, long amount)
     {
         var wanted = Math.Max(1, CountOf(amount));
@@ -107,8 +115,8 @@ internal sealed class GpuColumn
         Change(_idle[row], amount, gpus, sign);
     }
 
-    /// <summary>Counts a pod's GPUs.</summary>
-    /// <param name="sign">1: they come free; −1: they are taken.</param>
+    /// <summary>Applies a pod's GPU usage to idle amounts.</summary>
+    /// <param name="sign">1 to release, −1 to allocate.</param>
     public static void Change(Span<int> idle, long amount, GpuSet gpus, int sign)
     {
         for (var bits = gpus.Bits; bits != 0; bits &= bits - 1)

@@ -3,15 +3,17 @@ using System.Numerics;
 
 namespace ControlPlane.Scheduler.Columns;
 
-/// <summary>Some of the GPUs of one node, one bit each, the lowest first.</summary>
+/// <summary>A set of one node's GPUs, as a bit mask by GPU index.</summary>
 public readonly record struct GpuSet(ulong Bits)
 {
-    /// <summary>More GPUs than this on one node are not used.</summary>
+    /// <summary>The maximum number of GPUs per node. Any more are not used.</summary>
     public const int CountMax = 64;
 
     public int Count => BitOperations.PopCount(Bits);
 
-    /// <summary>Reads <c>0,3</c>. Null: it is not a list of numbers below <see cref="CountMax"/>.</summary>
+    /// <summary>
+    /// Parses a list such as <c>0,3</c>. Returns null unless it is a list of indexes below <see cref="CountMax"/>.
+    /// </summary>
     public static GpuSet? Parse(string? text)
     {
         var bits = 0UL;
@@ -28,7 +30,7 @@ public readonly record struct GpuSet(ulong Bits)
         return new(bits);
     }
 
-    /// <summary>The numbers of the GPUs, such as <c>0,3</c>.</summary>
+    /// <summary>Returns the GPU indexes, such as <c>0,3</c>.</summary>
     public override string ToString()
     {
         var bits = Bits;

@@ -2,11 +2,11 @@ using System.Collections.Immutable;
 
 namespace ControlPlane.Scheduler.Columns;
 
-/// <summary>Facts about a node that constraints look at, besides its resources.</summary>
-/// <param name="Name">The node's name, unique.</param>
-/// <param name="Labels">Its labels.</param>
-/// <param name="Taints">Its taints.</param>
-/// <param name="IsUnschedulable">Cordoned.</param>
+/// <summary>The node attributes, other than resources, that constraints are evaluated against.</summary>
+/// <param name="Name">The unique node name.</param>
+/// <param name="Labels">The node's labels.</param>
+/// <param name="Taints">The node's taints.</param>
+/// <param name="IsUnschedulable">Whether the node is cordoned.</param>
 public sealed record NodeFacts(
     string Name, ImmutableDictionary<string, string> Labels, ImmutableArray<Taint> Taints, bool IsUnschedulable)
 {

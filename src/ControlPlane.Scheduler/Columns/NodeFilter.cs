@@ -2,13 +2,13 @@ using ControlPlane.Scheduler.Kernels;
 
 namespace ControlPlane.Scheduler.Columns;
 
-/// <summary>The nodes for which a condition holds. Follows the table as their facts change.</summary>
+/// <summary>The set of nodes that match a predicate, updated incrementally as the table changes.</summary>
 public sealed class NodeFilter(NodeTable table, Func<NodeFacts, bool> holds)
 {
     private byte[] _rows = [];
     private int _factsSeen = -1;
 
-    /// <summary>One bit a row.</summary>
+    /// <summary>Returns the matching rows as a bitmap.</summary>
     internal ReadOnlySpan<byte> Rows()
     {
         if (_factsSeen == table.FactsVersion) return _rows;

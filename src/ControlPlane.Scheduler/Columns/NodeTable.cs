@@ -5,29 +5,33 @@ using ControlPlane.Scheduler.Kernels;
 
 namespace ControlPlane.Scheduler.Columns;
 
-/// <summary>The nodes as columns: one row a node, one column a resource. Rows of removed nodes are used again, the
-/// lowest first, so that placements depend on the order of events and on nothing else. One caller.</summary>
+/// <summary>
+/// The nodes in columnar form: one row per node and one column per resource. Rows of removed nodes are reused, lowest
+/// first, so placements depend only on the order of events. Not thread-safe.
+/// </summary>
 public sealed class NodeTable
 {
-    // A row that is not a node has less than nothing of this, and is never chosen.
+    // The free "pods" amount of an unused row. It is negative, so the row is never chosen.
     private const long Absent = long.MinValue / 4;
 
-    /// <summary>The first part of the names of host port columns, such as <c>hostPort/TCP/80</c>: every node has one of
-    /// each, without saying so. Names of resources have one slash at most, so no resource can have such a
-    /// name.</summary>
+    /// <summary>
+    /// The name prefix of host port columns, such as <c>hostPort/TCP/80</c>. Every node implicitly has one of each.
+    /// Resource names have at most one slash, so they cannot collide with these.
+    /// </summary>
     public const string HostPortPrefix = "hostPort/";
 
-    /// <summary>The column of GPUs, in thousandths. A pod asks for less than 1000 of one GPU, or for whole
-    /// ones.</summary>
+    /// <summary>
+    /// The GPU column, in milli-GPUs. A pod requests either less than 1000 of one GPU, or whole GPUs.
+    /// </summary>
     public const string GpuName = "nvidia.com/gpu";
 
-    /// <summary>The column of CPU, in millicores.</summary>
+    /// <summary>The CPU column, in millicores.</summary>
     internal const int CpuResource = 0;
 
-    /// <summary>The column of memory, in bytes.</summary>
+    /// <summary>The memory column, in bytes.</summary>
     internal const int MemoryResource = 1;
 
-    // A reader that has missed more changes of free amounts than this looks at every row.
+    // A reader that falls further behind than this many changes rescans every row.
     private const int ChangesKept = 4096;
 
     private readonly Dictionary<string, int> _resources = [];
@@ -40,7 +44,7 @@ public sealed class NodeTable
     private readonly PriorityQueue<int, int> _holes = new();
     private readonly List<int> _factChanges = [];
 
-    // A ring that is written twice, so that any stretch of it lies in one piece.
+    // A ring buffer stored twice, so that any range of it is contiguous.
     private readonly int[] _changedRows = new int[2 * ChangesKept];
     private AmountColumn[] _free = [];
     private long[][] _allocatable = [];
@@ -54,30 +58,36 @@ public sealed class NodeTable
         foreach (var name in new[] { "cpu", "memory", "pods" }) ResourceId(name);
     }
 
-    /// <summary>Rows in use, holes among them included.</summary>
+    /// <summary>The number of rows, including unused ones.</summary>
     public int RowCount { get; private set; }
 
     public int NodeCount => _rowOf.Count;
 
     public int ResourceCount => _resourceNames.Count;
 
-    /// <summary>Raised by one whenever a row's facts change, a node comes or goes. <see cref="Unseen"/> tells the
-    /// rows.</summary>
+    /// <summary>
+    /// Incremented whenever a node is added or removed or its attributes change. <see cref="Unseen"/> returns the
+    /// affected rows.
+    /// </summary>
     public int FactsVersion => _factsVersionBase + _factChanges.Count;
 
     private int _factsVersionBase;
 
-    /// <summary>Raised whenever a pod that found no room might find some now: a node came or changed, or something was
-    /// given back.</summary>
-    /// <remarks>Set back only when all is as it was.</remarks>
+    /// <summary>
+    /// Incremented whenever an unschedulable pod might now fit: a node was added or changed, or resources were
+    /// released.
+    /// </summary>
+    /// <remarks>Restore an earlier value only after undoing all changes since then.</remarks>
     public long RoomVersion { get; set; } = 1;
 
-    /// <summary>Raised whenever what a node has, or what is known of it, changes. What pods take from it does not
-    /// count.</summary>
+    /// <summary>
+    /// Incremented whenever a node's allocatable resources or attributes change. Pod allocations do not affect it.
+    /// </summary>
     public long CapacityVersion { get; private set; } = 1;
 
-    /// <summary>The column of a resource; a new one the first time it is named: all zero, or one for every node if it
-    /// is a host port.</summary>
+    /// <summary>
+    /// Returns a resource's column, creating it on first use. A new column is all zeros, or all ones for a host port.
+    /// </summary>
     public int ResourceId(string name)
     {
         if (_resources.TryGetValue(name, out var id)) return id;
@@ -96,7 +106,7 @@ public sealed class NodeTable
         return id;
     }
 
-    /// <summary>The domains into which a label divides the nodes, such as its zones.</summary>
+    /// <summary>Returns the topology domains for a label, such as the zones.</summary>
     public Topology TopologyOf(string label)
     {
         if (!_topologies.TryGetValue(label, out var topology)) _topologies.Add(label, topology = new(this, label));
@@ -105,44 +115,46 @@ public sealed class NodeTable
 
     public string ResourceName(int resource) => _resourceNames[resource];
 
-    /// <summary>Whether the column is a host port.</summary>
+    /// <summary>Returns whether the column is a host port.</summary>
     public bool IsHostPort(int resource) => _isHostPort[resource];
 
-    /// <summary>The row of a node, or <see cref="BestFit.None"/>.</summary>
+    /// <summary>Returns a node's row, or <see cref="BestFit.None"/>.</summary>
     public int RowOf(string nodeName) => _rowOf.TryGetValue(nodeName, out var row) ? row : BestFit.None;
 
-    /// <summary>The facts of a row; null for a hole.</summary>
+    /// <summary>Returns a row's node attributes, or null for an unused row.</summary>
     public NodeFacts? FactsOf(int row) => _facts[row];
 
     public long FreeOf(int row, int resource) => _free[resource].Exact[row];
 
-    /// <summary>What a node has of a resource, used or free.</summary>
+    /// <summary>Returns a node's allocatable amount of a resource.</summary>
     internal long AllocatableOf(int row, int resource) => _allocatable[resource][row];
 
-    /// <summary>The most that one pod can get of a resource on a row: all that is free, but of GPUs no pod takes the
-    /// rests of several together.</summary>
-    /// <param name="amount">The amount that the pod asks for.</param>
+    /// <summary>
+    /// Returns the most that one pod can get of a resource on a row. That is the free amount, except that a pod cannot
+    /// combine fractions of several GPUs.
+    /// </summary>
+    /// <param name="amount">The pod's request.</param>
     public long UsableOf(int row, ResourceAmount amount)
     {
         var free = FreeOf(row, amount.Resource);
         return amount.Resource == _gpu ? Math.Min(free, Gpus.UsableOf(row, amount.Amount)) : free;
     }
 
-    /// <summary>What all nodes have of a resource, used or free. Host ports are not summed.</summary>
+    /// <summary>Returns the cluster's total allocatable amount of a resource. Host ports are not summed.</summary>
     public Int128 TotalOf(int resource) => _totals[resource];
 
-    /// <summary>The most that one node has of a resource, used or free.</summary>
+    /// <summary>Returns the largest allocatable amount of a resource on any node.</summary>
     public long LargestOf(int resource) => _allocatable[resource].Take(RowCount).Append(0).Max();
 
     internal RowSieve Sieve => field ??= new(this);
 
-    /// <summary>The GPUs one by one.</summary>
+    /// <summary>The per-GPU allocations.</summary>
     internal GpuColumn Gpus { get; } = new();
 
-    /// <summary>The thousandths of GPUs among a pod's requests.</summary>
+    /// <summary>Returns the milli-GPUs in a pod's requests.</summary>
     internal long GpuMilliOf(ImmutableArray<ResourceAmount> requests) => AmountOf(requests, _gpu);
 
-    /// <summary>The amount of one resource among a pod's requests.</summary>
+    /// <summary>Returns the amount of one resource in a pod's requests.</summary>
     internal static long AmountOf(ImmutableArray<ResourceAmount> requests, int resource)
     {
         foreach (var request in requests)
@@ -153,30 +165,36 @@ public sealed class NodeTable
         return 0;
     }
 
-    /// <summary>Rows whose free amounts have changed since a <see cref="ChangeCount"/>, repeats possible: all rows, if
-    /// these are fewer or the changes are forgotten.</summary>
-    /// <param name="changeCount">-1: the reader has seen nothing.</param>
+    /// <summary>
+    /// Returns the rows whose free amounts changed since a <see cref="ChangeCount"/>, possibly with duplicates. Returns
+    /// all rows if that is shorter or the changes are no longer retained.
+    /// </summary>
+    /// <param name="changeCount">-1 for a new reader.</param>
     internal RowSequence ChangedSince(long changeCount) => KnowsChangesSince(changeCount)
         ? new(_changedRows.AsSpan((int)(changeCount % ChangesKept), (int)(_changeCount - changeCount)), -1)
         : new([], RowCount);
 
-    /// <summary>Whether <see cref="ChangedSince"/> gives single changes.</summary>
+    /// <summary>
+    /// Returns whether <see cref="ChangedSince"/> would return individual changes rather than all rows.
+    /// </summary>
     internal bool KnowsChangesSince(long changeCount) =>
         changeCount >= 0 && _changeCount - changeCount <= Math.Min(ChangesKept, RowCount);
 
-    /// <summary>Changes of free amounts so far.</summary>
+    /// <summary>The total number of changes to free amounts.</summary>
     internal long ChangeCount => _changeCount;
 
-    /// <summary>Raised whenever the free amounts of a row change. Never 0.</summary>
+    /// <summary>Returns a row's version, which is incremented whenever its free amounts change. Never 0.</summary>
     internal int VersionOf(int row) => _versions[row];
 
-    /// <summary>The free amounts of a resource, at least <see cref="RowCount"/> rounded up to a block long. Owned by
-    /// the table; valid until the next change.</summary>
+    /// <summary>
+    /// Returns a resource's free amounts, padded to at least <see cref="RowCount"/> rounded up to a block. Owned by the
+    /// table and valid until its next change.
+    /// </summary>
     internal AmountColumn FreeColumn(int resource) => _free[resource];
 
-    /// <summary>Adds a node or changes what is known of it. What its pods hold stays taken.</summary>
-    /// <param name="allocatable">Amount by resource; resources not named are zero.</param>
-    /// <returns>Its row.</returns>
+    /// <summary>Adds or updates a node, keeping its pods' allocations.</summary>
+    /// <param name="allocatable">The amounts by resource. Omitted resources are zero.</param>
+    /// <returns>The node's row.</returns>
     public int Set(NodeFacts facts, IEnumerable<ResourceAmount> allocatable)
     {
         var isNew = !_rowOf.TryGetValue(facts.Name, out var row);
@@ -201,7 +219,7 @@ public sealed class NodeTable
         }
 
         Touch(row);
-        // Not on the stack: how many ports and resources pods name is up to their authors.
+        // Not stackalloc: users control how many ports and resources exist.
         var wanted = new long[ResourceCount];
         foreach (var amount in allocatable) wanted[amount.Resource] = amount.Amount;
         for (var resource = 0; resource < wanted.Length; resource++)
@@ -221,7 +239,7 @@ public sealed class NodeTable
         return row;
     }
 
-    /// <summary>Removes a node with everything its pods held. Unknown names are ignored.</summary>
+    /// <summary>Removes a node and all its allocations. Unknown names are ignored.</summary>
     public void Remove(string nodeName)
     {
         if (!_rowOf.Remove(nodeName, out var row)) return;
@@ -241,9 +259,9 @@ public sealed class NodeTable
         _free[_resources["pods"]].Set(row, Absent);
     }
 
-    /// <summary>A pod takes its requests from a row.</summary>
-    /// <param name="gpus">The GPUs that it has or is to have. None: any.</param>
-    /// <returns>The GPUs that it has now; they must be given back with the requests.</returns>
+    /// <summary>Allocates a pod's requests on a row.</summary>
+    /// <param name="gpus">The GPUs to use, or an empty set for any.</param>
+    /// <returns>The allocated GPUs, which must be passed back on release.</returns>
     public GpuSet Take(int row, ImmutableArray<ResourceAmount> requests, GpuSet gpus = default)
     {
         var taken = default(GpuSet);
@@ -257,8 +275,8 @@ public sealed class NodeTable
         return taken;
     }
 
-    /// <summary>A pod gives its requests back.</summary>
-    /// <param name="gpus">The answer of <see cref="Take"/>.</param>
+    /// <summary>Releases a pod's requests.</summary>
+    /// <param name="gpus">The result of <see cref="Take"/>.</param>
     public void Give(int row, ImmutableArray<ResourceAmount> requests, GpuSet gpus = default)
     {
         Touch(row);
@@ -271,8 +289,8 @@ public sealed class NodeTable
         RoomVersion++;
     }
 
-    /// <summary>Chooses anew which GPUs a pod has on its row. The room of others stays as it is.</summary>
-    /// <param name="gpus">Those that it has.</param>
+    /// <summary>Reassigns a pod's GPUs on its row. The free amounts do not change.</summary>
+    /// <param name="gpus">The pod's current GPUs.</param>
     public GpuSet ChooseGpus(int row, ImmutableArray<ResourceAmount> requests, GpuSet gpus)
     {
         if (gpus.Count == 0) return gpus;
@@ -281,9 +299,11 @@ public sealed class NodeTable
         return Gpus.Take(row, GpuMilliOf(requests), default);
     }
 
-    /// <summary>Rows whose facts a reader has not seen yet, repeats possible: all of them, when it is new or has not
-    /// looked for long.</summary>
-    /// <param name="factsSeen">The reader's mark, which moves on. -1: it has seen nothing.</param>
+    /// <summary>
+    /// Returns the rows whose attributes changed since a reader's last call, possibly with duplicates. Returns all rows
+    /// for a new or lagging reader.
+    /// </summary>
+    /// <param name="factsSeen">The reader's cursor, which this call advances. -1 for a new reader.</param>
     internal RowSequence Unseen(ref int factsSeen)
     {
         var from = factsSeen;
@@ -293,8 +313,9 @@ public sealed class NodeTable
             : new(CollectionsMarshal.AsSpan(_factChanges)[(from - _factsVersionBase)..], -1);
     }
 
-    /// <summary>Forgets old changes once they outnumber the rows; classes that have not looked since look at every
-    /// row.</summary>
+    /// <summary>
+    /// Discards the attribute change log once it is longer than the table. Lagging readers then rescan every row.
+    /// </summary>
     internal void TrimChanges()
     {
         if (_factChanges.Count <= Math.Max(1024, RowCount)) return;
@@ -325,5 +346,5 @@ public sealed class NodeTable
 }
 
 /// <param name="Resource">A column of the table.</param>
-/// <param name="Amount">CPU in millicores, the rest in base units; ≥ 0.</param>
+/// <param name="Amount">Millicores for CPU, otherwise base units. Not negative.</param>
 public readonly record struct ResourceAmount(int Resource, long Amount);

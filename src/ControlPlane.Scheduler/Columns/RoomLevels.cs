@@ -1,25 +1,27 @@
 namespace ControlPlane.Scheduler.Columns;
 
-/// <summary>For some ninety amounts of one resource, the rows that have at least so much free: one bit a row.</summary>
-/// <remarks>The levels are square numbers, so they lie close together where the requests of most pods are.</remarks>
+/// <summary>
+/// A bitmap index over one resource: for each of about 90 thresholds, the rows with at least that much free.
+/// </summary>
+/// <remarks>The thresholds grow quadratically, so they are densest where most requests fall.</remarks>
 internal sealed class RoomLevels(AmountColumn column, int wordCount)
 {
     private static readonly int LevelCount = LevelOf(AmountColumn.ShortLimit) + 1;
 
     private readonly ulong[] _bits = new ulong[LevelCount * wordCount];
 
-    // For each row the number of levels that have its bit.
+    // For each row, the number of thresholds whose bitmap includes it.
     private readonly byte[] _heights = new byte[wordCount * 64];
     private readonly int _shift = column.Shift;
 
-    /// <summary>False once the column rounds its amounts in another way.</summary>
+    /// <summary>False once the column has been rescaled.</summary>
     public bool IsValid => _shift == column.Shift;
 
-    /// <summary>All rows that have an amount free, and some that have a little less.</summary>
+    /// <summary>Returns all rows with the amount free, plus some with slightly less.</summary>
     public ReadOnlySpan<ulong> RowsWith(long amount) =>
         _bits.AsSpan(LevelOf(column.ShortOf(amount)) * wordCount, wordCount);
 
-    /// <summary>Takes over the free amount of a row.</summary>
+    /// <summary>Updates the index for a row's current free amount.</summary>
     public void Follow(int row)
     {
         var (before, now) = (_heights[row], LevelOf(column.Short[row]) + 1);

@@ -1,6 +1,6 @@
 namespace ControlPlane.Scheduler.Columns;
 
-/// <summary>Reads and writes one bit for each row, the lowest first.</summary>
+/// <summary>Accesses a bitmap with one bit per row, lowest bit first.</summary>
 internal static class RowBits
 {
     public static bool Has(ReadOnlySpan<byte> bits, int row) => (bits[row >> 3] >> (row & 7) & 1) != 0;

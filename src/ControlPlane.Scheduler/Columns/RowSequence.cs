@@ -1,8 +1,8 @@
 namespace ControlPlane.Scheduler.Columns;
 
-/// <summary>Rows to go through without allocating: a list of them, or all. Valid until the table changes.</summary>
-/// <param name="listed">The rows, repeats possible.</param>
-/// <param name="allCount">All rows below this instead. -1: only those listed.</param>
+/// <summary>An allocation-free sequence of rows: either a list or all rows. Valid until the table changes.</summary>
+/// <param name="listed">The rows, possibly with duplicates.</param>
+/// <param name="allCount">If not -1, enumerates all rows below this number instead.</param>
 internal readonly ref struct RowSequence(ReadOnlySpan<int> listed, int allCount)
 {
     private readonly ReadOnlySpan<int> _listed = listed;

@@ -4,22 +4,24 @@ using System.Runtime.InteropServices;
 
 namespace ControlPlane.Scheduler.Columns;
 
-/// <summary>Rules out, 64 at a time, rows that cannot be the best for a pod: those with too little CPU or memory, and
-/// those that equal the row before them, which wins the tie. A packed cluster has mostly full nodes and empty ones, so
-/// few rows are left to be scored. All classes of pods share it.</summary>
+/// <summary>
+/// Filters out, 64 at a time, rows that cannot be the best for a pod: those with too little CPU or memory, and those
+/// identical to the preceding row, which wins the tie. A packed cluster consists mostly of full and empty nodes, so few
+/// rows remain to be scored. Shared by all pod classes.
+/// </summary>
 internal sealed class RowSieve(NodeTable table)
 {
     private RoomLevels? _cpu;
     private RoomLevels? _memory;
 
-    // Rows that have as much of everything as the row before them, free and in all.
+    // Rows whose free and allocatable amounts all equal those of the preceding row.
     private ulong[] _twins = [];
     private ulong[] _left = [];
     private int[] _rows = [];
     private long _changesSeen = -1;
 
-    /// <summary>The eligible rows that may be the best, one bit each. Valid until the next call.</summary>
-    /// <param name="count">Out: their number.</param>
+    /// <summary>Returns a bitmap of the eligible rows that may be the best. Valid until the next call.</summary>
+    /// <param name="count">The number of those rows.</param>
     public ReadOnlySpan<ulong> Sift(ImmutableArray<ResourceAmount> requests, ReadOnlySpan<byte> eligible, out int count)
     {
         Follow();
@@ -38,7 +40,9 @@ internal sealed class RowSieve(NodeTable table)
         return left;
     }
 
-    /// <summary>The rows that <see cref="Sift"/> has left, in order. Valid until the next call.</summary>
+    /// <summary>
+    /// Converts the result of <see cref="Sift"/> to a sorted list of rows. Valid until the next call.
+    /// </summary>
     public ReadOnlySpan<int> List(ReadOnlySpan<ulong> left)
     {
         if (_rows.Length <= left.Length * 64) _rows = new int[(_left.Length + 1) * 64];
@@ -48,8 +52,8 @@ internal sealed class RowSieve(NodeTable table)
             var (open, at, first) = (left[word], count, word * 64);
             count += BitOperations.PopCount(open);
 
-            // Four at a time, whether the word has so many or not: the next word overwrites the surplus. A loop that
-            // ends after a different number each time costs a wrongly predicted branch for each word.
+            // Always write four entries; the next word overwrites any excess. A variable trip count would cost a branch
+            // misprediction per word.
             do
             {
                 var four = _rows.AsSpan(at, 4);
@@ -69,7 +73,7 @@ internal sealed class RowSieve(NodeTable table)
     {
         if (table.RowCount > _twins.Length * 64 || _cpu?.IsValid != true || _memory?.IsValid != true)
         {
-            // With room for an eighth more nodes.
+            // Leave headroom for one eighth more nodes.
             var wordCount = (table.RowCount / 56) + 1;
             _cpu = new(table.FreeColumn(NodeTable.CpuResource), wordCount);
             _memory = new(table.FreeColumn(NodeTable.MemoryResource), wordCount);

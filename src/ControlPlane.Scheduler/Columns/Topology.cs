@@ -1,7 +1,9 @@
 namespace ControlPlane.Scheduler.Columns;
 
-/// <summary>The domains into which a label divides the nodes: those with the same value are one domain. A node without
-/// the label is in none. Made by <see cref="NodeTable.TopologyOf"/>; one caller.</summary>
+/// <summary>
+/// The topology domains of one label. Nodes with the same value form a domain, and nodes without the label belong to
+/// none. Created by <see cref="NodeTable.TopologyOf"/>. Not thread-safe.
+/// </summary>
 public sealed class Topology
 {
     /// <summary>The domain of a node without the label.</summary>
@@ -19,7 +21,7 @@ public sealed class Topology
 
     public string Label { get; }
 
-    /// <summary>The number of domains. Some may have lost their nodes.</summary>
+    /// <summary>The number of domains, including any that no longer have nodes.</summary>
     internal int DomainCount
     {
         get
@@ -29,7 +31,7 @@ public sealed class Topology
         }
     }
 
-    /// <summary>Whether every node is a domain of its own, as by its host name.</summary>
+    /// <summary>Whether every node is its own domain, as with the hostname label.</summary>
     internal bool IsByNode
     {
         get
@@ -46,12 +48,12 @@ public sealed class Topology
         }
     }
 
-    /// <summary>The domain of each row, or <see cref="None"/>; brought up to date with the table first.</summary>
+    /// <summary>Returns the current domain of each row, or <see cref="None"/>.</summary>
     internal ReadOnlySpan<int> DomainOfRows()
     {
         if (_factsSeen == _table.FactsVersion) return _domainOf.AsSpan(0, _table.RowCount);
         if (_domainOf.Length < _table.RowCount) Array.Resize(ref _domainOf, _table.RowCount * 2);
-        // Values that no node has any more would else be kept for ever.
+        // Rebuild occasionally, so that label values no longer in use do not accumulate.
         if (_domains.Count > 2 * (_table.RowCount + 32))
         {
             _domains.Clear();
@@ -68,7 +70,7 @@ public sealed class Topology
         return _domainOf.AsSpan(0, _table.RowCount);
     }
 
-    /// <summary>One number for each domain, all zero. Valid until the next call.</summary>
+    /// <summary>Returns a zeroed scratch buffer with one element per domain. Valid until the next call.</summary>
     internal Span<int> Zeros()
     {
         DomainOfRows();
@@ -78,7 +80,7 @@ public sealed class Topology
         return sums;
     }
 
-    /// <summary>The number of domains that have one of these rows.</summary>
+    /// <summary>Returns the number of domains that contain any of these rows.</summary>
     internal int CountDomains(ReadOnlySpan<byte> rows)
     {
         var domains = DomainOfRows();

@@ -4,11 +4,13 @@ using ControlPlane.Scheduler.Kernels;
 
 namespace ControlPlane.Scheduler.Constraints;
 
-/// <summary>The nodes that some constraints admit. Classes that differ only in their requests share them, so a pod of
-/// a new size asks no node for its labels and taints.</summary>
+/// <summary>
+/// The nodes that satisfy a set of constraints. Pod classes that differ only in their requests share an instance, so a
+/// new pod size needs no label or taint evaluation.
+/// </summary>
 internal sealed class AdmittedRows(PlacementConstraints constraints)
 {
-    // By identity, and for as long as both table and constraints are in use.
+    // Keyed by identity, and retained while both the table and the constraints are alive.
     private static readonly ConditionalWeakTable<NodeTable, ConditionalWeakTable<PlacementConstraints, AdmittedRows>>
         Known = [];
 
@@ -16,10 +18,12 @@ internal sealed class AdmittedRows(PlacementConstraints constraints)
     private byte[] _preferred = [];
     private int _factsSeen = -1;
 
-    /// <summary>One bit a row: whether the constraints admit the node.</summary>
+    /// <summary>A bitmap of the nodes that satisfy the constraints.</summary>
     public ReadOnlySpan<byte> Eligible => _eligible;
 
-    /// <summary>One bit a row: eligible, and without a taint that asks such pods to go elsewhere if they can.</summary>
+    /// <summary>
+    /// A bitmap of the eligible nodes that the pod has no reason to avoid, such as a PreferNoSchedule taint.
+    /// </summary>
     public ReadOnlySpan<byte> Preferred => _preferred;
 
     /// <summary>The number of rows that are eligible but not preferred.</summary>
@@ -28,7 +32,7 @@ internal sealed class AdmittedRows(PlacementConstraints constraints)
     public static AdmittedRows Of(NodeTable table, PlacementConstraints constraints) =>
         Known.GetOrCreateValue(table).GetOrAdd(constraints, static asked => new(asked));
 
-    /// <summary>Follows the nodes that have changed.</summary>
+    /// <summary>Re-evaluates the nodes that have changed.</summary>
     public void Renew(NodeTable table)
     {
         if (_factsSeen == table.FactsVersion) return;

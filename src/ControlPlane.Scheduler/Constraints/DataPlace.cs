@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace ControlPlane.Scheduler.Constraints;
 
-/// <summary>The nodes that have a piece of a pod's data.</summary>
-/// <param name="Nodes">At least one term must hold.</param>
-/// <param name="Reason">What lies where, for the people who wait for the pod.</param>
+/// <summary>The node affinity of one of a pod's volumes.</summary>
+/// <param name="Nodes">The terms, of which at least one must match.</param>
+/// <param name="Reason">A description of the volume's location, for scheduling failure messages.</param>
 public sealed record DataPlace(ImmutableArray<NodeTerm> Nodes, string Reason);

@@ -4,8 +4,10 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Constraints;
 
-/// <summary>One term of required node affinity: all of its requirements. A term without any matches nothing, as in
-/// Kubernetes.</summary>
+/// <summary>
+/// One term of required node affinity, whose requirements must all match. As in Kubernetes, an empty term matches no
+/// node.
+/// </summary>
 public sealed record NodeTerm(ImmutableArray<NodeRequirement> Labels, ImmutableArray<NodeRequirement> Fields)
 {
     public bool Holds(NodeFacts node)
@@ -35,11 +37,11 @@ public enum NodeOperator
     Lt,
 }
 
-/// <param name="Key">A label, or for fields <c>metadata.name</c>.</param>
-/// <param name="Values">For Gt and Lt one integer.</param>
+/// <param name="Key">A label key, or <c>metadata.name</c> for a field.</param>
+/// <param name="Values">The values. A single integer for Gt and Lt.</param>
 public sealed record NodeRequirement(string Key, NodeOperator Operator, ImmutableArray<string> Values)
 {
-    /// <param name="actual">Null when the node has no such label.</param>
+    /// <param name="actual">The label's value, or null if the node lacks the label.</param>
     public bool Holds(string? actual) => Operator switch
     {
         NodeOperator.In => actual is not null && Values.Contains(actual),

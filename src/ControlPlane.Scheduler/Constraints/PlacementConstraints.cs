@@ -3,36 +3,38 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Constraints;
 
-/// <summary>A pod's demands on a node, besides resources.</summary>
+/// <summary>A pod's requirements on a node, other than resources.</summary>
 public sealed record PlacementConstraints
 {
     public static readonly PlacementConstraints None = new();
 
-    /// <summary>Labels the node must have with these values.</summary>
+    /// <summary>The labels that the node must have.</summary>
     public ImmutableArray<KeyValuePair<string, string>> NodeSelector { get; init; } = [];
 
-    /// <summary>Required node affinity: at least one must hold. Empty: no requirement.</summary>
+    /// <summary>
+    /// The required node affinity terms, of which at least one must match. Empty means no requirement.
+    /// </summary>
     public ImmutableArray<NodeTerm> RequiredTerms { get; init; } = [];
 
     public ImmutableArray<Toleration> Tolerations { get; init; } = [];
 
-    /// <summary>Where the pod's data lies: every one must hold.</summary>
+    /// <summary>The node affinities of the pod's volumes, which must all match.</summary>
     public ImmutableArray<DataPlace> Data { get; init; } = [];
 
-    /// <summary>The node that the pod goes to as long as that has room for it. Null: none is named.</summary>
+    /// <summary>The node to use as long as it has capacity, or null.</summary>
     public string? NominatedNode { get; init; }
 
-    /// <summary>Why the pod can go nowhere, whatever nodes there are. Null: it can.</summary>
+    /// <summary>The reason why the pod cannot be scheduled on any node, or null.</summary>
     public string? Obstacle { get; init; }
 
-    /// <summary>Labels by which the pod is spread: a node without one of them is in no domain.</summary>
+    /// <summary>The topology keys of the pod's spread constraints. A node must have all of them.</summary>
     public ImmutableArray<string> SpreadLabels { get; init; } = [];
 
     /// <summary>Whether the required affinity selects nodes by name.</summary>
     public bool IsPinned => !RequiredTerms.IsEmpty
         && RequiredTerms.All(term => term.Fields.Any(requirement => requirement.Operator == NodeOperator.In));
 
-    /// <summary>Null when the node is eligible, else why not, in Kubernetes' words.</summary>
+    /// <summary>Returns null if the node is eligible, otherwise the reason, in kube-scheduler's wording.</summary>
     public string? Refusal(NodeFacts node)
     {
         if (Obstacle is not null) return Obstacle;
@@ -64,12 +66,14 @@ public sealed record PlacementConstraints
             : "node(s) didn't match pod topology spread constraints (missing required label)";
     }
 
-    /// <summary>Whether the node is to be left alone by pods like this one as long as others have room: it asks for
-    /// that, or another one is nominated.</summary>
+    /// <summary>
+    /// Returns whether to use the node only as a last resort, because it has a PreferNoSchedule taint or another node
+    /// is nominated.
+    /// </summary>
     public bool Avoids(NodeFacts node) => (NominatedNode is not null && NominatedNode != node.Name)
         || node.Taints.Any(taint => taint.Effect == TaintEffect.PreferNoSchedule && !Tolerates(taint));
 
-    /// <summary>Whether the node has every label by which the pod is spread.</summary>
+    /// <summary>Returns whether the node has all topology keys of the pod's spread constraints.</summary>
     public bool HasSpreadLabels(NodeFacts node)
     {
         foreach (var label in SpreadLabels)
@@ -80,11 +84,11 @@ public sealed record PlacementConstraints
         return true;
     }
 
-    /// <summary>Whether the pod tolerates the taints that keep pods away.</summary>
+    /// <summary>Returns whether the pod tolerates all of the node's NoSchedule and NoExecute taints.</summary>
     public bool ToleratesAll(NodeFacts node) =>
         node.Taints.All(taint => taint.Effect == TaintEffect.PreferNoSchedule || Tolerates(taint));
 
-    /// <summary>Whether the node has the labels that the pod's selector and required affinity name.</summary>
+    /// <summary>Returns whether the node matches the pod's node selector and required affinity.</summary>
     public bool IsSelected(NodeFacts node)
     {
         foreach (var (key, value) in NodeSelector)

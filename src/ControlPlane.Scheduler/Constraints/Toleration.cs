@@ -2,9 +2,9 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Constraints;
 
-/// <param name="Key">Empty with <paramref name="IsExists"/>: every taint.</param>
-/// <param name="IsExists">Operator Exists: any value; else the value must be equal.</param>
-/// <param name="Effect">Null: every effect.</param>
+/// <param name="Key">The taint key. If empty with <paramref name="IsExists"/>, matches every taint.</param>
+/// <param name="IsExists">True for operator Exists, false for Equal.</param>
+/// <param name="Effect">Null matches every effect.</param>
 public sealed record Toleration(string Key, bool IsExists, string Value, TaintEffect? Effect)
 {
     public bool Tolerates(Taint taint) =>

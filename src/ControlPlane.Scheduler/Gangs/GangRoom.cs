@@ -5,15 +5,18 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Scheduler.Gangs;
 
-/// <summary>Chooses the nodes on which room is kept for pods that start together, while they wait for running pods to
-/// end.</summary>
+/// <summary>
+/// Chooses the nodes on which to reserve capacity for a gang while it waits for running pods to finish.
+/// </summary>
 public static class GangRoom
 {
-    /// <summary>Chooses for each pod the node that lacks the least.</summary>
-    /// <param name="takenBy">By row, the amounts of a resource that will not come free: those of pods for which room is
-    /// kept already.</param>
-    /// <returns>The pods that are needed, by index, with their rows. Empty: they would not fit, even if no pod
-    /// ran.</returns>
+    /// <summary>Chooses, for each pod, the node with the smallest shortfall.</summary>
+    /// <param name="takenBy">
+    /// Returns the amount of a resource on a row that is already reserved and so will not become free.
+    /// </param>
+    /// <returns>
+    /// The indexes and rows of the required pods. Empty if the gang would not fit even with no pods running.
+    /// </returns>
     public static ImmutableArray<(int Pod, int Row)> Choose(
         NodeTable table, IReadOnlyList<PodClass> pods, GangShape gang, Func<int, int, long> takenBy)
     {
@@ -29,7 +32,7 @@ public static class GangRoom
         bool Take(int pod)
         {
             var wanted = pods[pod];
-            // Like pods go side by side as long as there is free room; only then all nodes are looked at.
+            // Put identical pods on the same node while it has free capacity, and only then scan all nodes.
             var row = places.TryPeek(out var last) && ReferenceEquals(wanted, pods[last.Pod])
                 && wanted.Neighbours.Rules.IsEmpty && LackOf(wanted, last.Row) == 0 ? last.Row : Least(wanted);
             if (row == BestFit.None) return false;
@@ -66,7 +69,8 @@ public static class GangRoom
             return best;
         }
 
-        // The largest part of any resource of the node that must come free. Null: the node is too small.
+        // Returns the largest fraction of any of the node's resources that must be freed, or null if the node is too
+        // small.
         double? LackOf(PodClass wanted, int row)
         {
             var lack = 0.0;

@@ -2,7 +2,7 @@ using System.Runtime.CompilerServices;
 
 namespace ControlPlane.Scheduler.Kernels;
 
-/// <summary>The definition of <see cref="BestFit"/>.</summary>
+/// <summary>The scalar reference implementation of <see cref="BestFit"/>.</summary>
 internal static class BestFitScalar
 {
     public static int Choose(
@@ -20,7 +20,7 @@ internal static class BestFitScalar
         return best;
     }
 
-    /// <summary>The same among a few rows, which are in order.</summary>
+    /// <summary>Chooses the best of a short, sorted list of rows.</summary>
     [MethodImpl(MethodImplOptions.NoInlining)]
     public static int Choose(Demand demand, ReadOnlySpan<int> rows, bool isSpreading)
     {

@@ -4,8 +4,10 @@ using System.Runtime.Intrinsics;
 
 namespace ControlPlane.Scheduler.Kernels;
 
-/// <summary><see cref="BestFit"/> on sixteen or eight rows at a time, by the short amounts: the row that it chooses may
-/// have a little too little if the demand is not exact.</summary>
+/// <summary>
+/// The SIMD implementation of <see cref="BestFit"/>, on 16 or 8 rows at a time. It uses the coarse amounts, so the
+/// chosen row may fall slightly short if the demand is not exact.
+/// </summary>
 internal static class BestFitVector
 {
     public static int Choose(
@@ -29,7 +31,7 @@ internal static class BestFitVector
             int mask = MemoryMarshal.Read<ushort>(eligible[(row >> 3)..]);
             if (row + Vector512<int>.Count > rowCount) mask &= (1 << (rowCount - row)) - 1;
             if (mask == 0) continue;
-            // Strictly better only: within a lane the lowest row stays.
+            // Update only on a strictly better score, so that each lane keeps its lowest row.
             var fits = Vector512.Equals(Vector512.Create(mask) & bits, bits);
             var score = Vector512<int>.Zero;
             for (var dimension = 0; dimension < free.Length; dimension++)
@@ -45,7 +47,7 @@ internal static class BestFitVector
             bestBlocks = Vector512.ConditionalSelect(fits, Vector512.Create(row), bestBlocks);
         }
 
-        // Between lanes: the smallest score, and of equal scores the lowest row.
+        // Reduce across lanes: the smallest score, then the lowest row.
         bestScore = LeastOf(Vector256.Min(bestScores.GetLower(), bestScores.GetUpper()));
         if (bestScore == int.MaxValue) return BestFit.None;
         var rows = Vector512.ConditionalSelect(Vector512.Equals(bestScores, Vector512.Create(bestScore)),

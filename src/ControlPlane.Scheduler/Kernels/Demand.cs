@@ -2,15 +2,21 @@ using System.Runtime.CompilerServices;
 
 namespace ControlPlane.Scheduler.Kernels;
 
-/// <summary>The amounts that a pod asks for, beside those that the nodes have free: one dimension for each resource,
-/// one element of a column for each row.</summary>
-/// <remarks>Each amount is there twice: exactly, and in 24 bits, of which a vector holds twice as many. The short ones
-/// are rounded down, so a row that has too little by them has too little.</remarks>
-/// <param name="free">In the dimension's unit; may be negative where a node is overcommitted. Columns are at least as
-/// long as the rows, rounded up to <see cref="BestFit.RowBlock"/>.</param>
-/// <param name="request">≥ 0, same order as <paramref name="free"/>, like the next two.</param>
-/// <param name="isExact">Whether the short amounts of the request are not rounded. Then a row that has enough by them
-/// has enough.</param>
+/// <summary>
+/// A pod's requests together with the nodes' free amounts: one dimension per resource, one column element per row.
+/// </summary>
+/// <remarks>
+/// Each amount is stored exactly and in a coarse 24-bit form, of which twice as many fit in a vector. Coarse amounts
+/// are rounded down, so a row that fails the coarse test also fails the exact one.
+/// </remarks>
+/// <param name="free">
+/// In each dimension's unit, and negative on an overcommitted node. Columns are padded to a multiple of
+/// <see cref="BestFit.RowBlock"/>.
+/// </param>
+/// <param name="request">Not negative. It and the next two are ordered like <paramref name="free"/>.</param>
+/// <param name="isExact">
+/// Whether the coarse request is unrounded, in which case a row that passes the coarse test fits.
+/// </param>
 internal readonly ref struct Demand(ReadOnlySpan<long[]> free, ReadOnlySpan<long> request,
     ReadOnlySpan<int[]> shortFree, ReadOnlySpan<int> shortRequest, bool isExact)
 {
@@ -24,7 +30,7 @@ internal readonly ref struct Demand(ReadOnlySpan<long[]> free, ReadOnlySpan<long
 
     public bool IsExact => isExact;
 
-    /// <summary>Whether a row has enough of everything.</summary>
+    /// <summary>Returns whether a row has enough of every resource.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool Fits(int row)
     {
@@ -36,12 +42,14 @@ internal readonly ref struct Demand(ReadOnlySpan<long[]> free, ReadOnlySpan<long
         return true;
     }
 
-    /// <summary>The free amounts of a row, brought to a common size and added. What the pod takes of them is the same
-    /// everywhere.</summary>
+    /// <summary>
+    /// Returns the sum of a row's scaled free amounts. The request is not subtracted, since it is the same for all
+    /// rows.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public int FreeOf(int row)
     {
-        // Nearly every pod asks for CPU, memory and a place among the pods.
+        // Fast path: nearly every pod requests CPU, memory and a pod slot.
         if (ShortFree is [var first, var second, var third]) return first[row] + second[row] + third[row];
         var sum = 0;
         foreach (var column in ShortFree) sum += column[row];

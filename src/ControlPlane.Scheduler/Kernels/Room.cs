@@ -5,13 +5,13 @@ using System.Runtime.Intrinsics;
 
 namespace ControlPlane.Scheduler.Kernels;
 
-/// <summary>Finds the rows with room for a pod, for choices that look at more than what is left over.</summary>
+/// <summary>Finds the rows that fit a pod, for scoring rules other than best fit.</summary>
 internal static class Room
 {
-    /// <summary>The rows with room among sixteen, one bit each.</summary>
-    /// <param name="eligible">One bit a row; others are left out.</param>
-    /// <param name="from">The first of the rows, a multiple of <see cref="BestFit.RowBlock"/>.</param>
-    /// <param name="rowCount">The number of all rows.</param>
+    /// <summary>Returns a bit mask of the fitting rows in a block of 16.</summary>
+    /// <param name="eligible">A bitmap of the rows to consider.</param>
+    /// <param name="from">The first row, a multiple of <see cref="BestFit.RowBlock"/>.</param>
+    /// <param name="rowCount">The total number of rows.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static uint Of(in Demand demand, ReadOnlySpan<byte> eligible, int from, int rowCount)
     {
@@ -28,9 +28,9 @@ internal static class Room
         return demand.IsExact || open == 0 ? open : Exactly(demand, open, from);
     }
 
-    /// <summary>Clears the bits of rows that have too little of any dimension.</summary>
-    /// <param name="rows">One bit a row, lowest bit first.</param>
-    /// <returns>Whether any is left.</returns>
+    /// <summary>Clears the bits of rows that do not fit.</summary>
+    /// <param name="rows">A row bitmap, lowest bit first.</param>
+    /// <returns>Whether any row remains.</returns>
     public static bool Keep(Demand demand, Span<byte> rows, int rowCount)
     {
         for (var from = 0; from < rowCount; from += BestFit.RowBlock)

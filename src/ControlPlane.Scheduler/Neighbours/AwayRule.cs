@@ -2,8 +2,8 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Neighbours;
 
-/// <summary>Required anti-affinity: none of the pods may be in the domain.</summary>
-/// <param name="isTheirs">They are the ones that ask to be alone, and not the pod that looks for a node.</param>
+/// <summary>Required pod anti-affinity: the domain must contain none of the matching pods.</summary>
+/// <param name="isTheirs">Whether the rule belongs to the existing pods rather than the incoming one.</param>
 public sealed class AwayRule(PodSet pods, Topology topology, bool isTheirs) : NeighbourRule(
     pods, topology, isTheirs
         ? "node(s) didn't satisfy existing pods anti-affinity rules"

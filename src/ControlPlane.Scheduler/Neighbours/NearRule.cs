@@ -2,9 +2,11 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Neighbours;
 
-/// <summary>Required affinity: one of the pods must be in the domain.</summary>
-/// <param name="isMember">The pod that asks is one of them itself. Then the first may go anywhere: it would else wait
-/// for itself.</param>
+/// <summary>Required pod affinity: the domain must contain at least one matching pod.</summary>
+/// <param name="isMember">
+/// Whether the incoming pod matches the rule itself. If so, the first such pod can go anywhere, since it would
+/// otherwise never be scheduled.
+/// </param>
 public sealed class NearRule(PodSet pods, Topology topology, bool isMember)
     : NeighbourRule(pods, topology, "node(s) didn't match pod affinity rules")
 {

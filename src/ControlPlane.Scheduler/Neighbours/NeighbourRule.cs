@@ -2,10 +2,10 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Neighbours;
 
-/// <summary>Closes nodes to a pod by the number of certain other pods in the same domain.</summary>
-/// <param name="pods">The pods that count.</param>
-/// <param name="topology">Says which nodes are one domain.</param>
-/// <param name="reason">Why a node is closed, in Kubernetes' words.</param>
+/// <summary>Filters nodes by the number of matching pods in their topology domain.</summary>
+/// <param name="pods">The matching pods.</param>
+/// <param name="topology">The grouping of nodes into domains.</param>
+/// <param name="reason">The failure reason, in kube-scheduler's wording.</param>
 public abstract class NeighbourRule(PodSet pods, Topology topology, string reason)
 {
     public string Reason => reason;
@@ -14,10 +14,10 @@ public abstract class NeighbourRule(PodSet pods, Topology topology, string reaso
 
     protected Topology Topology => topology;
 
-    /// <summary>Whether nodes outside every domain are closed.</summary>
+    /// <summary>Whether nodes that are in no domain are excluded.</summary>
     protected abstract bool NeedsDomain { get; }
 
-    /// <summary>Clears the bits of the rows that are closed.</summary>
+    /// <summary>Clears the bits of the excluded rows.</summary>
     internal virtual void Close(Span<byte> rows)
     {
         var counts = Count();
@@ -33,6 +33,6 @@ public abstract class NeighbourRule(PodSet pods, Topology topology, string reaso
 
     protected virtual Span<int> Count() => pods.CountIn(topology);
 
-    /// <summary>The number of the pods that a domain must have, and may have at most.</summary>
+    /// <summary>Returns the minimum and maximum number of matching pods that a domain may have.</summary>
     protected abstract (int Least, int Most) BoundsOf(ReadOnlySpan<int> counts);
 }

@@ -3,16 +3,16 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Neighbours;
 
-/// <summary>Pods that others want to be near to, or away from: the number of them on each row. One caller.</summary>
+/// <summary>The pods that match an affinity or spread selector, counted per row. Not thread-safe.</summary>
 public sealed class PodSet
 {
-    // Only rows that have some, so that the size depends on the pods and not on the nodes.
+    // Sparse, so that the size depends on the number of pods, not of nodes.
     private readonly Dictionary<int, int> _countOn = [];
 
-    // The same rows as bits, by block of sixteen.
+    // The same rows as bit masks, keyed by 16-row block.
     private readonly Dictionary<int, int> _rowsIn = [];
 
-    /// <summary>Raised with every change.</summary>
+    /// <summary>Incremented on every change.</summary>
     internal long Version { get; private set; }
 
     internal void Add(int row, int change)
@@ -26,14 +26,16 @@ public sealed class PodSet
         if (bits == 0) _rowsIn.Remove(row / 16);
     }
 
-    /// <summary>Clears the bits of the rows that have one of these pods.</summary>
+    /// <summary>Clears the bits of the rows that host any of these pods.</summary>
     internal void CloseOwnRows(Span<byte> rows)
     {
         var blocks = MemoryMarshal.Cast<byte, ushort>(rows);
         foreach (var (block, bits) in _rowsIn) blocks[block] &= (ushort)~bits;
     }
 
-    /// <summary>The number of these pods in each domain. Valid until the topology counts again.</summary>
+    /// <summary>
+    /// Returns the number of these pods in each domain. Valid until the topology's scratch buffer is reused.
+    /// </summary>
     internal Span<int> CountIn(Topology topology)
     {
         var counts = topology.Zeros();
@@ -46,7 +48,7 @@ public sealed class PodSet
         return counts;
     }
 
-    /// <summary>The same, counting only pods on some of the nodes.</summary>
+    /// <summary>Returns the number of these pods in each domain, counting only the given rows.</summary>
     internal Span<int> CountIn(Topology topology, ReadOnlySpan<byte> rows)
     {
         var counts = topology.Zeros();

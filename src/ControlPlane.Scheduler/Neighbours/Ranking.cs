@@ -4,15 +4,17 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Neighbours;
 
-/// <summary>Finds the nodes that a pod would like best, of those that could take it.</summary>
-/// <remarks>Each kind of wish gives a node 0 to 100 points, as kube-scheduler does, and all kinds weigh the same.
-/// Integers, so that every leader chooses alike.</remarks>
+/// <summary>Scores the feasible nodes by a pod's preferences.</summary>
+/// <remarks>
+/// As in kube-scheduler, each kind of preference scores a node from 0 to 100, and all kinds have equal weight. Scores
+/// are integers, so every leader makes the same choice.
+/// </remarks>
 internal static class Ranking
 {
     private const int PointsMax = 100;
 
-    /// <summary>Clears all rows but the best.</summary>
-    /// <param name="rows">One bit a row: the nodes that could take the pod.</param>
+    /// <summary>Clears all rows except the highest-scoring ones.</summary>
+    /// <param name="rows">A bitmap of the feasible nodes.</param>
     public static void KeepBest(Neighbourhood wishes, Span<byte> rows, int rowCount)
     {
         var space = ArrayPool<long>.Shared.Rent(2 * rowCount);
@@ -67,14 +69,16 @@ internal static class Ranking
         }
     }
 
-    /// <summary>The fewer pods, the more; 0 where a node is in none of the domains.</summary>
+    /// <summary>
+    /// Scores nodes higher the fewer matching pods their domains have. A node outside any domain scores 0.
+    /// </summary>
     private static void CountSpread(ImmutableArray<SpreadWish> wishes, Span<long> part, ReadOnlySpan<byte> rows)
     {
         const long Outside = long.MaxValue / 4;
         part.Clear();
         foreach (var wish in wishes)
         {
-            // One pod more weighs more where there are many domains, each with few pods: a node more than a zone.
+            // Weight a pod more if there are many small domains, so that it counts more per node than per zone.
             var domainCount = wish.Topology.CountDomains(rows);
             var weight = (long)Math.Round(Math.Log(domainCount + 2) * 1024);
             var counts = wish.Pods.CountIn(wish.Topology, wish.Counted.Rows());
@@ -95,7 +99,7 @@ internal static class Ranking
 
         for (var row = 0; row < part.Length; row++)
         {
-            // Without any pods all domains are alike, and better than none.
+            // With no matching pods, all domains score the same, and higher than nodes in no domain.
             part[row] = part[row] == Outside ? 0 : most == 0 ? 1 : most + least - part[row];
         }
     }

@@ -2,11 +2,13 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Neighbours;
 
-/// <summary>Hard topology spread: no domain may have many more of the pods than the one that has fewest.</summary>
-/// <param name="counted">Nodes whose domains and pods count.</param>
-/// <param name="skewMax">The largest difference, with the new pod.</param>
-/// <param name="domainsMin">With fewer domains, the fewest is zero.</param>
-/// <param name="isMember">The pod that asks is one of them itself.</param>
+/// <summary>
+/// Hard topology spread: limits how many more matching pods a domain may have than the emptiest domain.
+/// </summary>
+/// <param name="counted">The nodes whose domains and pods are counted.</param>
+/// <param name="skewMax"><c>maxSkew</c>, including the incoming pod.</param>
+/// <param name="domainsMin"><c>minDomains</c>. With fewer domains, the minimum counts as zero.</param>
+/// <param name="isMember">Whether the incoming pod matches the selector itself.</param>
 public sealed class SpreadRule(
     PodSet pods, Topology topology, NodeFilter counted, int skewMax, int domainsMin, bool isMember)
     : NeighbourRule(pods, topology, "node(s) didn't match pod topology spread constraints")

@@ -2,13 +2,13 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Neighbours;
 
-/// <summary>All pods of a group must be in one domain, such as one rack.</summary>
-/// <param name="pods">Those of the group.</param>
-/// <param name="name">Unique among groups.</param>
+/// <summary>Requires all pods of a group to be in one topology domain, such as a rack.</summary>
+/// <param name="pods">The group's pods.</param>
+/// <param name="name">A name that is unique among groups.</param>
 public sealed class TogetherRule(PodSet pods, Topology topology, string name)
     : NeighbourRule(pods, topology, $"node(s) were not in the {topology.Label} of the pod's group")
 {
-    // While a domain is tried, the others are closed.
+    // The domain currently being tried. All others are excluded.
     private int? _tried;
 
     public string Name => name;
@@ -28,12 +28,12 @@ public sealed class TogetherRule(PodSet pods, Topology topology, string name)
         }
     }
 
-    /// <summary>Tries one domain after the other, until one has room for all.</summary>
-    /// <param name="rule">That of the pods. Null: they may be anywhere.</param>
+    /// <summary>Tries each domain in turn until one fits all pods.</summary>
+    /// <param name="rule">The group's rule, or null if it has none.</param>
     /// <param name="attempt">Places all pods or none.</param>
     internal static bool TryDomains(TogetherRule? rule, Func<bool> attempt)
     {
-        // Where some pods of the group are, the others must follow.
+        // If some pods of the group are already placed, their domain is fixed.
         if (rule is null || rule.Pods.CountIn(rule.Topology).ContainsAnyExcept(0)) return attempt();
         var isPlaced = false;
         var count = rule.Topology.DomainCount;

@@ -5,21 +5,25 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Scheduler.Offers;
 
-/// <summary>Free room on one node that a queue may use until the offer ends. It counts as used by the queue.</summary>
-/// <param name="Count">The number of such pods for which there is room.</param>
-/// <param name="EndsAt">In the time of the caller.</param>
+/// <summary>
+/// Free capacity on one node that is reserved for a queue until the offer ends. It counts toward the queue's usage.
+/// </summary>
+/// <param name="Count">The number of such pods that fit.</param>
+/// <param name="EndsAt">The expiry time, on the caller's clock.</param>
 public sealed record Offer(string NodeName, QueueNode Queue, PodClass Pod, int Count, long EndsAt)
 {
-    /// <summary>The amounts of all the room together.</summary>
+    /// <summary>The total resources offered.</summary>
     public ImmutableArray<ResourceAmount> Room =>
         [.. Pod.Requests.Select(request => request with { Amount = request.Amount * Count })];
 
-    /// <summary>The GPUs of each of the pods. Empty: they ask for none.</summary>
+    /// <summary>The GPUs for each of the pods. Empty if they request none.</summary>
     internal ImmutableArray<GpuSet> Gpus { get; init; } = [];
 }
 
-/// <summary>The wish of a program that chooses its pods by itself: the smallest room that it can use, and how often it
-/// can use it.</summary>
-/// <param name="Queue">The place of the queue's own pods: <see cref="QueueTree.Find"/>.</param>
-/// <param name="Pod">The room as a pod would ask for it, with all its constraints.</param>
+/// <summary>
+/// A request for offers from a framework that does its own scheduling: the smallest unit of capacity that it can use,
+/// and the maximum number of units.
+/// </summary>
+/// <param name="Queue">The queue's leaf, from <see cref="QueueTree.Find"/>.</param>
+/// <param name="Pod">The unit of capacity, as a pod class with its constraints.</param>
 public sealed record OfferWish(QueueNode Queue, PodClass Pod, int CountMax);

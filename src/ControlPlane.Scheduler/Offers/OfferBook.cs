@@ -6,22 +6,26 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Scheduler.Offers;
 
-/// <summary>Hands out free room instead of placing pods, for programs that schedule by themselves. One caller, the same
-/// as that of the table and the tree.</summary>
-/// <remarks>Room is chosen by the round that places pods, as if each wish were a line of pods: so queues that take
-/// offers and queues whose pods are placed share by the same rule, and within the same limits.</remarks>
+/// <summary>
+/// Offers free capacity to frameworks that do their own scheduling. Not thread-safe; use it only from the owner of the
+/// table and the tree.
+/// </summary>
+/// <remarks>
+/// A regular scheduling round chooses the capacity, treating each request as a queue of pods. Queues that take offers
+/// and queues with pods therefore share the same fairness rule and limits.
+/// </remarks>
 public sealed class OfferBook(NodeTable table, QueueTree tree)
 {
     private readonly List<Offer> _open = [];
 
-    /// <summary>The offers that have not ended.</summary>
+    /// <summary>The outstanding offers.</summary>
     public IReadOnlyList<Offer> Open => _open;
 
-    /// <summary>Makes offers until no wish is left that could have more room.</summary>
-    /// <param name="wishes">One a queue.</param>
-    /// <param name="countMax">The number of pods for which room is handed out at most.</param>
-    /// <param name="endsAt">The offers end then, if they are not ended before.</param>
-    /// <returns>One a queue and node.</returns>
+    /// <summary>Makes offers until no request can get more capacity.</summary>
+    /// <param name="wishes">One request per queue.</param>
+    /// <param name="countMax">The maximum number of pods to offer capacity for.</param>
+    /// <param name="endsAt">The offers' expiry time.</param>
+    /// <returns>One offer per queue and node.</returns>
     public IReadOnlyList<Offer> Make(
         IReadOnlyList<OfferWish> wishes, int countMax, long endsAt, NodePacking? packing = null)
     {
@@ -42,12 +46,14 @@ public sealed class OfferBook(NodeTable table, QueueTree tree)
         return made;
     }
 
-    /// <summary>Gives the room of an offer back. To use it, place the pods on its node right after: no other pod can
-    /// come between.</summary>
-    /// <returns>False: it has ended before, and its room may be taken.</returns>
+    /// <summary>
+    /// Releases an offer's capacity. To accept the offer, place the pods on its node immediately afterward, before any
+    /// other pod.
+    /// </summary>
+    /// <returns>False if the offer had already ended, so its capacity may be in use.</returns>
     public bool End(Offer offer)
     {
-        // The same offer, not an equal one.
+        // Compare by reference, since offers can be equal by value.
         var index = _open.FindIndex(open => ReferenceEquals(open, offer));
         if (index < 0) return false;
         _open.RemoveAt(index);
@@ -62,10 +68,10 @@ public sealed class OfferBook(NodeTable table, QueueTree tree)
         return true;
     }
 
-    /// <summary>Ends the offers whose time has come.</summary>
+    /// <summary>Releases the expired offers.</summary>
     public void EndDue(long now) => EndAll(offer => offer.EndsAt <= now);
 
-    /// <summary>Ends the offers on a node. Call it before the node is removed from the table.</summary>
+    /// <summary>Releases the offers on a node. Call before removing the node from the table.</summary>
     public void EndOn(string nodeName) => EndAll(offer => offer.NodeName == nodeName);
 
     private void EndAll(Predicate<Offer> isOver)

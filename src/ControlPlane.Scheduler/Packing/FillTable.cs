@@ -2,27 +2,29 @@ using System.Runtime.CompilerServices;
 
 namespace ControlPlane.Scheduler.Packing;
 
-/// <summary>For one size of node: the part of it that stays empty at the end, when the usual pods fill up what is free
-/// now.</summary>
-/// <param name="cpuMilli">Of a node, above 0, like the memory.</param>
+/// <summary>
+/// For one node size, estimates the fraction that stays unused after the typical pod mix has filled its free capacity.
+/// </summary>
+/// <param name="cpuMilli">The node's CPU. Must be positive, like the memory.</param>
 internal sealed class FillTable(int cpuMilli, int memoryMib)
 {
-    /// <summary>The number of cells: free room is rounded to 1/64 of the node to look it up, and to 1/32 to
-    /// learn.</summary>
+    /// <summary>
+    /// The number of cells. Free capacity is rounded to 1/64 of the node for lookups, and to 1/32 for learning.
+    /// </summary>
     public const int CellCount = Side * Side;
 
     private const int Side = 65;
     private const int Cells = 32;
 
-    // A node waits for pods that suit it: one that leaves a tenth of it empty counts e⁻⁶ times as much as one that
-    // leaves nothing. At 0 any pod that fits would count, and the table would be of little use.
+    // Models a node waiting for pods that suit it: a pod that leaves a tenth of it unused is weighted e⁻⁶ relative to a
+    // perfect fit. At 0, every pod that fits would count equally, which makes the table nearly useless.
     private const int Patience = 60;
 
-    // Less growth than a tenth of the largest node is noise, and noise scatters pods over the nodes.
+    // Growth below a tenth of the largest node is noise, which would scatter pods across nodes.
     private const double Step = 0.1;
     private const int Unit = 1 << 16;
 
-    // e^(−Patience · left), without a function whose last digit differs from machine to machine.
+    // A table of e^(−Selectivity · left). It avoids Math.Exp, whose last digit can differ between platforms.
     private static readonly double[] Decay = DecayOf(1024);
 
     private readonly double[] _left = new double[(Cells + 2) * (Cells + 2)];
@@ -33,13 +35,13 @@ internal sealed class FillTable(int cpuMilli, int memoryMib)
 
     public int CpuMilli => cpuMilli;
 
-    /// <summary>The part that stays empty, by cell, in steps of 2¹⁶.</summary>
+    /// <summary>The unused fraction for each cell, in units of 2¹⁶ per step.</summary>
     public ReadOnlySpan<int> Values => _values;
 
-    /// <summary>Learns what usually comes.</summary>
-    /// <param name="mix">The most frequent sizes.</param>
-    /// <param name="cpuWeight">0 to 1: how scarce CPU is for them. Memory has the rest.</param>
-    /// <param name="part">The CPU of such a node, as a part of that of the largest.</param>
+    /// <summary>Recomputes the table for a pod mix.</summary>
+    /// <param name="mix">The most frequent pod sizes.</param>
+    /// <param name="cpuWeight">The scarcity of CPU, from 0 to 1. Memory has the remaining weight.</param>
+    /// <param name="part">This node size's CPU as a fraction of the largest node's.</param>
     public void Learn(IReadOnlyList<PodSize> mix, double cpuWeight, double part)
     {
         _pods.Clear();
@@ -48,7 +50,7 @@ internal sealed class FillTable(int cpuMilli, int memoryMib)
             var cpu = (double)size.CpuMilli * Cells / cpuMilli;
             var memory = (double)size.MemoryMib * Cells / memoryMib;
             if (cpu + memory <= 0) continue;
-            // Tiny pods come in groups that fill a cell.
+            // Treat tiny pods as groups that fill one cell.
             var group = Math.Max(1, 1 / Math.Max(cpu, memory));
             _pods.Add((cpu, memory, group, size.SeenCount / group));
         }
@@ -82,8 +84,10 @@ internal sealed class FillTable(int cpuMilli, int memoryMib)
         }
     }
 
-    /// <summary>The cell of a node that has this much free. When a pod takes some of it, the node's cell moves down by
-    /// the cell of what the pod asks for.</summary>
+    /// <summary>
+    /// Returns the cell for the given free capacity. Placing a pod lowers a node's cell by the cell of the pod's
+    /// request.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public int CellOf(long cpu, long memoryMib) =>
         (IndexOf(cpu * _cpuScale) * Side) + IndexOf(memoryMib * _memoryScale);
@@ -91,7 +95,7 @@ internal sealed class FillTable(int cpuMilli, int memoryMib)
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int IndexOf(float share) => Math.Clamp((int)(share + 0.5f), 0, Side - 1);
 
-    /// <summary>Between cells the mean of those around.</summary>
+    /// <summary>Interpolates bilinearly between cells.</summary>
     private double LeftAt(double cpu, double memory)
     {
         var (row, column) = ((int)cpu, (int)memory);
@@ -103,7 +107,7 @@ internal sealed class FillTable(int cpuMilli, int memoryMib)
 
     private static double[] DecayOf(int length)
     {
-        // (1 − x/n)^n is e^(−x), near enough.
+        // (1 − x/n)^n approximates e^(−x).
         var (values, factor) = (new double[length], 1 - ((double)Patience / length));
         values[0] = 1;
         for (var index = 1; index < length; index++) values[index] = values[index - 1] * factor;

@@ -3,35 +3,37 @@ using ControlPlane.Scheduler.Kernels;
 
 namespace ControlPlane.Scheduler.Packing;
 
-/// <summary>Chooses among the nodes with GPUs, so that the gaps that a pod leaves can still be used by the pods that
-/// usually come. Learns these from what has come. One caller.</summary>
+/// <summary>
+/// Chooses among GPU nodes so that the leftover capacity stays usable by the typical pod mix, which it learns from
+/// arriving pods. Not thread-safe.
+/// </summary>
 /// <remarks>
-/// The cost of a pod on a node is the growth of the node's value, in thousandths of a GPU, rounded down to tens:
+/// The cost of placing a pod is the increase in the node's value, in milli-GPUs, rounded down to tens:
 /// <code>
-/// value = − worth of the gaps                     at the prices of the tightest packing of the mix
-///         + 0.3 · GPUs stranded without CPU
-///         + 0.2 · fragmentation                   keeps whole nodes for pods with many GPUs
+/// value = − value of the gaps (priced by the tightest packing of the mix)
+/// + 0.3 · GPUs stranded without CPU
+/// + 0.2 · fragmentation (preserves whole nodes for multi-GPU pods)
 /// </code>
-/// The least cost wins, then the lowest row: that keeps other nodes whole. Measured on recorded clusters:
-/// docs/figures.md.
+/// The lowest cost wins, then the lowest row, which keeps other nodes empty. See docs/figures.md for results on
+/// recorded cluster traces.
 /// </remarks>
 internal sealed class GpuPacking(NodeTable table)
 {
-    // Without the first, CPU runs out beside idle GPUs; at 1, nodes with much CPU are hoarded. Without the second,
-    // pods with many GPUs find no node; above 0.4, it overrules the prices.
+    // Without the first weight, CPU runs out while GPUs are idle; at 1, CPU-rich nodes are hoarded. Without the second,
+    // multi-GPU pods find no node; above 0.4, it overrides the prices.
     private const float StrandedWeight = 0.3f;
     private const float FragmentationWeight = 0.2f;
 
-    // Smaller differences of cost are noise, and noise scatters pods over the nodes.
+    // Smaller cost differences are noise, which would scatter pods across nodes.
     private const float StepMilli = 10;
 
-    // Fuller nodes are better when CPU is as scarce as GPUs: steps of cost for an empty node.
+    // The cost penalty for an empty node. Fuller nodes are preferred when CPU is as scarce as GPUs.
     private const float DensityWeight = 10;
 
-    // Older pods count half, and half again, so that the mix follows what comes.
+    // Counts are halved at this total, so that the mix tracks recent arrivals.
     private const int SeenCountMax = 100_000;
 
-    // Shapes whose costs are kept. Others are computed at each look.
+    // The number of shapes whose costs are cached. Others are recomputed on each scan.
     private const int CostsKeptMax = 500;
 
     private readonly List<PodShape> _shapes = [];
@@ -52,7 +54,7 @@ internal sealed class GpuPacking(NodeTable table)
     private double _seenCount;
     private double _learnAt = 1;
 
-    /// <summary>Whether any node has GPUs. Brought up to date with the table first.</summary>
+    /// <summary>Whether any node currently has GPUs.</summary>
     public bool HasRows
     {
         get
@@ -62,7 +64,7 @@ internal sealed class GpuPacking(NodeTable table)
         }
     }
 
-    /// <summary>Whether a node has GPUs.</summary>
+    /// <summary>Returns whether a node has GPUs.</summary>
     public bool Has(int row) => row / 8 < _rowBits.Length && RowBits.Has(_rowBits, row);
 
     /// <summary>Clears the bits of the nodes with GPUs.</summary>
@@ -71,12 +73,12 @@ internal sealed class GpuPacking(NodeTable table)
         for (var at = 0; at < rows.Length; at++) rows[at] &= (byte)~_rowBits[at];
     }
 
-    /// <summary>The thousandths of a GPU that no other pod can use once a pod has its part.</summary>
+    /// <summary>Returns the milli-GPUs that a fractional pod makes unusable for other pods.</summary>
     public float WasteOf(PodShape pod) =>
         pod.IsPart ? Math.Max(0, (GpuColumn.Whole * _worth[pod.GpuMilli]) - pod.GpuMilli) : 0;
 
-    /// <summary>Learns from a pod that has come.</summary>
-    /// <param name="eligible">One bit a row: the nodes that it may use.</param>
+    /// <summary>Records an arriving pod in the mix.</summary>
+    /// <param name="eligible">A bitmap of the nodes that it can use.</param>
     public void Arrive(PodShape pod, ReadOnlySpan<byte> eligible)
     {
         if (!HasRows) return;
@@ -91,8 +93,8 @@ internal sealed class GpuPacking(NodeTable table)
     }
 
     /// <summary>Chooses a node with GPUs.</summary>
-    /// <param name="open">One bit a row: the nodes to choose from, if they have room.</param>
-    /// <param name="gpus">Out: the GPU for a part; none where it does not matter.</param>
+    /// <param name="open">A bitmap of the candidate nodes, which need not fit.</param>
+    /// <param name="gpus">The GPU for a fractional request, otherwise empty.</param>
     /// <returns>A row, or <see cref="BestFit.None"/>.</returns>
     public int Choose(PodShape pod, ReadOnlySpan<byte> open, out GpuSet gpus)
     {
@@ -153,7 +155,7 @@ internal sealed class GpuPacking(NodeTable table)
         if (_shapes.Count > 0) Learn();
     }
 
-    // Brings what is known of a shape up to date with the nodes.
+    // Refreshes a shape's cached data after node changes.
     private void Look(PodShape pod, ReadOnlySpan<byte> eligible)
     {
         FollowNodes();
@@ -233,7 +235,7 @@ internal sealed class GpuPacking(NodeTable table)
             foreach (var idle in table.Gpus.IdleOf(row)) gpuFree += idle;
         }
 
-        // Above 1: CPU will be used up before the GPUs are.
+        // Above 1, CPU runs out before the GPUs do.
         var scarcity = cpuAsked / gpuAsked * gpuFree / Math.Max(1, cpuFree);
         _stranded.Learn(othersWeight: Math.Clamp((scarcity - 1.02) * 10, 0, 1));
         _density = DensityWeight * (float)Math.Clamp((scarcity - 0.95) * 10, 0, 1);
@@ -245,7 +247,7 @@ internal sealed class GpuPacking(NodeTable table)
         return (shape.PartMilli + SlotMilli - 1) / SlotMilli;
     }
 
-    /// <summary>The costs of a shape on all rows. Only rows that have changed are computed again.</summary>
+    /// <summary>Returns a shape's cost on every row, recomputing only rows that changed.</summary>
     private RowCosts CostsOf(PodShape pod)
     {
         if (pod.Costs is null)
@@ -296,7 +298,7 @@ internal sealed class GpuPacking(NodeTable table)
         {
             for (var gpu = 0; gpu < idle.Length; gpu++)
             {
-                // Equal GPUs give equal values.
+                // Skip duplicates, since GPUs with equal idle amounts give equal values.
                 if (idle[gpu] < pod.GpuMilli || idle[..gpu].Contains(idle[gpu])) continue;
                 idle[gpu] -= pod.GpuMilli;
                 var value = ValueOf(cpuMilli, memoryMib, row.Model, idle);

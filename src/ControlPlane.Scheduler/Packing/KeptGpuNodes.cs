@@ -2,12 +2,12 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Packing;
 
-/// <summary>Keeps nodes for pods with several GPUs.</summary>
+/// <summary>Protects nodes for pods that need several GPUs.</summary>
 internal sealed class KeptGpuNodes(NodeTable table) : KeptNodes<PodShape>
 {
     private IReadOnlyList<GpuRow> _rows = [];
 
-    /// <summary>Begins anew with these nodes. Their places in the list are their indexes.</summary>
+    /// <summary>Resets the state for a new list of nodes, which are identified by their index in it.</summary>
     public void Reset(IReadOnlyList<GpuRow> rows)
     {
         _rows = rows;
@@ -35,6 +35,6 @@ internal sealed class KeptGpuNodes(NodeTable table) : KeptNodes<PodShape>
 }
 
 /// <summary>A node with GPUs.</summary>
-/// <param name="Model">The model of its GPUs, one bit.</param>
-/// <param name="ModelIndex">The place of that bit.</param>
+/// <param name="Model">Its GPU model, as a single bit.</param>
+/// <param name="ModelIndex">The index of that bit.</param>
 internal readonly record struct GpuRow(int Row, uint Model, int ModelIndex);

@@ -3,15 +3,16 @@ using System.Runtime.CompilerServices;
 
 namespace ControlPlane.Scheduler.Packing;
 
-/// <summary>The nodes that could take a large pod now. When they are few, smaller pods leave them alone.</summary>
-/// <remarks>Without this, small pods that come and go leave a little on every node, and a pod that needs much of one
-/// waits for ever.</remarks>
+/// <summary>
+/// Tracks the nodes that can currently fit a large pod, and steers smaller pods away from them when they are scarce.
+/// </summary>
+/// <remarks>Otherwise the churn of small pods leaves some usage on every node, and large pods starve.</remarks>
 internal abstract class KeptNodes<TPod>
     where TPod : class, ICountedPod
 {
     private const int ShapesMax = 64;
 
-    // Nodes kept beyond the expected need, in standard deviations of it.
+    // The safety margin above the expected demand, in standard deviations.
     private const int Deviations = 3;
 
     private readonly List<TPod> _big = [];
@@ -19,10 +20,10 @@ internal abstract class KeptNodes<TPod>
     private ulong[] _hostOf = [];
     private int[] _seenAt = [];
 
-    /// <summary>Raised whenever every node must be looked at again.</summary>
+    /// <summary>Incremented whenever all nodes must be re-evaluated.</summary>
     protected int Epoch { get; private set; }
 
-    /// <summary>Keeps nodes for such pods from now on. There is room for 64 shapes.</summary>
+    /// <summary>Starts protecting nodes for a shape. At most 64 shapes are tracked.</summary>
     public void Watch(TPod shape)
     {
         if (_big.Count == ShapesMax || _big.Contains(shape)) return;
@@ -31,14 +32,16 @@ internal abstract class KeptNodes<TPod>
         Epoch++;
     }
 
-    /// <summary>Forgets shapes that no pod has any more.</summary>
+    /// <summary>Stops tracking shapes that are no longer in use.</summary>
     public void Forget(Predicate<TPod> isGone)
     {
         if (_big.RemoveAll(isGone) > 0) Reset(_hostOf.Length);
     }
 
-    /// <summary>The big shapes, one bit each, that would wait if a pod took one of their few nodes.</summary>
-    /// <param name="runningInAFullCluster">By the number of pods of a shape that have come.</param>
+    /// <summary>Returns a bit mask of the large shapes that have too few nodes to give one up to this pod.</summary>
+    /// <param name="runningInAFullCluster">
+    /// The expected number of running pods in a full cluster, per arrival of a shape.
+    /// </param>
     public ulong ScarceFor(TPod pod, double runningInAFullCluster)
     {
         if (_big.Count == 0) return 0;
@@ -56,8 +59,8 @@ internal abstract class KeptNodes<TPod>
         return scarce;
     }
 
-    /// <summary>Whether a node could take one of these big pods now, and no more once it has the pod.</summary>
-    /// <param name="node">The index of the node.</param>
+    /// <summary>Returns whether placing the pod would stop a node from fitting one of the scarce shapes.</summary>
+    /// <param name="node">The node's index.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool IsKept(int node, TPod pod, ulong scarce) =>
         scarce != 0 && LosesAny(node, pod, _hostOf[node] & scarce);
@@ -72,7 +75,7 @@ internal abstract class KeptNodes<TPod>
         return false;
     }
 
-    /// <summary>Begins anew with so many nodes.</summary>
+    /// <summary>Resets the state for the given number of nodes.</summary>
     protected void Reset(int nodeCount)
     {
         _hostOf = new ulong[nodeCount];
@@ -84,8 +87,8 @@ internal abstract class KeptNodes<TPod>
     /// <summary>Calls <see cref="Follow"/> for each node that may have changed.</summary>
     protected abstract void FollowNodes();
 
-    /// <summary>Counts a node anew if it has changed.</summary>
-    /// <param name="version">Of its free amounts; never 0.</param>
+    /// <summary>Re-evaluates a node if it has changed.</summary>
+    /// <param name="version">The version of its free amounts. Never 0.</param>
     protected void Follow(int node, int version)
     {
         if (_seenAt[node] == version) return;
@@ -109,16 +112,16 @@ internal abstract class KeptNodes<TPod>
 
     protected abstract bool HasRoomFor(int node, TPod big);
 
-    /// <summary>The same once the node has a smaller pod too.</summary>
+    /// <summary>Returns whether a node would still fit a large pod after a smaller one is placed on it.</summary>
     protected abstract bool HasRoomFor(int node, TPod big, TPod besides);
 }
 
-/// <summary>Pods that are alike to packing.</summary>
+/// <summary>A group of pods that packing treats as identical.</summary>
 internal interface ICountedPod
 {
-    /// <summary>The number of such pods that have a node.</summary>
+    /// <summary>The number of such pods that are assigned to a node.</summary>
     int RunningCount { get; }
 
-    /// <summary>The number of such pods that have come. Old ones count less and less.</summary>
+    /// <summary>The number of such pods that have arrived, with older arrivals decayed.</summary>
     double SeenCount { get; }
 }

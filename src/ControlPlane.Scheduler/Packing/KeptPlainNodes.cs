@@ -2,15 +2,14 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Packing;
 
-/// <summary>Keeps nodes without GPUs for pods that ask for much CPU or memory. The index of a node is its
-/// row.</summary>
-/// <param name="isPlain">Whether a row is a node without GPUs.</param>
+/// <summary>Protects non-GPU nodes for pods with large CPU or memory requests. A node's index is its row.</summary>
+/// <param name="isPlain">Returns whether a row is a node without GPUs.</param>
 internal sealed class KeptPlainNodes(NodeTable table, Func<int, bool> isPlain) : KeptNodes<PodSize>
 {
     private long _changesSeen = -1;
     private int _epochSeen = -1;
 
-    /// <summary>Begins anew with the nodes of the table.</summary>
+    /// <summary>Resets the state for the table's current nodes.</summary>
     public void Reset() => Reset(table.RowCount);
 
     protected override void FollowNodes()

@@ -1,29 +1,30 @@
 namespace ControlPlane.Scheduler.Packing;
 
-/// <summary>Spares the GPU models on which some pods depend. Pods that have a choice go where the load is least.
+/// <summary>
+/// Preserves the GPU models that some pods require, by steering flexible pods to the least loaded models.
 /// </summary>
 internal sealed class ModelBalance
 {
-    /// <summary>More models than this count as one.</summary>
+    /// <summary>Any further models share the last index.</summary>
     public const int ModelsMax = 32;
 
     private const int ArrivalsBetween = 50;
     private const int RoundsMax = 200;
 
-    // Room kept for pods that are bound to models, beyond their mean, in standard deviations.
+    // The safety margin for model-constrained pods above their mean demand, in standard deviations.
     private const int Deviations = 4;
 
-    // Loads this close count as equal.
+    // Loads within this distance count as equal.
     private const double Band = 0.05;
 
-    // GPUs asked for, by the set of models that the pods may use.
+    // The requested GPUs, keyed by the set of models that the pods can use.
     private readonly Dictionary<uint, double> _asked = [];
     private readonly Dictionary<uint, double[]> _spread = [];
     private readonly double[] _free = new double[ModelsMax];
     private readonly double[] _load = new double[ModelsMax];
     private int _arrivalCount;
 
-    /// <summary>GPUs that were asked for in all.</summary>
+    /// <summary>The total number of GPUs requested.</summary>
     public double AskedCount { get; private set; }
 
     /// <returns>Whether <see cref="Renew"/> is due.</returns>
@@ -37,15 +38,14 @@ internal sealed class ModelBalance
         return true;
     }
 
-    /// <summary>Counts what has come so far only half.</summary>
+    /// <summary>Halves the recorded demand, to decay old arrivals.</summary>
     public void Halve()
     {
         AskedCount /= 2;
         foreach (var set in _asked.Keys.ToList()) _asked[set] /= 2;
     }
 
-    /// <summary>The models that a pod should leave to others as long as it finds room elsewhere, one bit
-    /// each.</summary>
+    /// <summary>Returns a bit mask of the models that a pod should avoid if it fits elsewhere.</summary>
     public uint AvoidedBy(PodShape pod)
     {
         if (_asked.Count < 2 || pod.GpuMilli == 0) return 0;
@@ -64,10 +64,11 @@ internal sealed class ModelBalance
         return avoided;
     }
 
-    /// <summary>Spreads the demand that would fill the cluster over the models that it may use, so that the highest
-    /// load is least.</summary>
-    /// <param name="free">By model, the worth of what is idle, in GPUs.</param>
-    /// <param name="all">The models that there are; pods that may use all of them are bound to none.</param>
+    /// <summary>
+    /// Scales the demand to fill the cluster and distributes it over the allowed models, minimizing the highest load.
+    /// </summary>
+    /// <param name="free">The value of each model's idle capacity, in GPUs.</param>
+    /// <param name="all">The set of all models. Pods that can use all of them are unconstrained.</param>
     public void Renew(ReadOnlySpan<double> free, uint all)
     {
         free.CopyTo(_free);
@@ -101,7 +102,7 @@ internal sealed class ModelBalance
         }
     }
 
-    // Moves demand of one set of pods from its fullest model to its emptiest.
+    // Moves demand of one model set from its most loaded model to its least loaded.
     private bool Even(uint set, double[] part)
     {
         var (high, low) = (-1, -1);

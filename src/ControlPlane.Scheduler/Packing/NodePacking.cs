@@ -2,21 +2,23 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Packing;
 
-/// <summary>Chooses nodes so that the gaps that a pod leaves can still be used by the pods that usually come. Learns
-/// these from what has come. One caller.</summary>
+/// <summary>
+/// Chooses nodes so that the leftover capacity stays usable by the typical pod mix, which it learns from arriving pods.
+/// Not thread-safe.
+/// </summary>
 public sealed class NodePacking(NodeTable table)
 {
-    /// <summary>The label of a node that names the model of its GPUs.</summary>
+    /// <summary>The node label that holds the GPU model.</summary>
     public const string ModelLabel = "nvidia.com/gpu.product";
 
-    /// <summary>The nodes with GPUs.</summary>
+    /// <summary>The packing for nodes with GPUs.</summary>
     internal GpuPacking Gpus { get; } = new(table);
 
-    /// <summary>The other nodes.</summary>
+    /// <summary>The packing for nodes without GPUs.</summary>
     internal PlainPacking Plain { get; } = new(table);
 
-    /// <summary>Learns from a pod that has come.</summary>
-    /// <param name="eligible">One bit a row: the nodes that it may use.</param>
+    /// <summary>Records an arriving pod in the mix.</summary>
+    /// <param name="eligible">A bitmap of the nodes that it can use.</param>
     internal void Arrive(PodShape pod, ReadOnlySpan<byte> eligible)
     {
         Gpus.Arrive(pod, eligible);

@@ -1,23 +1,26 @@
 namespace ControlPlane.Scheduler.Packing;
 
-/// <summary>The worth of a piece of each size, in whole GPUs, when a mix of pods is packed as tightly as
-/// possible.</summary>
-/// <remarks>A linear program over the patterns that fill one GPU, with column generation (Gilmore and Gomory, 1961). 20
-/// sizes take well under a millisecond.</remarks>
+/// <summary>
+/// Computes the shadow price of each GPU fraction, in whole GPUs, under the tightest packing of a pod mix.
+/// </summary>
+/// <remarks>
+/// Solves the cutting-stock linear program over the patterns that fill one GPU, by column generation (Gilmore and
+/// Gomory, 1961). Twenty sizes take well under a millisecond.
+/// </remarks>
 internal static class PatternPrices
 {
-    /// <summary>Sizes are whole slots of a GPU, so many of which are one GPU.</summary>
+    /// <summary>The number of slots per GPU. Sizes are whole slots.</summary>
     public const int SlotCount = 100;
 
     private const int RoundsMax = 1000;
     private const double Negligible = 1e-9;
 
-    /// <param name="sizes">Each once, 1 to <see cref="SlotCount"/>.</param>
-    /// <param name="demand">The number of pieces of each size, above 0.</param>
-    /// <returns>One price for each size, 0 to 1.</returns>
+    /// <param name="sizes">Distinct sizes, from 1 to <see cref="SlotCount"/>.</param>
+    /// <param name="demand">The positive demand for each size.</param>
+    /// <returns>One price per size, from 0 to 1.</returns>
     public static double[] Solve(ReadOnlySpan<int> sizes, ReadOnlySpan<double> demand)
     {
-        // The first patterns hold one size each.
+        // Each pattern of the initial basis contains a single size.
         var count = sizes.Length;
         var inverse = new double[count, count];
         var amount = new double[count];
@@ -38,7 +41,7 @@ internal static class PatternPrices
             }
 
             var pattern = BestPattern(sizes, prices);
-            // No pattern is worth more than the GPU that it fills.
+            // Optimal: no pattern is worth more than the GPU that it fills.
             if (pattern is null) break;
             Exchange(inverse, amount, pattern);
         }
@@ -46,12 +49,12 @@ internal static class PatternPrices
         return prices;
     }
 
-    /// <summary>The most that can still be made of a gap.</summary>
-    /// <returns>In whole GPUs, by the slots of the gap, 0 to <see cref="SlotCount"/>.</returns>
+    /// <summary>Computes the highest value that can be packed into a gap of each size.</summary>
+    /// <returns>The values in whole GPUs, indexed by gap size from 0 to <see cref="SlotCount"/>.</returns>
     public static double[] WorthOfGaps(ReadOnlySpan<int> sizes, ReadOnlySpan<double> prices) =>
         Fill(sizes, prices, new int[SlotCount + 1]);
 
-    /// <param name="last">Out: the size that comes last into a gap of so many slots, or -1.</param>
+    /// <param name="last">Receives the last size placed in a gap of each size, or -1.</param>
     private static double[] Fill(ReadOnlySpan<int> sizes, ReadOnlySpan<double> prices, Span<int> last)
     {
         var worth = new double[SlotCount + 1];
@@ -92,7 +95,7 @@ internal static class PatternPrices
         return pattern;
     }
 
-    // The simplex step: the pattern comes in for the one that it uses up first.
+    // The simplex pivot: the pattern enters the basis and replaces the first one that it exhausts.
     private static void Exchange(double[,] inverse, double[] amount, int[] pattern)
     {
         var count = amount.Length;

@@ -5,25 +5,28 @@ using ControlPlane.Scheduler.Kernels;
 
 namespace ControlPlane.Scheduler.Packing;
 
-/// <summary>Chooses among the nodes without GPUs. A pod goes where the part of a node that will stay empty, when the
-/// usual pods fill up the rest, grows least; among equals to the fullest node.</summary>
-/// <remarks>Before enough pods have come to know them, the fullest node that has room is taken. Measured:
-/// docs/figures.md.</remarks>
+/// <summary>
+/// Chooses among nodes without GPUs. A pod goes to the node whose expected waste, after the typical pod mix has filled
+/// it, grows the least. Ties go to the fullest node.
+/// </summary>
+/// <remarks>
+/// Best fit is used until enough pods have arrived to learn the mix. See docs/figures.md for results.
+/// </remarks>
 internal sealed class PlainPacking
 {
-    // What fewer pods ask for says little of those that come next.
+    // Fewer samples say little about future pods.
     private const int SeenCountMin = 50;
 
-    // Older pods count half, and half again, so that the mix follows what comes.
+    // Counts are halved at this total, so that the mix tracks recent arrivals.
     private const int SeenCountMax = 100_000;
 
-    // Of these sizes a table is learnt; rarer ones would change little.
+    // The number of pod sizes that tables are learned from. Rarer sizes would change little.
     private const int MixMax = 150;
 
-    // Sizes of nodes with a table of their own. It speaks of shares of a node, so it does for others too.
+    // The number of node sizes with their own table. Tables use fractions of a node, so other sizes can share one.
     private const int TablesMax = 16;
 
-    // Pods that ask for a quarter of the largest node or more are large.
+    // A pod is large if it requests at least a quarter of the largest node.
     private const int LargePart = 4;
 
     private const byte NoTable = TablesMax;
@@ -35,20 +38,20 @@ internal sealed class PlainPacking
     private readonly KeptPlainNodes _kept;
     private readonly Dictionary<(int Cpu, int Memory), PodSize> _sizes = [];
 
-    // The most frequent sizes, in that order.
+    // The most frequent sizes, in descending order.
     private readonly List<PodSize> _mix = [];
     private List<(int Cpu, int Memory)> _nodeSizes = [];
     private List<FillTable> _tables = [];
     private byte[] _tableOf = [];
 
-    // The values of all tables, one after the other, and a zero for nodes that have none.
+    // The values of all tables concatenated, plus a zero for nodes without a table.
     private int[] _values = [];
 
-    // For each node the place of its free room among them.
+    // For each node, the index in _values for its free capacity.
     private int[] _cellOf = [];
     private long _changesSeen = -1;
 
-    // By table: how far a pod moves a node's cell.
+    // For each table, how far the current pod moves a node's cell.
     private readonly int[] _moves = new int[TablesMax + 1];
     private PodShape? _movesOf;
     private (int Facts, long Capacity) _nodesSeen = (-1, -1);
@@ -65,10 +68,10 @@ internal sealed class PlainPacking
         _kept = new(table, row => _tableOf[row] != NoTable);
     }
 
-    /// <summary>Whether enough pods have come to know the usual ones.</summary>
+    /// <summary>Whether enough pods have arrived to learn the mix.</summary>
     public bool IsReady => _epoch > 0;
 
-    /// <summary>Learns from a pod that has come.</summary>
+    /// <summary>Records an arriving pod in the mix.</summary>
     public void Arrive(PodShape pod)
     {
         if (pod.Size is not { SeenCount: > 0 })
@@ -95,7 +98,7 @@ internal sealed class PlainPacking
         Learn(_tables);
     }
 
-    /// <summary>Everything that a choice depends on, besides the free amounts of the nodes.</summary>
+    /// <summary>Returns the state that a choice depends on, other than the nodes' free amounts.</summary>
     public PlainPackingState StateFor(PodShape pod)
     {
         FollowNodes();
@@ -104,7 +107,7 @@ internal sealed class PlainPacking
         return new(_epoch, double.IsFinite(full) ? _kept.ScarceFor(pod.Size!, full) : 0);
     }
 
-    /// <summary>Chooses among some rows as <see cref="BestFit"/> does, by another score.</summary>
+    /// <summary>Chooses among a range of rows like <see cref="BestFit"/>, but with the packing score.</summary>
     public int Choose(PodShape pod, PlainPackingState state, in Demand demand,
         ReadOnlySpan<byte> eligible, int from, int rowCount, out long bestScore)
     {
@@ -116,7 +119,7 @@ internal sealed class PlainPacking
             for (var open = Room.Of(demand, eligible, from, rowCount); open != 0; open &= open - 1)
             {
                 var row = from + BitOperations.TrailingZeroCount(open);
-                // Whatever else is free there, it would not be better.
+                // The remaining score terms cannot make this row better.
                 if (GrowthOf(row) >= bestScore) continue;
                 var score = ScoreOf(pod, state, demand, row);
                 if (score < bestScore) (best, bestScore) = (row, score);
@@ -126,7 +129,7 @@ internal sealed class PlainPacking
         return best;
     }
 
-    /// <summary>The same among the rows that a <see cref="RowSieve"/> has left.</summary>
+    /// <summary>Chooses among the rows that passed the <see cref="RowSieve"/>.</summary>
     [MethodImpl(MethodImplOptions.NoInlining)]
     public int Choose(PodShape pod, PlainPackingState state, in Demand demand, ReadOnlySpan<int> rows)
     {
@@ -136,7 +139,7 @@ internal sealed class PlainPacking
         var asked = demand;
         foreach (var row in rows)
         {
-            // A row with too little room may come to lie below the first cell.
+            // A row that does not fit can end up below the first cell.
             var after = cells[row] - moves[tables[row]];
             if (after < 0 || Growth(values[after], values[cells[row]]) + asked.FreeOf(row) >= bestScore) continue;
             var score = demand.Fits(row) ? ScoreOf(pod, state, demand, row) : long.MaxValue;
@@ -146,7 +149,7 @@ internal sealed class PlainPacking
         return best;
     }
 
-    /// <summary>The score of a row that has room. The least is the best.</summary>
+    /// <summary>Returns the score of a row that fits. Lower is better.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public long ScoreOf(PodShape pod, PlainPackingState state, in Demand demand, int row)
     {
@@ -154,7 +157,7 @@ internal sealed class PlainPacking
         return GrowthOf(row) + demand.FreeOf(row) + (_kept.IsKept(row, pod.Size!, state.Scarce) ? Kept : 0);
     }
 
-    // Below zero: less stays empty than before.
+    // Negative if the expected waste shrinks.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private long GrowthOf(int row) => Growth(_values[_cellOf[row] - _moves[_tableOf[row]]], _values[_cellOf[row]]);
 
@@ -221,7 +224,7 @@ internal sealed class PlainPacking
 
         var newTables = tables.Except(_tables).ToList();
         (_nodeSizes, _tables) = (sizes, tables);
-        // Tables may have changed places.
+        // Table indexes may have changed.
         (_movesOf, _changesSeen) = (null, -1);
         _cellOf = new int[tableOf.Length];
         if (IsReady) Learn(newTables);
@@ -256,7 +259,7 @@ internal sealed class PlainPacking
         }
     }
 
-    /// <summary>The scarcity of CPU, beside that of memory.</summary>
+    /// <summary>Returns the scarcity of CPU relative to memory, from 0 to 1.</summary>
     private double CpuWeight()
     {
         var (cpuFree, memoryFree) = (1.0, 1.0);
@@ -286,7 +289,7 @@ internal sealed class PlainPacking
         _learnAt = _seenCount;
     }
 
-    /// <summary>The first six binary digits: amounts that differ by less than three percent are one size.</summary>
+    /// <summary>Keeps the six most significant bits, so that amounts within about 3% count as one size.</summary>
     private static int Rounded(int amount)
     {
         var digits = Math.Max(0, 26 - BitOperations.LeadingZeroCount((uint)amount));
@@ -294,6 +297,6 @@ internal sealed class PlainPacking
     }
 }
 
-/// <param name="Epoch">The state of learning.</param>
-/// <param name="Scarce">The large pods that would wait if others took their nodes.</param>
+/// <param name="Epoch">The version of the learned tables.</param>
+/// <param name="Scarce">A bit mask of the large pod sizes whose nodes are protected.</param>
 internal readonly record struct PlainPackingState(int Epoch, ulong Scarce);

@@ -3,7 +3,7 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Packing;
 
-/// <summary>The requests of a class of pods, and what packing remembers of it.</summary>
+/// <summary>A pod class's requests and its packing statistics.</summary>
 internal sealed class PodShape(ImmutableArray<ResourceAmount> requests) : ICountedPod
 {
     public ImmutableArray<ResourceAmount> Requests => requests;
@@ -12,40 +12,40 @@ internal sealed class PodShape(ImmutableArray<ResourceAmount> requests) : ICount
 
     public double SeenCount { get; set; }
 
-    /// <summary>All pods of about this size. Null: none has come, or they ask for GPUs.</summary>
+    /// <summary>The size bucket. Null if no such pod has arrived or it requests GPUs.</summary>
     public PodSize? Size { get; private set; }
 
-    /// <summary>The GPU models that it may use, one bit each.</summary>
+    /// <summary>A bit mask of the GPU models that the pod can use.</summary>
     public uint Models { get; set; }
 
     public int CpuMilli { get; private set; }
 
     public int MemoryMib { get; private set; }
 
-    /// <summary>0: it asks for none. Below 1000: a part of one.</summary>
+    /// <summary>The requested milli-GPUs: 0 for none, and below 1000 for a fraction of one GPU.</summary>
     public int GpuMilli { get; private set; }
 
     public int GpuCount => (GpuMilli + GpuColumn.Whole - 1) / GpuColumn.Whole;
 
-    /// <summary>The thousandths that it takes of each of its GPUs.</summary>
+    /// <summary>The milli-GPUs used on each of its GPUs.</summary>
     public int PartMilli => Math.Min(GpuMilli, GpuColumn.Whole);
 
     public bool IsPart => GpuMilli is > 0 and < GpuColumn.Whole;
 
-    /// <summary>The costs of the last looks. Null: it has not looked for long.</summary>
+    /// <summary>The cached costs, or null if they were evicted or never computed.</summary>
     public RowCosts? Costs { get; set; }
 
-    /// <summary>The state of the nodes for which <see cref="Models"/> and the amounts hold.</summary>
+    /// <summary>The node version for which <see cref="Models"/> and the amounts are valid.</summary>
     public int NodesSeen { get; set; }
 
-    /// <summary>Pods of the shape have got a node, or have left it.</summary>
+    /// <summary>Adjusts the number of assigned pods of this shape.</summary>
     public void CountRunning(int change)
     {
         RunningCount += change;
         Size?.RunningCount += change;
     }
 
-    /// <summary>Counts the pods of the shape among those of a size from now on.</summary>
+    /// <summary>Moves the shape's pods into a size bucket.</summary>
     public void Join(PodSize size)
     {
         Size?.RunningCount -= RunningCount;
@@ -53,7 +53,7 @@ internal sealed class PodShape(ImmutableArray<ResourceAmount> requests) : ICount
         size.RunningCount += RunningCount;
     }
 
-    /// <summary>Reads the requests that packing looks at.</summary>
+    /// <summary>Extracts the requests that packing uses.</summary>
     public void Measure(NodeTable table)
     {
         CpuMilli = Bounded(NodeTable.AmountOf(requests, NodeTable.CpuResource));
@@ -61,7 +61,7 @@ internal sealed class PodShape(ImmutableArray<ResourceAmount> requests) : ICount
         GpuMilli = Bounded(table.GpuMilliOf(requests));
     }
 
-    /// <summary>Whether a node has room for one more, whatever else speaks against it.</summary>
+    /// <summary>Returns whether a node has the resources for one more such pod, ignoring constraints.</summary>
     public bool HasRoomOn(NodeTable table, int row)
     {
         foreach (var asked in requests)
@@ -72,24 +72,24 @@ internal sealed class PodShape(ImmutableArray<ResourceAmount> requests) : ICount
         return true;
     }
 
-    /// <summary>Amounts fit into 32 bits here; no node has more.</summary>
+    /// <summary>Clamps an amount to 32 bits, which no node exceeds.</summary>
     internal static int Bounded(long amount) => (int)Math.Clamp(amount, 0, int.MaxValue / 2);
 }
 
-/// <summary>The cost of putting a pod on each of the nodes with GPUs.</summary>
+/// <summary>The cost of placing a pod on each GPU node.</summary>
 internal sealed class RowCosts(int rowCount)
 {
-    /// <summary>The node has no room.</summary>
+    /// <summary>The cost on a node that does not fit the pod.</summary>
     public const int None = int.MaxValue;
 
-    /// <summary>The state of learning for which the costs hold.</summary>
+    /// <summary>The version of the learned model for which the costs are valid.</summary>
     public int Epoch { get; set; }
 
     public int[] Cost { get; } = new int[rowCount];
 
-    /// <summary>The GPU for a part, else -1.</summary>
+    /// <summary>The GPU for a fractional request, otherwise -1.</summary>
     public sbyte[] Gpu { get; } = new sbyte[rowCount];
 
-    /// <summary>The version of the row when the cost was computed. 0: never.</summary>
+    /// <summary>The row version at which each cost was computed, or 0 if never.</summary>
     public int[] SeenAt { get; } = new int[rowCount];
 }

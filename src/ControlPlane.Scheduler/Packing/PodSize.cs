@@ -1,7 +1,7 @@
 namespace ControlPlane.Scheduler.Packing;
 
-/// <summary>Pods without GPUs that ask for about as much CPU and memory, whatever else they want.</summary>
-/// <param name="cpuMilli">What the first of them asked for.</param>
+/// <summary>A bucket of non-GPU pods with similar CPU and memory requests.</summary>
+/// <param name="cpuMilli">The request of the first pod in the bucket.</param>
 internal sealed class PodSize(int cpuMilli, int memoryMib) : ICountedPod
 {
     public int CpuMilli => cpuMilli;

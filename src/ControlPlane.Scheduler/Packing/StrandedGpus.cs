@@ -1,11 +1,13 @@
 namespace ControlPlane.Scheduler.Packing;
 
-/// <summary>The number of GPUs of a node that will stay idle because its CPU is used up first.</summary>
-/// <remarks>Pods of the mix fill k GPUs and c cores until none fits: S(k, c) is the mean of S(k − 1, c − x) over the
-/// cores x that go with one whole GPU, and k when no x fits.</remarks>
+/// <summary>Estimates how many of a node's GPUs stay idle because its CPU runs out first.</summary>
+/// <remarks>
+/// Pods from the mix fill k GPUs and c cores until none fits. S(k, c) is the mean of S(k − 1, c − x) over the cores x
+/// used per whole GPU, or k if no x fits.
+/// </remarks>
 internal sealed class StrandedGpus
 {
-    // Cells by free CPU; a cell is a core on a node of 128.
+    // The number of cells for free CPU. On a 128-core node, a cell is one core.
     private const int CellCount = 128;
     private const int Width = CellCount + 2;
 
@@ -15,8 +17,8 @@ internal sealed class StrandedGpus
     private readonly double[] _closing = new double[CellCount + 1];
     private readonly double[] _cpuOnly = new double[CellCount + 1];
 
-    /// <param name="gpusMax">The most GPUs that one node has.</param>
-    /// <param name="cpuMilliMax">The most CPU that one node with GPUs has.</param>
+    /// <param name="gpusMax">The largest GPU count of any node.</param>
+    /// <param name="cpuMilliMax">The largest CPU amount of any GPU node.</param>
     public StrandedGpus(int gpusMax, long cpuMilliMax)
     {
         _gpusMax = gpusMax;
@@ -24,8 +26,8 @@ internal sealed class StrandedGpus
         _stranded = new float[(gpusMax + 2) * Width];
     }
 
-    /// <summary>Counts pods with GPUs.</summary>
-    /// <param name="worth">Whole GPUs that one of them is worth.</param>
+    /// <summary>Adds pods that use GPUs to the mix.</summary>
+    /// <param name="worth">The value of one such pod, in whole GPUs.</param>
     public void AddUsers(double count, int cpuMilli, double worth)
     {
         if (worth < 0.05) return;
@@ -33,12 +35,12 @@ internal sealed class StrandedGpus
         if (cells <= CellCount) _closing[(int)cells] += count * worth;
     }
 
-    /// <summary>Counts pods that use CPU only.</summary>
+    /// <summary>Adds CPU-only pods to the mix.</summary>
     public void AddOthers(double count, int cpuMilli) =>
         _cpuOnly[(int)Math.Clamp(Math.Ceiling(cpuMilli / _cellMilli), 1, CellCount)] += count;
 
-    /// <summary>Computes the table from the pods that were counted.</summary>
-    /// <param name="othersWeight">0: CPU is plentiful, so that pods without GPUs do not matter. 1: they do.</param>
+    /// <summary>Computes the table from the mix.</summary>
+    /// <param name="othersWeight">The weight of CPU-only pods, from 0 if CPU is plentiful to 1 if it is scarce.</param>
     public void Learn(double othersWeight)
     {
         for (var gpus = 1; gpus <= _gpusMax + 1; gpus++)
@@ -60,7 +62,7 @@ internal sealed class StrandedGpus
         }
     }
 
-    /// <param name="gpus">Idle GPUs; parts count by their worth.</param>
+    /// <param name="gpus">The idle GPUs, with fractions counted by their value.</param>
     public float Of(int freeCpuMilli, float gpus)
     {
         var cells = Math.Min(CellCount, (float)(freeCpuMilli / _cellMilli));

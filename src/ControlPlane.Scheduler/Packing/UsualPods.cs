@@ -3,17 +3,19 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Packing;
 
-/// <summary>The most frequent shapes of pods, and what they leave unused on a node.</summary>
-/// <remarks>The measure of fragmentation of Weng et al., "Beware of Fragmentation", USENIX ATC 2023. Columns, sixteen
-/// shapes at a time; integers, so that the answer is the same on every machine.</remarks>
+/// <summary>The most frequent pod shapes, used to estimate a node's GPU fragmentation.</summary>
+/// <remarks>
+/// Implements the measure of Weng et al., "Beware of Fragmentation", USENIX ATC 2023. It processes 16 shapes at a time,
+/// in integers, so the result is the same on every platform.
+/// </remarks>
 internal sealed class UsualPods
 {
     private const double Coverage = 0.95;
 
-    // The chances of all shapes together. Times the thousandths of 64 GPUs it fits into 31 bits.
+    // The fixed-point sum of all probabilities. Multiplied by the milli-GPUs of 64 GPUs, it fits in 31 bits.
     private const int ChanceSum = 1 << 14;
 
-    // More than a GPU has: pods without GPUs can use none of it.
+    // Larger than a GPU, so that pods without GPUs can use none of it.
     private const int Unusable = 2 * GpuColumn.Whole;
 
     private readonly int[] _cpuMilli;
@@ -23,7 +25,7 @@ internal sealed class UsualPods
     private readonly int[] _models;
     private readonly int[] _chance;
 
-    /// <param name="shapes">The most frequent first.</param>
+    /// <param name="shapes">Sorted by descending frequency.</param>
     public UsualPods(IReadOnlyList<PodShape> shapes)
     {
         var all = shapes.Sum(shape => shape.SeenCount);
@@ -44,8 +46,8 @@ internal sealed class UsualPods
         }
     }
 
-    /// <summary>Idle thousandths of GPUs that the next pod is expected not to be able to use on a node.</summary>
-    /// <param name="idle">The idle thousandths of each GPU, ≥ 0.</param>
+    /// <summary>Returns the expected idle milli-GPUs on a node that the next pod cannot use.</summary>
+    /// <param name="idle">The non-negative idle milli-GPUs of each GPU.</param>
     public float UnusableOf(int cpuMilli, int memoryMib, uint model, ReadOnlySpan<int> idle)
     {
         var all = 0;

@@ -4,15 +4,18 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Scheduler.Preemption;
 
-/// <summary>Tells which running pods of one queue its entitlement covers, and which borrow room that others are
-/// entitled to.</summary>
-/// <remarks>The pods stand in a line: higher priority first, then those that started earlier. From the front, each pod
-/// that still fits into the entitlement is covered. Because a pod that starts comes last among those of its priority,
-/// it takes the cover from no pod of its own or a higher priority.</remarks>
+/// <summary>
+/// Determines which running pods of a queue are covered by its entitlement and which are borrowing from other queues.
+/// </summary>
+/// <remarks>
+/// Pods are ordered by descending priority, then by start time. In that order, each pod that still fits in the
+/// entitlement is covered. A new pod comes last within its priority, so it never uncovers a pod of equal or higher
+/// priority.
+/// </remarks>
 public sealed class Coverage<T>
     where T : notnull
 {
-    // A share is a sum of fractions. This is far less than the smallest pod has of a cluster.
+    // The tolerance for summed fractions. It is far below the smallest pod's share of a cluster.
     private const double Rounding = 1e-9;
 
     private readonly NodeTable _table;
@@ -20,12 +23,12 @@ public sealed class Coverage<T>
     private readonly double _share;
     private readonly HashSet<T> _borrowers = [];
 
-    // What the covered pods use down to each priority, the highest first. One element a resource.
+    // The cumulative usage of covered pods down to each priority, highest first, with one element per resource.
     private readonly List<(int Priority, double[] Used)> _steps = [];
     private readonly double[] _all;
 
-    /// <param name="share">The entitlement of the queue, as a dominant share: 0 to 1.</param>
-    /// <param name="line">The pods that hold room and are not leaving, in the order above.</param>
+    /// <param name="share">The queue's entitlement, as a dominant share from 0 to 1.</param>
+    /// <param name="line">The assigned pods that are not terminating, in the order described above.</param>
     public Coverage(
         QueueTree tree, QueueNode queue, double share, IEnumerable<(T Pod, PodClass Class, int Priority)> line)
     {
@@ -50,7 +53,7 @@ public sealed class Coverage<T>
 
     public bool IsBorrowing(T pod) => _borrowers.Contains(pod);
 
-    /// <summary>Tells for a waiting pod of the queue whether it is covered.</summary>
+    /// <summary>Determines whether a pending pod of the queue would be covered.</summary>
     public RoomSeeker SeekerOf(PodClass wanted, int priority)
     {
         var step = _steps.FindLastIndex(step => step.Priority >= priority);
@@ -61,12 +64,12 @@ public sealed class Coverage<T>
         };
     }
 
-    /// <summary>Follows a pod that has got room, and others of the queue that leave for it.</summary>
-    /// <returns>False: the queue has pods that borrow, or would have, and all its pods must be lined up anew.</returns>
+    /// <summary>Incrementally applies a placement and its victims from the same queue.</summary>
+    /// <returns>False if the queue has or would have borrowers, in which case the coverage must be rebuilt.</returns>
     public bool TryReplace(IEnumerable<(PodClass Class, int Priority)> gone, PodClass came, int priority)
     {
         if (HasBorrowers) return false;
-        // All pods are covered, so the order among them does not matter.
+        // All pods are covered, so their order does not matter.
         foreach (var (wanted, level) in gone) Add(wanted, level, -1);
         var at = _steps.FindIndex(step => step.Priority <= priority);
         if (at < 0 || _steps[at].Priority < priority)
@@ -109,7 +112,7 @@ public sealed class Coverage<T>
         foreach (var (resource, amount) in wanted.Dimensions) used[resource] += sign * PartOf(resource, amount);
     }
 
-    // What no node has cannot be shared.
+    // A resource that no node has does not count toward a share.
     private double PartOf(int resource, long amount) =>
         _table.TotalOf(resource) is var total && total > 0 ? amount / (double)total : 0;
 }

@@ -4,18 +4,18 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Scheduler.Preemption;
 
-/// <summary>A pod that holds room on a node where another one looks for some.</summary>
-/// <param name="Pod">The caller's own record of it.</param>
-/// <param name="Queue">Null: it has none, because its queue was deleted.</param>
-/// <param name="Age">Higher: it has held its room for longer.</param>
-/// <param name="IsBorrowing">Other queues are entitled to its room.</param>
-/// <param name="IsLeaving">It is being stopped already.</param>
+/// <summary>A pod assigned to a node, as a potential preemption victim.</summary>
+/// <param name="Pod">The caller's record of the pod.</param>
+/// <param name="Queue">Null if its queue was deleted.</param>
+/// <param name="Age">Higher for pods that have been assigned longer.</param>
+/// <param name="IsBorrowing">Whether it uses capacity that other queues are entitled to.</param>
+/// <param name="IsLeaving">Whether it is already terminating.</param>
 public readonly record struct RoomHolder<T>(
     T Pod, PodClass Class, QueueNode? Queue, int Priority, long Age, bool IsBorrowing, bool IsLeaving)
 {
-    /// <summary>The GPUs that it has on the node.</summary>
+    /// <summary>The pod's GPUs on the node.</summary>
     public GpuSet Gpus { get; init; }
 
-    /// <summary>The number of pods elsewhere that would be stopped with it.</summary>
+    /// <summary>The number of other pods that would be preempted with it.</summary>
     public int CompanionCount { get; init; }
 }

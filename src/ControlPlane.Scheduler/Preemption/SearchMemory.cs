@@ -2,9 +2,10 @@ using Loss = (bool IsLate, int Tier, int Priority);
 
 namespace ControlPlane.Scheduler.Preemption;
 
-/// <summary>The losses that searches have found, node by node. Nodes that have not changed since are not looked at
-/// again.</summary>
-/// <remarks>Make a new one, or clear it, when other pods borrow or are being stopped.</remarks>
+/// <summary>
+/// Caches the preemption cost per node between searches, so that unchanged nodes are not re-evaluated.
+/// </summary>
+/// <remarks>Clear or replace it when the set of borrowing or terminating pods changes.</remarks>
 public sealed class SearchMemory
 {
     private readonly Dictionary<RoomSeeker, RowLosses> _seekers = [];
@@ -18,19 +19,18 @@ public sealed class SearchMemory
     }
 }
 
-/// <summary>The loss on each node if one pod took the place of others there.</summary>
+/// <summary>The preemption cost of each node for one pod.</summary>
 internal sealed class RowLosses(int rowCount)
 {
-    /// <summary>The version of the row when it was looked at. 0: never.</summary>
+    /// <summary>The row version at which each cost was computed, or 0 if never.</summary>
     public int[] SeenAt { get; } = new int[rowCount];
 
-    /// <summary>The <see cref="RankOf"/> each row's victims, or <see cref="NoRoom"/>.</summary>
+    /// <summary>The <see cref="RankOf"/> of each row's victims, or <see cref="NoRoom"/>.</summary>
     public Int128[] Least { get; } = new Int128[rowCount];
 
     public static Int128 NoRoom => Int128.MaxValue;
 
-    /// <summary>One number that orders by the loss of the most important victim, then by the number of
-    /// victims.</summary>
+    /// <summary>Returns a sort key: the cost of the most important victim, then the number of victims.</summary>
     public static Int128 RankOf(Loss loss, int victimCount) =>
         ((Int128)(loss.IsLate ? 1 : 0) << 96) + ((Int128)loss.Tier << 64) + ((Int128)loss.Priority << 32) + victimCount;
 }

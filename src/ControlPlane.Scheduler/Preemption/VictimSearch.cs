@@ -5,29 +5,33 @@ using Loss = (bool IsLate, int Tier, int Priority);
 
 namespace ControlPlane.Scheduler.Preemption;
 
-/// <summary>A node, and the pods that must be stopped there to make room.</summary>
-/// <param name="Victims">Empty: enough of its pods are being stopped already.</param>
+/// <summary>A node and the pods to preempt on it.</summary>
+/// <param name="Victims">Empty if enough of its pods are already terminating.</param>
 public sealed record Displacement<T>(int Row, ImmutableArray<T> Victims);
 
-/// <summary>Finds the cheapest way to make room for a pod by stopping others.</summary>
-/// <remarks><see cref="RoomSeeker"/> has the rule that tells which, and why there are no loops.</remarks>
+/// <summary>Finds the cheapest set of pods to preempt for a pending pod.</summary>
+/// <remarks>See <see cref="RoomSeeker"/> for which pods may be preempted and why that terminates.</remarks>
 public static class VictimSearch
 {
-    /// <summary>Looks at every node that takes the pod but for room. Stopping pods must also make room below the
-    /// limits of the pod's queue.</summary>
-    /// <param name="holdersOf">By row, the pods that are being stopped or may be. Others can be left out.</param>
-    /// <param name="isAllowed">Whether a pod may be stopped as well, after those that are chosen so far.</param>
-    /// <param name="memory">Of searches before this one. The answer is the same without it.</param>
-    /// <param name="lookedCount">Out: the number of nodes that were looked at.</param>
-    /// <returns>The node where the least is lost: whose most important victim is the least important, then that with
-    /// the fewest victims, then the lowest row. Null: stopping pods does not help.</returns>
+    /// <summary>
+    /// Searches all nodes that satisfy the pod's constraints. The victims must also bring the pod within its queue's
+    /// limits.
+    /// </summary>
+    /// <param name="holdersOf">Returns a row's terminating and preemptible pods. Others can be omitted.</param>
+    /// <param name="isAllowed">Returns whether a pod may be preempted in addition to those already chosen.</param>
+    /// <param name="memory">The cache from earlier searches. It does not affect the result.</param>
+    /// <param name="lookedCount">The number of nodes evaluated.</param>
+    /// <returns>
+    /// The node with the least important top victim, then the fewest victims, then the lowest row. Null if preemption
+    /// cannot help.
+    /// </returns>
     public static Displacement<T>? Find<T>(QueueTree tree, RoomSeeker seeker,
         Func<int, IEnumerable<RoomHolder<T>>> holdersOf, Func<IReadOnlyCollection<T>, T, bool> isAllowed,
         SearchMemory memory, out int lookedCount)
     {
         var lack = new Lack(tree, seeker);
         var (rows, rowCount) = (seeker.Class.OpenRows(tree.Table), tree.Table.RowCount);
-        // Pods that start anywhere below a limit change what is lacking everywhere.
+        // Bypass the cache under a queue limit, since a placement anywhere changes the shortfall on every node.
         var losses = lack.IsLimited ? new(rowCount) : memory.Of(seeker, rowCount);
         var holders = new List<(Loss Loss, RoomHolder<T> Holder)>();
         lookedCount = 0;
@@ -49,7 +53,7 @@ public static class VictimSearch
             if (best < 0) return null;
             var victims = Look(best);
             if (losses.Least[best] == least) return new(best, [.. victims!]);
-            // A disruption budget has no room any more for those that were to go. Others may have to, or elsewhere.
+            // The cached cost is stale because a disruption budget no longer allows those victims. Search again.
         }
 
         IEnumerable<T>? Look(int row)
@@ -76,7 +80,7 @@ public static class VictimSearch
     {
         var victims = new List<(Loss Loss, RoomHolder<T> Holder)>();
         if (!lack.IsAny) return victims;
-        // The least important first, then those that end alone, then the youngest.
+        // Sort by importance, then by the number of pods preempted along with each, then youngest first.
         holders.Sort(static (left, right) =>
         {
             var order = left.Loss.CompareTo(right.Loss);
@@ -94,7 +98,7 @@ public static class VictimSearch
         }
 
         if (lack.IsAny) return null;
-        // A later one may have made an earlier one needless; the most important are spared first.
+        // A later victim can make an earlier one unnecessary. Reprieve the most important first.
         for (var index = victims.Count - 1; index >= 0; index--)
         {
             lack.Count(victims[index].Holder, -1);
@@ -105,7 +109,7 @@ public static class VictimSearch
         return victims;
     }
 
-    /// <summary>The amounts that a pod lacks on one node, and below the limits of its queue.</summary>
+    /// <summary>A pod's shortfall on one node and against its queue's limits.</summary>
     private sealed class Lack(QueueTree tree, RoomSeeker seeker)
     {
         private readonly ImmutableArray<ResourceAmount> _asked = seeker.Class.Dimensions;
@@ -150,7 +154,7 @@ public static class VictimSearch
             foreach (var (_, _, amount) in _excess) _belowLimits.Add(amount);
         }
 
-        /// <param name="sign">1: the pod goes; −1: it stays after all.</param>
+        /// <param name="sign">1 to preempt the pod, −1 to reprieve it.</param>
         public void Count<T>(RoomHolder<T> holder, int sign)
         {
             if (_gpuMilli > 0)

@@ -2,18 +2,19 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Queues;
 
-/// <summary>The room that each queue is entitled to: what it would have if pods could be divided and all were placed
-/// anew.</summary>
+/// <summary>
+/// Computes each queue's fair share: what it would get if pods were divisible and all were rescheduled.
+/// </summary>
 /// <remarks>
-/// <para>All queues grow together, each as fast as the tree and its weights say, and stop at their demand, a limit, or
-/// the end of a resource. Guarantees are filled first, the lower ones before those above them; then each tier in turn.
-/// </para>
-/// <para>The result depends on settings, demand and the size of the cluster, and never on what runs now. Because of
-/// this, pods that are stopped for others do not change who is entitled to what, and stopping comes to an end.</para>
+/// <para>Uses progressive filling. All queues grow together at rates set by the tree and its weights, and stop at their
+/// demand, a limit, or an exhausted resource. Guarantees are filled first, from the leaves up, then each tier in
+/// order.</para>
+/// <para>The result depends only on settings, demand and cluster size, never on what is running. Preemption therefore
+/// does not change entitlements, and so it terminates.</para>
 /// </remarks>
 public sealed class Entitlement
 {
-    // Shares are between 0 and 1; what is nearer than this is equal.
+    // The tolerance for comparing shares, which range from 0 to 1.
     private const double Tiny = 1e-12;
 
     private readonly List<Claim> _claims = [];
@@ -36,7 +37,7 @@ public sealed class Entitlement
             _bounds.Add(new([.. LeavesBelow(claim)], PartsOf(claim.Queue.Terms.Limit)));
         }
 
-        // Children stand before their parents.
+        // Children precede their parents.
         foreach (var claim in _claims)
         {
             if (!claim.Queue.Terms.Guarantee.IsEmpty) Guarantee(claim);
@@ -45,10 +46,13 @@ public sealed class Entitlement
         foreach (var tier in Enum.GetValues<QueueTier>()) Grow(top, leaf => leaf.Queue.Tier == tier, _bounds);
     }
 
-    /// <param name="demands">By queue, the amount of each resource that its running and waiting pods ask for together.
-    /// Queues without pods may be left out.</param>
-    /// <returns>By queue, the granted part of its demand, and the dominant share of that part; both are between 0 and
-    /// 1. Queues without demand are left out.</returns>
+    /// <param name="demands">
+    /// For each queue, the total requests of its running and pending pods by resource. Queues without pods may be
+    /// omitted.
+    /// </param>
+    /// <returns>
+    /// For each queue with demand, the granted fraction of that demand and its dominant share, both from 0 to 1.
+    /// </returns>
     public static Dictionary<QueueNode, (double Part, double Share)> Of(
         QueueTree tree, IReadOnlyDictionary<QueueNode, Dictionary<int, Int128>> demands) =>
         new Entitlement(tree.Table, tree.Root, demands)._leaves
@@ -93,19 +97,19 @@ public sealed class Entitlement
     {
         var floor = PartsOf(claim.Queue.Terms.Guarantee);
         Grow(claim, HasUse, [.. _bounds, new([.. LeavesBelow(claim)], floor)]);
-        // From here on the queue stands where its use puts it.
+        // From here on, the queue's level reflects its granted usage.
         var use = new double[_resources.Length];
         foreach (var leaf in LeavesBelow(claim)) leaf.AddUse(use, leaf.Part);
         claim.Level = use.Append(0).Max() / claim.Queue.Terms.Weight;
 
-        // A guarantee of other resources than the queue asks for is none.
+        // A guarantee applies only to queues that request a guaranteed resource.
         bool HasUse(Claim leaf) => leaf.Demand.Where((part, i) => part > 0 && double.IsFinite(floor[i])).Any();
     }
 
-    /// <summary>Lets the leaves below grow until none can.</summary>
+    /// <summary>Grows the leaves of a subtree until none can grow.</summary>
     private void Grow(Claim top, Func<Claim, bool> mayGrow, IReadOnlyList<Bound> bounds)
     {
-        // Each step stops a leaf, fills a resource, or brings one queue up to the level of its siblings.
+        // Each step stops a leaf, exhausts a resource, or raises a queue to its siblings' level.
         var stepsMax = 4 * (_claims.Count + (bounds.Count * (_resources.Length + 1)));
         for (var step = 0; step < stepsMax; step++)
         {
@@ -129,7 +133,7 @@ public sealed class Entitlement
         }
     }
 
-    /// <summary>Leaves that together may use no more than a part of each resource.</summary>
+    /// <summary>A cap on the combined share of each resource for a set of leaves.</summary>
     private sealed class Bound(IReadOnlyList<Claim> leaves, double[] parts)
     {
         public void Stop()
@@ -165,10 +169,10 @@ public sealed class Entitlement
         }
     }
 
-    /// <summary>A queue while it grows.</summary>
+    /// <summary>A queue's state during progressive filling.</summary>
     private sealed class Claim(QueueNode queue, int resourceCount)
     {
-        // Its use for each unit of its own dominant share, and how fast that share grows.
+        // The usage per unit of its dominant share, and the growth rate of that share.
         private readonly double[] _direction = new double[resourceCount];
         private double _scale;
 
@@ -176,14 +180,13 @@ public sealed class Entitlement
 
         public List<Claim> Children { get; } = [];
 
-        /// <summary>Leaves only: the part of each resource that the whole demand would take. Empty: no
-        /// demand.</summary>
+        /// <summary>For leaves, the total demand as a fraction of each resource. Empty if there is none.</summary>
         public double[] Demand { get; set; } = [];
 
-        /// <summary>Leaves only: the part of the demand that is granted so far.</summary>
+        /// <summary>For leaves, the fraction of the demand granted so far.</summary>
         public double Part { get; private set; }
 
-        /// <summary>Leaves only: growth of <see cref="Part"/> in a unit of time.</summary>
+        /// <summary>For leaves, the growth rate of <see cref="Part"/>.</summary>
         public double Speed { get; set; }
 
         /// <summary>Dominant share ÷ weight.</summary>
@@ -196,8 +199,8 @@ public sealed class Entitlement
             for (var i = 0; i < Demand.Length; i++) sum[i] += Demand[i] * part;
         }
 
-        /// <summary>Finds the direction of growth from the leaves up.</summary>
-        /// <returns>False when nothing below can grow.</returns>
+        /// <summary>Computes the direction of growth, from the leaves up.</summary>
+        /// <returns>False if nothing in the subtree can grow.</returns>
         public bool Aim()
         {
             Array.Clear(_direction);
@@ -224,8 +227,8 @@ public sealed class Entitlement
             return true;
         }
 
-        /// <summary>Hands the growth down to the leaves.</summary>
-        /// <param name="speed">Growth of this queue's dominant share.</param>
+        /// <summary>Propagates the growth rate down to the leaves.</summary>
+        /// <param name="speed">The growth rate of this queue's dominant share.</param>
         public void Start(double speed)
         {
             _scale *= speed;
@@ -233,7 +236,10 @@ public sealed class Entitlement
             foreach (var child in Growing()) child.Start(_scale * child.Queue.Terms.Weight);
         }
 
-        /// <summary>The time until a queue below reaches the level of the next sibling, which then grows too.</summary>
+        /// <summary>
+        /// Returns the time until a queue in the subtree reaches its next sibling's level, when that sibling starts
+        /// growing.
+        /// </summary>
         public double TimeToNextLevel()
         {
             var time = double.PositiveInfinity;
@@ -260,7 +266,7 @@ public sealed class Entitlement
             }
         }
 
-        // The least served of those that can grow.
+        // Returns the children at the lowest level among those that can grow.
         private List<Claim> Growing()
         {
             var able = Children.FindAll(child => !child.IsStopped);

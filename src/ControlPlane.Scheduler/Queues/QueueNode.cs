@@ -3,7 +3,7 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Queues;
 
-/// <summary>One queue of a <see cref="QueueTree"/>. The tree writes, others read.</summary>
+/// <summary>One queue of a <see cref="QueueTree"/>. Only the tree modifies it.</summary>
 public sealed class QueueNode
 {
     internal QueueNode(QueueTerms terms) => Terms = terms;
@@ -12,13 +12,13 @@ public sealed class QueueNode
 
     public string Name => Terms.Name;
 
-    /// <summary>Null for the root only.</summary>
+    /// <summary>The parent queue. Null only for the root.</summary>
     public QueueNode? Parent { get; internal set; }
 
-    /// <summary>The tier in force: its own or that of the nearest queue above that names one.</summary>
+    /// <summary>The effective tier: its own, or that of the nearest ancestor that sets one.</summary>
     public QueueTier Tier { get; internal set; } = QueueTier.Standard;
 
-    /// <summary>Whether a queue is this one or stands below it.</summary>
+    /// <summary>Returns whether a queue is this one or one of its descendants.</summary>
     public bool Holds(QueueNode? queue)
     {
         while (queue is not null && queue != this) queue = queue.Parent;
@@ -27,26 +27,26 @@ public sealed class QueueNode
 
     internal List<QueueNode> Children { get; } = [];
 
-    /// <summary>Amounts in use, those of the queues below included. One element a slot of the tree.</summary>
+    /// <summary>The usage including descendants, indexed by the tree's resource slots.</summary>
     internal Int128[] Used { get; set; } = [];
 
-    /// <summary>Requests of the pod that the queue would start next. Default: none waits, or none can start.</summary>
+    /// <summary>The requests of the queue's next pod. Default if no pod is pending or none can start.</summary>
     internal ImmutableArray<ResourceAmount> Next { get; set; }
 
-    /// <summary>Place of its waiting pods among the lines of the round.</summary>
+    /// <summary>The index of its pending pods in the current round.</summary>
     internal int LineIndex { get; set; }
 
     internal bool HasNext => !Next.IsDefault;
 
-    /// <summary>Some queue of the tier in turn, this one or one below, has a next pod.</summary>
+    /// <summary>Whether this queue or a descendant in the current tier has a next pod.</summary>
     internal bool IsOpen { get; set; }
 
-    /// <summary>Part of each resource in use, as the parent counts it. One element a slot.</summary>
+    /// <summary>The share of each resource as the parent counts it, indexed by slot.</summary>
     internal double[] Vector { get; set; } = [];
 
     /// <summary>Dominant share ÷ weight.</summary>
     internal double Level { get; set; }
 
-    /// <summary>The level in steps of 2⁻³², so that equal shares compare equal in spite of rounding.</summary>
+    /// <summary>The level in units of 2⁻³², so that equal shares compare equal despite rounding.</summary>
     internal long LevelKey => (long)Math.Round(Math.Min(Level, 1 << 30) * (1L << 32));
 }

@@ -4,20 +4,21 @@ using ControlPlane.Scheduler.Columns;
 namespace ControlPlane.Scheduler.Queues;
 
 /// <summary>The settings of one queue.</summary>
-/// <param name="Name">Unique, not empty.</param>
-/// <param name="ParentName">Null, or a name without a queue: the queue stands at the top.</param>
+/// <param name="Name">A unique, non-empty name.</param>
+/// <param name="ParentName">The parent's name. If null or unknown, the queue is top-level.</param>
 public sealed record QueueTerms(string Name, string? ParentName = null)
 {
-    /// <summary>Its part beside its siblings: twice the weight is twice the share. At least 1.</summary>
+    /// <summary>The weight relative to its siblings: twice the weight gives twice the share. At least 1.</summary>
     public int Weight { get; init; } = 1;
 
-    /// <summary>Null: the parent's tier, or standard at the top.</summary>
+    /// <summary>The tier. If null, it is inherited, and top-level queues default to standard.</summary>
     public QueueTier? Tier { get; init; }
 
-    /// <summary>Room that the queue gets before any other shares. Resources that are not named have none.</summary>
+    /// <summary>
+    /// The capacity that the queue gets before fair sharing applies. Omitted resources have no guarantee.
+    /// </summary>
     public ImmutableArray<ResourceAmount> Guarantee { get; init; } = [];
 
-    /// <summary>The most that the queue and those below it may use. Resources that are not named have no
-    /// limit.</summary>
+    /// <summary>The maximum usage of the queue and its descendants. Omitted resources are unlimited.</summary>
     public ImmutableArray<ResourceAmount> Limit { get; init; } = [];
 }

@@ -1,6 +1,6 @@
 namespace ControlPlane.Scheduler.Queues;
 
-/// <summary>Queues of a higher tier choose first. Only guarantees stand above tiers.</summary>
+/// <summary>A queue's priority tier. Higher tiers are served first, and only guarantees take precedence.</summary>
 public enum QueueTier
 {
     Production,

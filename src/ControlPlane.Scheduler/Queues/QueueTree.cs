@@ -3,15 +3,17 @@ using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Scheduler.Queues;
 
-/// <summary>Decides which queue is served next: weighted Dominant Resource Fairness over a tree of queues, with
-/// guarantees, limits and tiers. One caller.</summary>
+/// <summary>
+/// Decides which queue to serve next, by weighted hierarchical Dominant Resource Fairness with guarantees, limits and
+/// tiers. Not thread-safe.
+/// </summary>
 /// <remarks>
-/// <para>Ghodsi et al., NSDI 2011; for the tree Bhattacharya et al., SoCC 2013 (H-DRF). A queue's use as its parent
-/// counts it is the sum over its children, but children that could go on are first scaled down to the least served of
-/// them, and resources that no waiting pod can get any more are left out of its share. A plain sum starves queues: a
-/// child that is large in one resource would hold back its sibling that wants another.</para>
-/// <para>Every queue is a possible parent and a possible home of pods. A parent's own pods share with its children as
-/// if they were one more child of weight 1.</para>
+/// <para>See Ghodsi et al., NSDI 2011 (DRF) and Bhattacharya et al., SoCC 2013 (H-DRF). A queue's usage, as its parent
+/// counts it, is the sum over its children, with two adjustments: unblocked children are scaled down to the least
+/// served one, and saturated resources are ignored. A plain sum causes starvation, since a child that dominates one
+/// resource would hold back a sibling that needs another.</para>
+/// <para>Any queue can have both children and pods. A parent's own pods are treated as one more child of weight
+/// 1.</para>
 /// </remarks>
 public sealed class QueueTree
 {
@@ -21,20 +23,22 @@ public sealed class QueueTree
     private readonly List<QueueNode> _nodes = [];
     private readonly List<QueueNode> _guaranteed = [];
 
-    // Resources that queues share, in the order in which they were first used. Host ports are not among them.
+    // The shared resources, in order of first use. Excludes host ports.
     private readonly List<int> _resources = [];
     private int[] _slotOf = [];
 
-    // By slot: whether the next pod of an open queue asks for it. The others are saturated, or not needed.
+    // For each slot, whether the next pod of any open queue requests it. Other resources are saturated or not needed.
     private bool[] _isWanted = [];
     private QueueTier _tier;
 
-    // Shares are computed when the next queue is asked for: all of them, or those from the changed queue upwards.
+    // Shares are recomputed lazily in Next: either all of them, or only the changed queue and its ancestors.
     private bool _isStale = true;
     private QueueNode? _changed;
 
     /// <param name="table">The nodes whose resources are shared.</param>
-    /// <param name="queues">Ties go to the earlier one. A queue whose parents form a circle stands at the top.</param>
+    /// <param name="queues">
+    /// The queues. Ties go to the earlier one, and a queue in a parent cycle becomes top-level.
+    /// </param>
     public QueueTree(NodeTable table, IEnumerable<QueueTerms> queues)
     {
         _table = table;
@@ -50,21 +54,21 @@ public sealed class QueueTree
         Collect(_root);
     }
 
-    /// <summary>The queues, without the root.</summary>
+    /// <summary>All queues except the root.</summary>
     public IReadOnlyCollection<QueueNode> All { get; }
 
-    /// <summary>The place of a queue's own pods. Null: there is no such queue.</summary>
+    /// <summary>Returns the leaf for a queue's own pods, or null if the queue does not exist.</summary>
     public QueueNode? Find(string name) => _leaves.GetValueOrDefault(name);
 
-    /// <summary>Counts pods that hold room.</summary>
-    /// <param name="requests">Those of each pod.</param>
+    /// <summary>Adds assigned pods to a queue's usage.</summary>
+    /// <param name="requests">The requests of each pod.</param>
     public void Take(QueueNode queue, ImmutableArray<ResourceAmount> requests, int podCount = 1) =>
         Count(queue, requests, podCount);
 
-    /// <summary>Counts a pod that holds room no more.</summary>
+    /// <summary>Removes a pod from a queue's usage.</summary>
     public void Give(QueueNode queue, ImmutableArray<ResourceAmount> requests) => Count(queue, requests, -1);
 
-    /// <summary>Begins a round, in which no queue wants anything yet.</summary>
+    /// <summary>Starts a round, with no queue having a next pod yet.</summary>
     public void Begin()
     {
         foreach (var node in _leaves.Values) node.Next = default;
@@ -72,8 +76,8 @@ public sealed class QueueTree
         _isStale = true;
     }
 
-    /// <summary>Sets what a queue would start next.</summary>
-    /// <param name="requests">Default: nothing any more in this round.</param>
+    /// <summary>Sets the requests of a queue's next pod.</summary>
+    /// <param name="requests">Default if it has no more pods in this round.</param>
     public void Offer(QueueNode queue, ImmutableArray<ResourceAmount> requests)
     {
         if (queue.Next == requests) return;
@@ -81,7 +85,7 @@ public sealed class QueueTree
         _isStale = true;
     }
 
-    /// <summary>The queue to serve next among those that want something; null: none is left.</summary>
+    /// <summary>Returns the queue to serve next, or null if none has a pending pod.</summary>
     public QueueNode? Next()
     {
         if (_isStale) Renew();
@@ -100,7 +104,7 @@ public sealed class QueueTree
         return node;
     }
 
-    /// <summary>Whether the queue or one above has a limit.</summary>
+    /// <summary>Returns whether the queue or an ancestor has a limit.</summary>
     internal static bool IsLimited(QueueNode queue)
     {
         for (var node = queue; node is not null; node = node.Parent)
@@ -111,8 +115,9 @@ public sealed class QueueTree
         return false;
     }
 
-    /// <summary>The queue, this one or one above, whose limit such a pod would exceed, and the resource. Null: there is
-    /// none.</summary>
+    /// <summary>
+    /// Returns the queue or ancestor whose limit such a pod would exceed, with the resource, or null.
+    /// </summary>
     public (QueueNode Queue, int Resource)? LimitAgainst(QueueNode queue, ImmutableArray<ResourceAmount> requests)
     {
         for (var node = queue; node is not null; node = node.Parent)
@@ -127,8 +132,9 @@ public sealed class QueueTree
         return null;
     }
 
-    /// <summary>Whether the queue or one above uses more than its limit of a resource that such a pod asks
-    /// for.</summary>
+    /// <summary>
+    /// Returns whether the queue or an ancestor exceeds its limit for a resource that such a pod requests.
+    /// </summary>
     public bool IsOverLimit(QueueNode queue, ImmutableArray<ResourceAmount> requests)
     {
         for (var node = queue; node is not null; node = node.Parent)
@@ -142,7 +148,9 @@ public sealed class QueueTree
         return false;
     }
 
-    /// <summary>By how much such a pod would exceed each limit, of the queue and of those above.</summary>
+    /// <summary>
+    /// Returns the amounts by which such a pod would exceed the limits of the queue and its ancestors.
+    /// </summary>
     public IEnumerable<(QueueNode Queue, int Resource, Int128 Amount)> ExcessOf(
         QueueNode queue, ImmutableArray<ResourceAmount> requests)
     {
@@ -157,18 +165,18 @@ public sealed class QueueTree
         }
     }
 
-    /// <summary>The amount of a resource that a queue and those below it use.</summary>
+    /// <summary>Returns the usage of a resource by a queue and its descendants.</summary>
     public Int128 UseOf(QueueNode queue, int resource) =>
         SlotOf(resource) is var slot and >= 0 && slot < queue.Used.Length ? queue.Used[slot] : 0;
 
-    /// <summary>The amounts of all resources that a queue and those below it use.</summary>
+    /// <summary>Returns the usage of all resources by a queue and its descendants.</summary>
     public Dictionary<int, Int128> UseOf(QueueNode queue) =>
         _resources.ToDictionary(resource => resource, resource => UseOf(queue, resource));
 
-    /// <summary>The largest share that some amounts have of any resource of the cluster; 0 to 1.</summary>
+    /// <summary>Returns the largest share of any cluster resource that the amounts represent, from 0 to 1.</summary>
     public double DominantShareOf(Dictionary<int, Int128> amounts) => amounts.Select(ShareOf).Append(0).Max();
 
-    /// <summary>The same of a pod's requests.</summary>
+    /// <summary>Returns the dominant share of a pod's requests.</summary>
     public double DominantShareOf(ImmutableArray<ResourceAmount> requests) =>
         requests.Select(request => ShareOf(new(request.Resource, request.Amount))).Append(0).Max();
 
@@ -188,7 +196,7 @@ public sealed class QueueTree
         return above == node;
     }
 
-    // A queue with children gets one more, for its own pods.
+    // A queue with children gets an extra leaf for its own pods.
     private void Collect(QueueNode node)
     {
         if (node.Parent is { } parent) node.Tier = node.Terms.Tier ?? parent.Tier;
@@ -207,7 +215,7 @@ public sealed class QueueTree
             if (child.Name != node.Name) Collect(child);
         }
 
-        // Children stand before their parents.
+        // Children precede their parents.
         _nodes.Add(node);
     }
 
@@ -236,7 +244,7 @@ public sealed class QueueTree
         return array;
     }
 
-    // -1: no queue has used it yet.
+    // Returns -1 if no queue has used the resource yet.
     private int SlotOf(int resource) => resource < _slotOf.Length ? _slotOf[resource] - 1 : -1;
 
     private int AddSlot(int resource)
@@ -265,7 +273,7 @@ public sealed class QueueTree
         foreach (var node in _nodes) Renew(node);
     }
 
-    /// <summary>Computes a queue's level from its use, or from its children, which are up to date.</summary>
+    /// <summary>Computes a queue's level from its usage or from its children, which must be up to date.</summary>
     private void Renew(QueueNode node)
     {
         if (node.Vector.Length < _resources.Count) node.Vector = Longer(node.Vector, _resources.Count - 1);
@@ -300,7 +308,7 @@ public sealed class QueueTree
         Array.Clear(node.Vector);
         foreach (var child in node.Children)
         {
-            // Children that cannot go on count as they are: waiting for them would help no other.
+            // Blocked children are not scaled, since holding the parent back for them would help no queue.
             var scale = !child.IsOpen ? 1 : child.Level > 0 ? least / child.Level : 0;
             for (var slot = 0; slot < _resources.Count && slot < child.Vector.Length; slot++)
             {
@@ -332,8 +340,10 @@ public sealed class QueueTree
         return least!;
     }
 
-    /// <summary>Of the queues below their guarantee, the one filled least; in it the least served that can use what is
-    /// missing.</summary>
+    /// <summary>
+    /// Finds the queue furthest below its guarantee, and returns its least served leaf that can use the missing
+    /// resources.
+    /// </summary>
     private QueueNode? NextBelowGuarantee()
     {
         QueueNode? needy = null;
@@ -362,8 +372,10 @@ public sealed class QueueTree
     private static bool IsBefore(QueueNode left, QueueNode right) =>
         left.Tier != right.Tier ? left.Tier < right.Tier : left.LevelKey < right.LevelKey;
 
-    /// <summary>How full a guarantee is in the resources that the next pod of some queue below asks for; the least of
-    /// those queues counts. 1 or more: it helps none of them.</summary>
+    /// <summary>
+    /// Returns how full a guarantee is for the resources that a descendant's next pod requests, minimized over
+    /// descendants. At 1 or more, the guarantee helps none of them.
+    /// </summary>
     private double FillOf(QueueNode guaranteed, QueueNode below)
     {
         if (below.Children.Count > 0)

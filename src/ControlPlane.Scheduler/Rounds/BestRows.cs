@@ -3,29 +3,32 @@ using ControlPlane.Scheduler.Packing;
 
 namespace ControlPlane.Scheduler.Rounds;
 
-/// <summary>The best row of each chunk of nodes for one class of pods. The answer is that of a look at every node, but
-/// only rows that have changed since the last look are read, and chunks that may hold the best.</summary>
+/// <summary>
+/// Caches the best row of each chunk of nodes for one pod class. The result equals that of a full scan, but only
+/// changed rows and chunks that may contain the best row are read.
+/// </summary>
 internal sealed class BestRows
 {
-    // Few enough to look at again, many enough that the chunks of a large cluster are few.
+    // Small enough to rescan cheaply, and large enough that a big cluster has few chunks.
     private const int ChunkRows = 128;
 
-    // In the place of a row: the chunk's best row has become worse, and no row of it is better than the score.
+    // Marks a chunk whose best row got worse. Its stored score is then a lower bound.
     private const int Unknown = -2;
 
     private long[] _scores = [];
     private int[] _rows = [];
     private (int Facts, long Capacity, PlainPackingState State) _validFor = (-1, -1, default);
 
-    // The first of the chunks with the least score.
+    // The first chunk with the lowest score.
     private int _bestChunk;
 
-    // The changes of the table when the chunks were brought up to date, and when any look came last.
+    // The table's change count when the chunks were last updated, and at the last call.
     private long _seenAt;
     private long _lookedAt;
 
-    /// <summary>Chooses among all rows. Request and eligible rows must be the same each time, as long as the nodes
-    /// are.</summary>
+    /// <summary>
+    /// Chooses among all rows. The request and the eligible rows must not change while the nodes do not.
+    /// </summary>
     public int Choose(NodeTable table, in PodLook look, ReadOnlySpan<byte> eligible)
     {
         if (_validFor != (table.FactsVersion, table.CapacityVersion, look.State))
@@ -36,7 +39,7 @@ internal sealed class BestRows
             if (_rows.Length != chunkCount) (_scores, _rows) = (new long[chunkCount], new int[chunkCount]);
         }
 
-        // When much has changed since the last look, so it will have by the next: there is no use in remembering.
+        // If much changed since the last call, the same is likely before the next one, so caching does not pay off.
         var isRare = !table.KnowsChangesSince(_lookedAt)
             || (table.ChangeCount - _lookedAt) * look.RowsPerChange >= table.RowCount;
         var isCurrent = _seenAt == _lookedAt;
@@ -71,7 +74,7 @@ internal sealed class BestRows
         }
     }
 
-    // The sieve leaves the best of every 64 rows, and so of every chunk.
+    // The prefilter keeps the best of every 64 rows, and therefore of every chunk.
     private void LookAtAll(NodeTable table, in PodLook look, ReadOnlySpan<byte> sifted)
     {
         for (var chunk = 0; chunk < _rows.Length; chunk++) LookAt(chunk, table, look, sifted);

@@ -4,11 +4,14 @@ using ControlPlane.Scheduler.Kernels;
 
 namespace ControlPlane.Scheduler.Rounds;
 
-/// <summary>Why no node has room for a class of pods: per reason, how many nodes it excludes. A node may be short of
-/// several resources and then counts for each.</summary>
-/// <param name="Nearest">The node on which the smallest change would help. Null: there are no nodes, or an
-/// obstacle.</param>
-/// <param name="Obstacle">What stands against every node alike. Null: nothing does.</param>
+/// <summary>
+/// Explains why a pod class fits no node, as the number of nodes excluded for each reason. A node that lacks several
+/// resources counts once for each.
+/// </summary>
+/// <param name="Nearest">
+/// The node that is closest to fitting. Null if there are no nodes or there is an obstacle.
+/// </param>
+/// <param name="Obstacle">A reason that applies to all nodes, or null.</param>
 public sealed record Explanation(
     int NodeCount, IReadOnlyDictionary<string, int> Reasons, NearestFit? Nearest, string? Obstacle = null)
 {
@@ -22,10 +25,10 @@ public sealed record Explanation(
         {
             if (table.FactsOf(row) is not { } facts) continue;
             var fit = NearestFit.Of(table, wanted, row, facts, closed[row]);
-            // A pod that names its node, such as a DaemonSet's, is not helped by free capacity elsewhere.
+            // Free capacity elsewhere does not help a pod that is pinned to a node, such as a DaemonSet's.
             var isCandidate = !wanted.Constraints.IsPinned || wanted.Constraints.IsSelected(facts);
             if (isCandidate && (nearest is null || fit.Distance < nearest.Distance)) nearest = fit;
-            // A node that is closed by other pods counts for what it lacks, if it lacks anything.
+            // A node excluded by inter-pod rules is reported for its resource shortages, if it has any.
             if (fit.Refusal is not null && (!fit.IsClosedByPods || fit.Shortages.IsEmpty))
             {
                 Count(fit.Refusal);
@@ -38,7 +41,7 @@ public sealed record Explanation(
             }
         }
 
-        // Only now, and for one node: it looks at all others.
+        // Compute this for the nearest node only, since it scans all nodes.
         nearest = nearest is null ? null : nearest with
         {
             Shortages = [.. nearest.Shortages.Select(shortage =>
@@ -49,7 +52,7 @@ public sealed record Explanation(
         void Count(string reason) => reasons[reason] = reasons.GetValueOrDefault(reason) + 1;
     }
 
-    /// <summary>For each row, why the pods that are placed close it. Null: they do not.</summary>
+    /// <summary>Returns, for each row, the reason why inter-pod rules exclude it, or null.</summary>
     private static string?[] ClosedRows(NodeTable table, PodClass wanted)
     {
         var reasons = new string?[table.RowCount];
@@ -67,33 +70,39 @@ public sealed record Explanation(
         return reasons;
     }
 
-    /// <summary><c>0/5 nodes are available: 2 Insufficient cpu, 3 node(s) were unschedulable.</c></summary>
+    /// <summary>
+    /// Formats the message: <c>0/5 nodes are available: 2 Insufficient cpu, 3 node(s) were unschedulable.</c>
+    /// </summary>
     public override string ToString() => NodeCount == 0
         ? "no nodes available to schedule pods"
         : Obstacle is not null ? $"0/{NodeCount} nodes are available: {Obstacle}."
         : $"0/{NodeCount} nodes are available: "
-            + $"{string.Join(", ", Reasons.Select(reason => $"{reason.Value} {reason.Key}").Order(StringComparer.Ordinal))}.";
+            + string.Join(", ", Reasons.Select(reason => $"{reason.Value} {reason.Key}").Order(StringComparer.Ordinal))
+            + ".";
 }
 
-/// <summary>What keeps a pod from one node.</summary>
+/// <summary>The reasons why a pod does not fit one node.</summary>
 /// <param name="NodeName">The node.</param>
-/// <param name="Refusal">Why the node does not take the pod whatever it asks for. Null: it would.</param>
-/// <param name="Shortages">Resources of which the node has less free than the pod asks for.</param>
+/// <param name="Refusal">The reason why the node is excluded regardless of the pod's requests, or null.</param>
+/// <param name="Shortages">The resources of which the node has too little free.</param>
 public sealed record NearestFit(string NodeName, string? Refusal, ImmutableArray<Shortage> Shortages)
 {
     private const string PortsAreTaken = "node(s) didn't have free ports for the requested pod ports";
 
-    /// <summary>Nothing but the pods that are placed speaks for <see cref="Refusal"/>.</summary>
+    /// <summary>Whether <see cref="Refusal"/> is due only to inter-pod rules.</summary>
     internal bool IsClosedByPods { get; init; }
 
-    /// <summary>How much would have to change, to compare nodes: the part of its request that the pod would have to
-    /// give up, below 1; 1 when the pod must be allowed on a node that has room; more when neither is enough.</summary>
+    /// <summary>
+    /// How far the node is from fitting, for comparing nodes. Below 1, it is the fraction of its request that the pod
+    /// would have to give up. 1 means that the node has capacity but excludes the pod. Above 1, neither change alone is
+    /// enough.
+    /// </summary>
     internal double Distance => Refusal is not null
         ? 1 + Shortages.Length
         : Shortages.IsEmpty ? 0
             : Shortages.Max(shortage => shortage.Free > 0 ? 1 - ((double)shortage.Free / shortage.Asked) : 1.5);
 
-    /// <param name="closedReason">Why the pods that are placed close the row. Null: they do not.</param>
+    /// <param name="closedReason">The reason why inter-pod rules exclude the row, or null.</param>
     internal static NearestFit Of(NodeTable table, PodClass wanted, int row, NodeFacts facts, string? closedReason)
     {
         var refusal = wanted.Constraints.Refusal(facts);
@@ -111,8 +120,8 @@ public sealed record NearestFit(string NodeName, string? Refusal, ImmutableArray
     }
 }
 
-/// <param name="Resource">The resource's name.</param>
-/// <param name="Asked">By the pod.</param>
-/// <param name="Free">On the node; may be negative.</param>
-/// <param name="Largest">The most that one node has of it, used or free.</param>
+/// <param name="Resource">The resource name.</param>
+/// <param name="Asked">The pod's request.</param>
+/// <param name="Free">The node's free amount, which may be negative.</param>
+/// <param name="Largest">The largest allocatable amount on any node.</param>
 public readonly record struct Shortage(string Resource, long Asked, long Free, long Largest);

@@ -3,25 +3,28 @@ using ControlPlane.Scheduler.Neighbours;
 
 namespace ControlPlane.Scheduler.Rounds;
 
-/// <summary>Says which pods of a list must find room at once: all of one group, or those of enough groups of a
-/// tree.</summary>
-/// <remarks>The pods are numbered from 0, part after part. The search is greedy: a part keeps the first domain that has
-/// room for it, until the group above it fails as a whole.</remarks>
+/// <summary>
+/// Describes which pods of a list must be placed together: all pods of a group, or enough of the groups in a tree.
+/// </summary>
+/// <remarks>
+/// Pods are numbered from 0, part by part. The search is greedy: a part keeps the first domain that fits it, unless its
+/// parent group fails as a whole.
+/// </remarks>
 public sealed class GangShape
 {
     private readonly TogetherRule? _together;
     private readonly int _partCountMin;
 
-    // The largest first: small ones fit into what it leaves.
+    // Largest first, since small parts can fit in the remaining capacity.
     private readonly ImmutableArray<(GangShape Shape, int FirstPod)> _parts = [];
 
-    /// <summary>A group of which every pod is needed.</summary>
-    /// <param name="together">Null: the pods may be anywhere.</param>
+    /// <summary>Creates a group that needs all of its pods.</summary>
+    /// <param name="together">The topology constraint, or null.</param>
     public GangShape(int podCount, TogetherRule? together) => (PodCount, _together) = (podCount, together);
 
-    /// <summary>A group of groups.</summary>
-    /// <param name="partCountMin">The number of parts that is enough, at least 1. No more are placed.</param>
-    /// <param name="together">Null: the parts may be anywhere.</param>
+    /// <summary>Creates a group of groups.</summary>
+    /// <param name="partCountMin">The number of parts required, at least 1. No more are placed.</param>
+    /// <param name="together">The topology constraint, or null.</param>
     public GangShape(IEnumerable<GangShape> parts, int partCountMin, TogetherRule? together)
     {
         var numbered = new List<(GangShape Shape, int FirstPod)>();
@@ -35,13 +38,13 @@ public sealed class GangShape
         (_partCountMin, _together) = (partCountMin, together);
     }
 
-    /// <summary>The number of pods in the list, needed or not.</summary>
+    /// <summary>The total number of pods, including optional ones.</summary>
     public int PodCount { get; }
 
-    /// <summary>Places enough pods, or none. Domains are tried from the top down: a zone, then racks in it.</summary>
-    /// <param name="place">Takes room for the pod with a number. False: there is none.</param>
-    /// <param name="undoLast">Gives back the room that was taken last.</param>
-    /// <param name="triesDomains">False: the first pod of a group chooses the domain, and no other is tried.</param>
+    /// <summary>Places enough pods, or none. Domains are tried top-down, such as a zone and then its racks.</summary>
+    /// <param name="place">Places the pod with the given number. Returns false if it does not fit.</param>
+    /// <param name="undoLast">Undoes the most recent placement.</param>
+    /// <param name="triesDomains">If false, a group's first pod determines its domain and no other is tried.</param>
     public bool TryPlace(Func<int, bool> place, Action undoLast, bool triesDomains = true)
     {
         var placedCount = 0;
@@ -50,7 +53,8 @@ public sealed class GangShape
         bool Try(GangShape shape, int first) => TogetherRule.TryDomains(triesDomains ? shape._together : null, () =>
         {
             if (shape._parts.IsEmpty) return TryPods(first, shape.PodCount);
-            // Where not every part is needed, one large part may take the room of two small ones.
+            // If some parts are optional, also try smallest first: one large part can use the capacity of two small
+            // ones.
             return TryParts(shape._parts, shape._partCountMin, first)
                 || (shape._partCountMin < shape._parts.Length
                     && TryParts([.. shape._parts.Reverse()], shape._partCountMin, first));

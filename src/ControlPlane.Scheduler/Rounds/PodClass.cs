@@ -7,26 +7,28 @@ using ControlPlane.Scheduler.Packing;
 
 namespace ControlPlane.Scheduler.Rounds;
 
-/// <summary>Pods that are alike to the scheduler: same requests, same constraints. Constraints are evaluated once a
-/// class and node, not once a pod. A class belongs to one table.</summary>
+/// <summary>
+/// An equivalence class of pods with the same requests and constraints. Constraints are evaluated once per class and
+/// node rather than per pod. A class belongs to one table.
+/// </summary>
 public sealed class PodClass
 {
-    // A sixth of a GPU. Holding back pods that waste less gains less than it costs.
+    // A sixth of a GPU. Deferring pods that waste less costs more than it gains.
     private const int WasteMilliMax = 166;
 
     private AdmittedRows? _admitted;
     private long _noRoomAt;
     private (long Capacity, bool IsPossible) _possible;
 
-    /// <param name="requests">By resource, each once; must hold one of <c>pods</c>.</param>
-    /// <param name="constraints">What it asks of nodes.</param>
-    /// <param name="isSpreading">Prefers the emptiest node to the fullest.</param>
+    /// <param name="requests">One entry per resource. Must include one unit of <c>pods</c>.</param>
+    /// <param name="constraints">The requirements on nodes.</param>
+    /// <param name="isSpreading">Whether to prefer the emptiest node over the fullest.</param>
     public PodClass(ImmutableArray<ResourceAmount> requests, PlacementConstraints constraints, bool isSpreading)
     {
         Requests = requests;
         Constraints = constraints;
         IsSpreading = isSpreading;
-        // A dimension that is not asked for cannot refuse: a pod without CPU request fits on a node without CPU left.
+        // Skip zero requests: a pod without a CPU request fits on a node with no free CPU.
         Dimensions = [.. requests.Where(request => request.Amount > 0)];
         Columns = new long[Dimensions.Length][];
         ShortColumns = new int[Dimensions.Length][];
@@ -39,13 +41,13 @@ public sealed class PodClass
 
     public bool IsSpreading { get; }
 
-    /// <summary>Relations to other pods, and wishes.</summary>
+    /// <summary>The inter-pod rules and scheduling preferences.</summary>
     public Neighbourhood Neighbours { get; init; } = Neighbourhood.None;
 
-    /// <summary>Whether no node had room for the class, and nothing has changed since that could help.</summary>
+    /// <summary>Returns whether the class fit no node, and nothing that could help has changed since.</summary>
     public bool IsHopeless(NodeTable table) => _noRoomAt == VersionOf(table);
 
-    /// <summary>Whether some node would take such a pod if it were empty.</summary>
+    /// <summary>Returns whether such a pod would fit on some node if that node were empty.</summary>
     public bool IsPossible(NodeTable table)
     {
         if (_possible.Capacity == table.CapacityVersion) return _possible.IsPossible;
@@ -64,23 +66,23 @@ public sealed class PodClass
         return isPossible;
     }
 
-    /// <summary>Whether a node takes such pods, if it has room.</summary>
+    /// <summary>Returns whether a node satisfies the class's constraints, ignoring capacity.</summary>
     public bool IsAdmittedBy(NodeTable table, int row) => RowBits.Has(EligibleRows(table), row);
 
-    /// <summary>Whether a node has given away more than it has of something that the class asks for.</summary>
+    /// <summary>Returns whether a node is overcommitted in a resource that the class requests.</summary>
     public bool IsOvercommitted(NodeTable table, int row) =>
         Dimensions.Any(asked => table.FreeOf(row, asked.Resource) < 0)
             || (table.GpuMilliOf(Requests) > 0 && table.Gpus.IdleOf(row).ContainsAnyInRange(int.MinValue, -1));
 
-    /// <summary>Tells packing of a pod of the class that has come. Once for each pod.</summary>
+    /// <summary>Records an arriving pod of this class for packing. Call once per pod.</summary>
     public void Arrive(NodeTable table, NodePacking packing) => packing.Arrive(Shape, EligibleRows(table));
 
-    /// <summary>Whether such a pod leaves much of its GPU in a gap that the usual pods cannot use.</summary>
+    /// <summary>Returns whether such a pod leaves a large GPU fragment that the typical mix cannot use.</summary>
     public bool FitsBadly(NodePacking packing) => packing.Gpus.WasteOf(Shape) > WasteMilliMax;
 
-    /// <summary>A pod of the class takes its place on a row.</summary>
-    /// <param name="gpus">The GPUs that it has or is to have. None: any.</param>
-    /// <returns>The GPUs that it has now.</returns>
+    /// <summary>Assigns a pod of this class to a row.</summary>
+    /// <param name="gpus">The GPUs to use, or an empty set for any.</param>
+    /// <returns>The allocated GPUs.</returns>
     public GpuSet Enter(NodeTable table, int row, GpuSet gpus = default)
     {
         Shape.CountRunning(1);
@@ -88,8 +90,8 @@ public sealed class PodClass
         return table.Take(row, Requests, gpus);
     }
 
-    /// <summary>A pod of the class gives its place back.</summary>
-    /// <param name="gpus">The answer of <see cref="Enter"/>.</param>
+    /// <summary>Removes a pod of this class from a row.</summary>
+    /// <param name="gpus">The result of <see cref="Enter"/>.</param>
     public void Leave(NodeTable table, int row, GpuSet gpus = default)
     {
         Shape.CountRunning(-1);
@@ -107,14 +109,15 @@ public sealed class PodClass
     /// <summary>Finds the best of <see cref="EligibleRows"/>.</summary>
     internal BestRows BestEligible { get; } = new();
 
-    /// <summary>The space in which a round lays out the columns of <see cref="Dimensions"/>, so that a look allocates
-    /// nothing.</summary>
+    /// <summary>
+    /// A reusable buffer for the columns of <see cref="Dimensions"/>, so that a scan does not allocate.
+    /// </summary>
     internal long[][] Columns { get; }
 
-    /// <summary>The same for the short amounts.</summary>
+    /// <summary>The corresponding buffer for the coarse columns.</summary>
     internal int[][] ShortColumns { get; }
 
-    /// <summary>The nodes that the constraints admit, brought up to date with the table.</summary>
+    /// <summary>Returns the nodes that currently satisfy the constraints.</summary>
     internal AdmittedRows AdmittedIn(NodeTable table)
     {
         _admitted ??= AdmittedRows.Of(table, Constraints);
@@ -122,10 +125,12 @@ public sealed class PodClass
         return _admitted;
     }
 
-    /// <summary>The same, one bit a row.</summary>
+    /// <summary>Returns a bitmap of the nodes that currently satisfy the constraints.</summary>
     internal ReadOnlySpan<byte> EligibleRows(NodeTable table) => AdmittedIn(table).Eligible;
 
-    /// <summary>One bit a row: the node takes such pods if it has room.</summary>
+    /// <summary>
+    /// Returns a bitmap of the nodes that satisfy the constraints and the inter-pod rules, ignoring capacity.
+    /// </summary>
     internal byte[] OpenRows(NodeTable table)
     {
         var rows = EligibleRows(table)[..(BestFit.Padded(table.RowCount) / 8)].ToArray();
@@ -133,13 +138,13 @@ public sealed class PodClass
         return rows;
     }
 
-    /// <summary>Forgets that no node had room.</summary>
+    /// <summary>Clears the unschedulable mark.</summary>
     internal void Hope() => _noRoomAt = 0;
 
-    /// <summary>Remembers that no node has room.</summary>
+    /// <summary>Marks the class as unschedulable for the table's current state.</summary>
     internal void GiveUp(NodeTable table) => _noRoomAt = VersionOf(table);
 
-    // Both parts only grow, so that the sum tells whether either has.
+    // Both versions only increase, so the sum changes whenever either does.
     private long VersionOf(NodeTable table)
     {
         var version = table.RoomVersion;

@@ -5,30 +5,33 @@ using ControlPlane.Scheduler.Packing;
 
 namespace ControlPlane.Scheduler.Rounds;
 
-/// <summary>One look of a pod at nodes, by the rule that counts for it: <see cref="BestFit"/>, or what packing has
-/// learnt.</summary>
-/// <param name="packing">Null: best fit.</param>
-/// <param name="state">Of packing.</param>
+/// <summary>One scan of the nodes for a pod, scored by <see cref="BestFit"/> or by the learned packing.</summary>
+/// <param name="packing">Null for best fit.</param>
+/// <param name="state">The packing state.</param>
 internal readonly ref struct PodLook(PodClass pod, Demand demand, PlainPacking? packing, PlainPackingState state)
 {
-    // Vectors read so many rows in the time that one row takes alone.
+    // A vector scan covers this many rows in the time of one scalar row.
     private const int RowsPerCandidate = 4;
 
-    // A field, so that callers can refer to it without a copy.
+    // A field, so that callers can pass it by reference.
     public readonly Demand Demand = demand;
 
-    /// <summary>Two looks in one state give a node the same score, as long as its free amounts are the same.</summary>
+    /// <summary>
+    /// Scans with the same state give a node the same score, as long as its free amounts are unchanged.
+    /// </summary>
     public PlainPackingState State => state;
 
-    /// <summary>The number of rows that a look at all passes in the time of one <see cref="ScoreOf"/>.</summary>
+    /// <summary>The number of rows that a full scan covers in the time of one <see cref="ScoreOf"/>.</summary>
     public int RowsPerChange => packing is null ? 64 : 32;
 
-    /// <summary>The score that <see cref="Choose"/> gives a row. <see cref="long.MaxValue"/>: it has no room.</summary>
+    /// <summary>
+    /// Returns the score that <see cref="Choose"/> gives a row, or <see cref="long.MaxValue"/> if it does not fit.
+    /// </summary>
     public long ScoreOf(int row) => !Demand.Fits(row) ? long.MaxValue
         : packing is not null ? packing.ScoreOf(pod.Shape, state, Demand, row)
         : pod.IsSpreading ? ~Demand.FreeOf(row) : Demand.FreeOf(row);
 
-    /// <summary>The eligible rows that pass the <see cref="RowSieve"/>.</summary>
+    /// <summary>Returns the eligible rows that pass the <see cref="RowSieve"/>.</summary>
     public ReadOnlySpan<byte> Sift(NodeTable table, ReadOnlySpan<byte> eligible) =>
         MemoryMarshal.AsBytes(table.Sieve.Sift(pod.Dimensions, eligible, out _));
 
@@ -42,11 +45,11 @@ internal readonly ref struct PodLook(PodClass pod, Demand demand, PlainPacking? 
             : BestFitScalar.Choose(Demand, table.Sieve.List(left), pod.IsSpreading);
     }
 
-    /// <summary>Chooses among some rows.</summary>
-    /// <param name="eligible">One bit a row.</param>
+    /// <summary>Chooses among a range of rows.</summary>
+    /// <param name="eligible">A row bitmap.</param>
     /// <param name="from">The first row, a multiple of <see cref="BestFit.RowBlock"/>.</param>
-    /// <param name="rowCount">The row after the last.</param>
-    /// <param name="bestScore">Out: the least is the best.</param>
+    /// <param name="rowCount">The exclusive end row.</param>
+    /// <param name="bestScore">The chosen row's score. Lower is better.</param>
     public int Choose(ReadOnlySpan<byte> eligible, int from, int rowCount, out long bestScore)
     {
         if (packing is not null)

@@ -5,14 +5,16 @@ using ControlPlane.Scheduler.Queues;
 
 namespace ControlPlane.Scheduler.Rounds;
 
-/// <summary>One scheduling round over several queues. The order between queues is exactly that of the tree; within a
-/// queue, a pod that finds no room is overtaken by those behind it.</summary>
+/// <summary>
+/// One scheduling round over several queues. The tree determines the order between queues. Within a queue, a pod that
+/// does not fit does not block those behind it.
+/// </summary>
 public static class Round
 {
-    /// <summary>Chooses rows, and takes the requests from the table and the tree.</summary>
-    /// <param name="lines">One for each queue with waiting pods. They can be used again in the next round.</param>
-    /// <param name="placementsMax">Ends the round after so many placements.</param>
-    /// <param name="packing">Chooses among nodes by what it has learnt. Null: best fit does.</param>
+    /// <summary>Places pods and allocates their requests in the table and the tree.</summary>
+    /// <param name="lines">One per queue with pending pods. They can be reused in the next round.</param>
+    /// <param name="placementsMax">The number of placements after which the round ends.</param>
+    /// <param name="packing">The learned packing, or null for best fit.</param>
     public static void Place(NodeTable table, QueueTree tree, IReadOnlyList<QueueLine> lines, int placementsMax,
         NodePacking? packing = null)
     {
@@ -20,7 +22,7 @@ public static class Round
         var chooser = new RowChooser(table, packing);
         if (lines is [{ Pods.IsEmpty: false, Gangs.Count: 0 } only] && !QueueTree.IsLimited(only.Queue))
         {
-            // No share needs to be computed.
+            // Fast path: a single unlimited queue needs no fair-share computation.
             only.Begin(0);
             PlaceRest(tree, only, chooser, placementsMax);
             return;
@@ -54,7 +56,7 @@ public static class Round
             }
 
             var wanted = line.Pods[line.Position];
-            // Another queue may have used up a limit above both.
+            // Check again: another queue may have used up a shared ancestor's limit.
             if (tree.LimitAgainst(queue, wanted.Requests) is null
                 && chooser.Take(wanted) is var row and not BestFit.None)
             {
@@ -83,13 +85,13 @@ public static class Round
             !wanted.IsHopeless(table) && tree.LimitAgainst(line.Queue, wanted.Requests) is null;
     }
 
-    /// <summary>Places the gang that comes next in a line, or none of its pods.</summary>
+    /// <summary>Places a queue's next gang, either entirely or not at all.</summary>
     private static bool PlaceGang(NodeTable table, QueueTree tree, QueueLine line, GangShape gang, NodePacking? packing)
     {
         var chooser = new RowChooser(table, packing);
         var before = table.RoomVersion;
         var isPlaced = gang.TryPlace(Take, UndoLast);
-        // There is no more room than before: no other pod needs to look again.
+        // No capacity was freed overall, so unschedulable pods need not be retried.
         table.RoomVersion = before;
         return isPlaced;
 
@@ -104,7 +106,7 @@ public static class Round
                 return true;
             }
 
-            // A pod of this class may fit alone, or in another domain.
+            // A pod of this class may still fit on its own, or in another domain.
             wanted.Hope();
             return false;
         }
@@ -115,13 +117,15 @@ public static class Round
             line.Placed.RemoveAt(line.Placed.Count - 1);
             line.Pods[pod].Leave(table, row, gpus);
             tree.Give(line.Queue, line.Pods[pod].Requests);
-            // The row that the chooser remembers may not be the best any more.
+            // The chooser's cached row may no longer be the best.
             chooser = new(table, packing);
         }
     }
 
-    /// <summary>Places the pods of the last queue that has any. No limit and no other queue can come between them, so
-    /// the tree hears of each run of like pods once.</summary>
+    /// <summary>
+    /// Places the pods of the last queue that has any. No limit or other queue can intervene, so the tree is updated
+    /// once per run of identical pods.
+    /// </summary>
     private static void PlaceRest(QueueTree tree, QueueLine line, RowChooser chooser, int placementsMax)
     {
         var alike = line.Pods[line.Position];

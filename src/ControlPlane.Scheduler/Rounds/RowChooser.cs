@@ -6,20 +6,20 @@ using ControlPlane.Scheduler.Packing;
 
 namespace ControlPlane.Scheduler.Rounds;
 
-/// <summary>Chooses the rows of one round, pod by pod, and remembers what spares it a look at every node.</summary>
+/// <summary>Chooses rows pod by pod within one round, caching the last choice to avoid full scans.</summary>
 internal struct RowChooser(NodeTable table, NodePacking? packing)
 {
     private PodClass? _lastClass;
     private int _lastRow = BestFit.None;
 
-    // The GPUs that packing has chosen for the pod that is looked at.
+    // The GPUs that packing chose for the current pod.
     private GpuSet _chosenGpus;
 
-    /// <summary>The GPUs of the pod that got a row last.</summary>
+    /// <summary>The GPUs of the most recently placed pod.</summary>
     public GpuSet LastGpus { get; private set; }
 
-    /// <summary>Chooses a row for a pod and takes its requests from the table.</summary>
-    /// <returns><see cref="BestFit.None"/> when no node has room.</returns>
+    /// <summary>Chooses a row for a pod and allocates its requests in the table.</summary>
+    /// <returns><see cref="BestFit.None"/> if no node fits.</returns>
     public int Take(PodClass wanted)
     {
         var row = BestFit.None;
@@ -27,20 +27,20 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
             && !wanted.IsSpreading && wanted.Neighbours.IsStatic
             && _lastRow != BestFit.None && HasRoom(_lastRow, wanted))
         {
-            // The fullest node that fits just became fuller, and nothing else changed: it is still the best.
+            // The fullest fitting node only got fuller and nothing else changed, so it is still the best.
             row = _lastRow;
         }
         else if (!wanted.IsHopeless(table))
         {
             row = Choose(wanted);
-            // Taking room does not make room: the class is hopeless until something comes free, or a pod comes or goes
-            // that its rules look at.
+            // Placements never free capacity, so skip this class until resources are released or its inter-pod rules
+            // are affected.
             if (row == BestFit.None) wanted.GiveUp(table);
         }
 
         if (row != BestFit.None) LastGpus = wanted.Enter(table, row, _chosenGpus);
         _lastClass = wanted;
-        // By what packing has learnt, a node is not the best for the next pod only because it was for this one.
+        // With learned packing, the best node for this pod need not be the best for the next.
         _lastRow = packing is not null && (packing.Plain.IsReady || (row != BestFit.None && packing.Gpus.Has(row)))
             ? BestFit.None
             : row;
@@ -70,7 +70,7 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
         var look = new PodLook(wanted, new(free, request, shortFree, shortRequest, isExact),
             plain, plain?.StateFor(wanted.Shape) ?? default);
         var row = Best(wanted, look, admitted.Preferred, isPreferred: true);
-        // Only when none of those has room is a node taken that would rather be spared (PreferNoSchedule).
+        // Use an avoided node (PreferNoSchedule) only if no preferred node fits.
         return row == BestFit.None && admitted.AvoidedCount > 0
             ? Best(wanted, look, admitted.Eligible, isPreferred: false)
             : row;
@@ -100,7 +100,7 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
         var row = BestFit.None;
         if (!isPacking || gpuMilli == 0)
         {
-            // Pods without GPUs leave the nodes that have some to others, as long as they can.
+            // Pods without GPUs avoid GPU nodes for as long as possible.
             var others = space.AsSpan(length, length);
             open.CopyTo(others);
             if (isPacking) packing!.Gpus.Spare(others);

@@ -21,7 +21,7 @@ public sealed class RowSieveTests
         for (var node = 0; node < 150; node++) SetNode(node, 1 + (node / 40));
         for (var step = 0; step < 3_000; step++)
         {
-            // Nodes come, shrink below what their pods hold, and grow beyond the scale of the columns.
+            // Nodes are added, shrink below their allocations, and grow beyond the columns' scale.
             if (chance.Next(15) == 0) SetNode(chance.Next(400), chance.Next(1, 3 + (step / 300)));
             if (chance.Next(100) == 0) table.Remove($"n{chance.Next(400)}");
             if (running.Count > 0 && chance.Next(3) == 0)

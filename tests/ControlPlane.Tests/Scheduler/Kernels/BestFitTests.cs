@@ -5,7 +5,8 @@ namespace ControlPlane.Tests.Scheduler.Kernels;
 
 public sealed class BestFitTests
 {
-    // The second column is so large that short amounts are rounded: rows that have a little too little look as if they fit.
+    // The second column is large enough for coarse amounts to be rounded, so rows that fall slightly short appear to
+    // fit.
     [Fact]
     public void Vector_and_scalar_agree_on_every_length_with_many_ties()
     {
@@ -16,7 +17,7 @@ public sealed class BestFitTests
             for (var round = 0; round < 12; round++)
             {
                 var dimensionCount = chance.Next(0, 4);
-                // Few distinct values: ties are the rule, negative and exactly fitting rows are common.
+                // Few distinct values, so that ties, negative amounts and exact fits are common.
                 var free = new AmountColumn[dimensionCount];
                 var request = new long[dimensionCount];
                 for (var dimension = 0; dimension < dimensionCount; dimension++)

@@ -21,7 +21,7 @@ public sealed class OfferBookTests
         var line = new QueueLine(tree.Find("pods")!, [.. Enumerable.Repeat(pod, 8)]);
         Round.Place(_table, tree, [line], 100);
 
-        // Twelve cores are left. The queue with pods has eight, so the others come first.
+        // Twelve cores are left. The queue with pods already has eight, so the others are served first.
         OfferWish[] wishes = [new(tree.Find("offers")!, Pod(2), 100), new(tree.Find("half")!, pod, 100)];
         var made = book.Make(wishes, 100, endsAt: 5);
         Assert.Equal((5, 2), (CountOf("offers"), CountOf("half")));
@@ -30,7 +30,7 @@ public sealed class OfferBookTests
             offer.Count * offer.Pod.Requests[0].Amount, offer.Room.Single(amount => amount.Resource == 0).Amount));
         Assert.Equal(10_000, tree.UseOf(tree.Find("offers")!, 0));
 
-        // They hold the room against pods until they end.
+        // Offers reserve their capacity until they end.
         Round.Place(_table, tree, [line], 100);
         Assert.Empty(line.Placed);
         book.EndDue(4);

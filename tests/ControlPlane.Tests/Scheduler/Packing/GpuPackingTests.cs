@@ -12,7 +12,7 @@ namespace ControlPlane.Tests.Scheduler.Packing;
 
 public sealed class GpuPackingTests
 {
-    // The best published rule reaches 95.23 and 95.39 as a mean of ten orders. All ten: docs/figures.md.
+    // The best published policy reaches 95.23 and 95.39, averaged over ten orderings. See docs/figures.md for all ten.
     [Fact]
     public void A_recorded_cluster_is_filled_better_than_by_the_best_published_rule()
     {
@@ -67,7 +67,7 @@ public sealed class GpuPackingTests
         Assert.Equal([1, 1, 0], Enumerable.Range(0, 3).Select(_ => Place(table, packing, web)?.Row ?? BestFit.None));
     }
 
-    // The definition of the measure, without vectors.
+    // Compares against a scalar implementation of the measure.
     [Fact]
     public void The_measure_of_fragmentation_is_the_same_sixteen_shapes_at_a_time()
     {

@@ -4,7 +4,8 @@ namespace ControlPlane.Tests.Scheduler.Packing;
 
 public sealed class PatternPricesTests
 {
-    // Two halves, three thirds; a piece that no other fits beside is worth the whole, and what fills its gap nothing.
+    // Two halves, three thirds. A size that nothing fits beside is worth a whole GPU, and one that only fills a gap is
+    // worth nothing.
     [Theory]
     [InlineData("50", "10", "0.5")]
     [InlineData("32", "9", "0.3333")]
@@ -16,7 +17,7 @@ public sealed class PatternPricesTests
             [.. sizes.Split(',').Select(int.Parse)], [.. demand.Split(',').Select(double.Parse)])
             .Select(price => Math.Round(price, 4).ToString(System.Globalization.CultureInfo.InvariantCulture))));
 
-    // Weak duality: if no GPU can hold pieces worth more than itself, no packing needs fewer GPUs than the prices say.
+    // Weak duality: if no pattern is worth more than one GPU, the priced demand is a lower bound for every packing.
     [Fact]
     public void No_gpu_can_be_filled_with_more_than_it_is_worth_and_the_demand_costs_no_more_than_a_real_packing()
     {

@@ -10,7 +10,7 @@ namespace ControlPlane.Tests.Scheduler.Packing;
 
 public sealed class PlainPackingTests
 {
-    // Best fit puts the pod where one core is left, which no pod can use.
+    // Best fit would leave one core, which no pod can use.
     [Fact]
     public void A_pod_goes_where_the_usual_pods_can_use_what_it_leaves()
     {
@@ -24,7 +24,7 @@ public sealed class PlainPackingTests
         Assert.Equal(1, Place(table, packing, three));
     }
 
-    // Small pods would else take a little of the last nodes on which a large one has room.
+    // Otherwise small pods would fragment the last nodes that fit a large one.
     [Fact]
     public void The_last_nodes_with_room_for_large_pods_are_taken_last()
     {
@@ -32,7 +32,8 @@ public sealed class PlainPackingTests
         var (small, large) = (Class(2), Class(8));
         for (var pod = 0; pod < 60; pod++) (pod % 6 == 0 ? large : small).Arrive(table, packing);
         small.Enter(table, 1);
-        // The first node is fuller, but with a small pod it has no room for a large one. The other has, three times.
+        // The first node is fuller, but would no longer fit a large pod after a small one. The other still does after
+        // three.
         Assert.Equal([1, 1, 1], Enumerable.Range(0, 3).Select(_ => Place(table, packing, small)));
     }
 

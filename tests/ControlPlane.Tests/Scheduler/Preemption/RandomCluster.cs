@@ -7,12 +7,12 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Tests.Scheduler.Preemption;
 
-/// <summary>Nodes, queues and pods that take each other's place.</summary>
+/// <summary>A model of nodes, queues and pods that preempt each other.</summary>
 internal sealed class RandomCluster
 {
     private const int PrioritiesMax = 3;
 
-    // Pods with this host port do not stand each other.
+    // Pods with this host port conflict with each other.
     private const string Port = NodeTable.HostPortPrefix + "TCP/80";
 
     private readonly NodeTable _table = new();
@@ -61,7 +61,7 @@ internal sealed class RandomCluster
 
     public void Run(string queue, int row, int priority, long cpu) => Start(Add(queue, priority, cpu), row);
 
-    /// <summary>Computes what each queue is entitled to. Call it when all pods are there.</summary>
+    /// <summary>Computes each queue's entitlement. Call after adding all pods.</summary>
     public void Share()
     {
         var demands = Pods.GroupBy(pod => pod.Queue).ToDictionary(queue => queue.Key, queue => queue
@@ -75,7 +75,7 @@ internal sealed class RandomCluster
     {
         var coverages = Pods.Select(pod => pod.Queue).Distinct().ToDictionary(queue => queue, CoverageOf);
         var found = Find(new());
-        // A search that remembers others finds the same, as long as no other pods borrow or leave.
+        // A cached search gives the same result, as long as the borrowing and terminating pods are unchanged.
         var state = string.Join(' ', Pods.Where(pod => pod.Row >= 0).Select(pod =>
             (pod.IsLeaving ? 2 : 0) + (coverages[pod.Queue].IsBorrowing(pod) ? 1 : 0) is var kind and > 0
                 ? $"{pod.Number}:{kind}" : ""));
@@ -95,8 +95,9 @@ internal sealed class RandomCluster
             found is null ? null : string.Join(' ', found.Victims.Select(victim => victim.Number));
     }
 
-    /// <summary>Follows a pod that takes the place of others, and lines the queue's pods up anew; both must tell every
-    /// waiting pod the same.</summary>
+    /// <summary>
+    /// Checks that updating a coverage incrementally and rebuilding it give the same result for every pending pod.
+    /// </summary>
     private void CheckReplaced(Coverage<Guest> followed, Guest came, IEnumerable<Guest> gone)
     {
         var own = gone.Where(pod => pod.Queue == came.Queue).Select(pod => (pod.Class, pod.Priority));
@@ -108,8 +109,8 @@ internal sealed class RandomCluster
         }
     }
 
-    /// <summary>Starts a pod in the place of others, if it may.</summary>
-    /// <returns>The number of pods that were stopped. Null: it cannot start.</returns>
+    /// <summary>Starts a pod by preempting others, if allowed.</summary>
+    /// <returns>The number of victims, or null if the pod cannot start.</returns>
     public int? Displace(Guest pod)
     {
         if (Search(pod) is not { } found) return null;
@@ -118,7 +119,7 @@ internal sealed class RandomCluster
         Assert.True(HasRoom(pod, found.Row));
         foreach (var victim in found.Victims)
         {
-            // Without this one it would not have been enough.
+            // Each victim must be necessary.
             var row = found.Row;
             victim.Class.Enter(_table, row);
             _tree.Take(victim.Queue, victim.Class.Requests);
@@ -132,8 +133,8 @@ internal sealed class RandomCluster
         return found.Victims.Length;
     }
 
-    /// <summary>One waiting pod starts.</summary>
-    /// <returns>False when none can.</returns>
+    /// <summary>Starts one pending pod.</summary>
+    /// <returns>False if none can start.</returns>
     public bool Step(Random chance, ref int displacedCount)
     {
         var waiting = Pods.Where(pod => pod.Row < 0).ToArray();
@@ -148,7 +149,9 @@ internal sealed class RandomCluster
         return false;
     }
 
-    /// <summary>The number that grows: covered pods by priority, then running pods by priority.</summary>
+    /// <summary>
+    /// Returns the vector that must increase: covered pods by priority, then running pods by priority.
+    /// </summary>
     public int[] Order()
     {
         var coverages = Pods.Select(pod => pod.Queue).Distinct().ToDictionary(queue => queue, CoverageOf);
@@ -198,7 +201,7 @@ internal sealed class RandomCluster
 
         public int Row { get; set; } = -1;
 
-        /// <summary>Later pods have higher numbers.</summary>
+        /// <summary>The start order. Later pods have higher numbers.</summary>
         public int Start { get; set; }
 
         public bool IsLeaving { get; set; }

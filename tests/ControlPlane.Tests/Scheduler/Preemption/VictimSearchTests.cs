@@ -7,8 +7,10 @@ namespace ControlPlane.Tests.Scheduler.Preemption;
 
 public sealed class VictimSearchTests
 {
-    /// <summary>Pods start in free room or in the place of others, until nothing moves. A number must grow with every
-    /// step: so it comes to an end.</summary>
+    /// <summary>
+    /// Starts pods, preempting where necessary, until nothing changes. Termination follows from a vector that must
+    /// increase at every step.
+    /// </summary>
     [Fact]
     public void Stopping_pods_for_others_comes_to_an_end_and_stops_no_pod_in_vain() =>
         Settle(0, 3_000, TimeSpan.MaxValue);
@@ -42,7 +44,7 @@ public sealed class VictimSearchTests
         cluster.Run("c", 1, priority: 9, cpu: 1);
         var waiting = Enumerable.Range(0, 5).Select(_ => cluster.Add("b", priority: 0, cpu: 1)).ToList();
         cluster.Share();
-        // First those of the lower tier, then the youngest of the queue that has more than its half.
+        // First the pods of the lower tier, then the youngest of the queue that exceeds its half.
         Assert.Equal(["6 on 0", "7 on 1", "4 on 0", "5 on 1", null], waiting.Select(pod =>
         {
             var told = Told(cluster, pod);
@@ -59,7 +61,7 @@ public sealed class VictimSearchTests
         cluster.Run("c", 1, priority: 0, cpu: 2);
         cluster.Run("a", 0, priority: 0, cpu: 1);
         cluster.Run("a", 0, priority: 0, cpu: 2);
-        // There is room on the node, but not below the limit.
+        // The pod fits on the node but not within the limit.
         var high = cluster.Add("a", priority: 1, cpu: 1);
         var other = cluster.Add("b", priority: 0, cpu: 1);
         cluster.Share();
@@ -88,7 +90,7 @@ public sealed class VictimSearchTests
                 before = now;
             }
 
-            // At rest, no pod could have the place of others.
+            // In the stable state, no pod can preempt another.
             foreach (var pod in cluster.Pods.Where(pod => pod.Row < 0)) Assert.Null(cluster.Search(pod));
         }
 

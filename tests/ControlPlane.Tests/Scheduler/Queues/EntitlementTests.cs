@@ -3,7 +3,7 @@ using static ControlPlane.Tests.Scheduler.Queues.Pool;
 
 namespace ControlPlane.Tests.Scheduler.Queues;
 
-/// <summary>Entitlements are exact: pods can be divided, so the published examples come out as fractions.</summary>
+/// <summary>Entitlements treat pods as divisible, so the published examples come out as exact fractions.</summary>
 public sealed class EntitlementTests
 {
     [Theory]
@@ -13,7 +13,7 @@ public sealed class EntitlementTests
     [InlineData(30, 30, 1, 1, 1, 3, 1, 1, 5, 15)]
     [InlineData(70, 70, 1, 1, 2, 2, 1, 2, 17.5, 17.5)]
     [InlineData(10, 10, 1, 1, 2, 1, 1, 2, 10 / 3.0, 10 / 3.0)]
-    // With more CPU, the second gets less: Dominant Resource Fairness does not promise otherwise.
+    // With more CPU, the second queue gets less. DRF does not guarantee resource monotonicity.
     [InlineData(20, 10, 1, 1, 2, 1, 1, 2, 5, 2.5)]
     public void Two_queues_get_equal_dominant_shares(
         long cpu, long memory, int weightA, int weightB, long cpuA, long memoryA, long cpuB, long memoryB, double a,
@@ -65,8 +65,7 @@ public sealed class EntitlementTests
         Expect([1, 9, 0], tiers.Entitled());
     }
 
-    // Ghodsi et al., section 3: each queue has at least what an equal split would give it and wants no other's part,
-    // nothing that could be used is left, and asking for more than is needed does not help.
+    // Ghodsi et al., section 3: sharing incentive, envy-freeness, Pareto efficiency and strategy-proofness.
     [Theory]
     [InlineData(3_000)]
     [InlineData(100_000, Explicit = true, Traits = ["Speed", "Slow"])]

@@ -6,7 +6,7 @@ using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Tests.Scheduler.Queues;
 
-/// <summary>One node and queues that always want more of the same pod: the setting of the papers' examples.</summary>
+/// <summary>One node and queues with unbounded demand for identical pods, as in the papers' examples.</summary>
 internal sealed class Pool
 {
     private readonly NodeTable _table = new();
@@ -14,8 +14,8 @@ internal sealed class Pool
     private readonly Dictionary<string, PodClass> _pods = [];
     private readonly SortedDictionary<string, int> _running = new(StringComparer.Ordinal);
 
-    /// <param name="capacity">Amount of each resource; there are as many as are given.</param>
-    /// <param name="queues">Each queue and the pod it wants; null: it has none of its own.</param>
+    /// <param name="capacity">The amount of each resource.</param>
+    /// <param name="queues">Each queue and its pod's requests, or null if it has no pods.</param>
     public Pool(long[] capacity, params (QueueTerms Terms, long[]? Pod)[] queues)
     {
         _table.ResourceId("gpu");
@@ -25,7 +25,7 @@ internal sealed class Pool
         foreach (var (terms, pod) in queues)
         {
             if (pod is null) continue;
-            // The table wants a place on the node for each pod. It is no resource of the examples.
+            // The table requires a pod slot for each pod, although the examples have no such resource.
             _pods.Add(terms.Name, new([.. Amounts(pod), new(2, 1)], PlacementConstraints.None, false));
             _running.Add(terms.Name, 0);
         }
@@ -33,10 +33,10 @@ internal sealed class Pool
 
     public QueueTree Tree { get; }
 
-    /// <summary>Pods that run, by queue in name order.</summary>
+    /// <summary>The number of running pods per queue, in name order.</summary>
     public string Running => string.Join(' ', _running.Values);
 
-    /// <summary>Terms whose guarantee and limit are given as amounts.</summary>
+    /// <summary>Creates queue settings with the guarantee and limit given as plain amounts.</summary>
     public static QueueTerms Queue(
         string name, string? parent = null, int weight = 1, long[]? guarantee = null, long[]? limit = null) =>
         new(name, parent) { Weight = weight, Guarantee = Amounts(guarantee ?? []), Limit = Amounts(limit ?? []) };
@@ -48,7 +48,7 @@ internal sealed class Pool
         var served = new List<string>();
         while (true)
         {
-            // One placement a round: then the order between queues shows.
+            // One placement per round exposes the order between queues.
             var lines = _pods.Select(queue => new QueueLine(Tree.Find(queue.Key)!, [queue.Value])).ToList();
             Round.Place(_table, Tree, lines, 1);
             if (lines.Find(line => line.Placed.Count > 0) is not { } line) return string.Join(' ', served);
@@ -57,7 +57,7 @@ internal sealed class Pool
         }
     }
 
-    /// <summary>Ends pods at random, one by one, and gives their room to the queue that is due.</summary>
+    /// <summary>Repeatedly ends a random pod and gives its capacity to the next queue in fair-share order.</summary>
     public void Churn(int rounds)
     {
         var chance = new Random(1);
@@ -72,10 +72,10 @@ internal sealed class Pool
         }
     }
 
-    /// <summary>Counts pods as running that no round has placed.</summary>
+    /// <summary>Adds usage to a queue without running a round.</summary>
     public void Use(string queue, params long[] amounts) => Tree.Take(Tree.Find(queue)!, Amounts(amounts));
 
-    /// <summary>The order in which the queues would be served if each got one pod.</summary>
+    /// <summary>Returns the order in which the queues would be served if each got one pod.</summary>
     public string Order()
     {
         Tree.Begin();
@@ -90,8 +90,8 @@ internal sealed class Pool
         return string.Join(' ', order);
     }
 
-    /// <summary>The number of pods, whole or in part, that each queue is entitled to, by name.</summary>
-    /// <param name="demand">Pods that each queue wants; much more than fits unless named.</param>
+    /// <summary>Returns the possibly fractional number of pods that each queue is entitled to, in name order.</summary>
+    /// <param name="demand">The pods that each queue requests. The default is far more than fits.</param>
     public double[] Entitled(params (string Queue, int Count)[] demand)
     {
         const int Many = 1_000_000;
@@ -104,7 +104,7 @@ internal sealed class Pool
         return [.. _running.Keys.Select(queue => parts.GetValueOrDefault(Tree.Find(queue)!).Part * counts[queue])];
     }
 
-    // The third column of a table is its pods.
+    // Skip the table's third column, which is pods.
     private static ImmutableArray<ResourceAmount> Amounts(long[] amounts) =>
         [.. amounts.Select((amount, index) => new ResourceAmount(index < 2 ? index : index + 1, amount))];
 }

@@ -3,7 +3,7 @@ using static ControlPlane.Tests.Scheduler.Queues.Pool;
 
 namespace ControlPlane.Tests.Scheduler.Queues;
 
-/// <summary>The published examples of Dominant Resource Fairness, with and without a tree.</summary>
+/// <summary>Tests the published examples of flat and hierarchical Dominant Resource Fairness.</summary>
 public sealed class QueueTreeTests
 {
     [Theory]
@@ -116,7 +116,8 @@ public sealed class QueueTreeTests
     [Fact]
     public void A_guarantee_of_one_resource_gives_no_right_to_another()
     {
-        // B's memory never fills its guarantee. Its CPU is full after two pods, and from there on it shares.
+        // B's memory never fills its guarantee. Its CPU guarantee is full after two pods, and fair sharing applies from
+        // then on.
         var pool = new Pool([10, 1000], (Queue("A"), [1, 1]), (Queue("B", guarantee: [2, 500]), [1, 1]));
         pool.Fill();
         Assert.Equal("5 5", pool.Running);

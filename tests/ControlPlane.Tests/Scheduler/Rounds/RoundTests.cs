@@ -24,7 +24,7 @@ public sealed class RoundTests
             var pods = Enumerable.Range(0, 300).Select(_ => classes[chance.Next(classes.Length)]).ToArray();
             var placements = new int[pods.Length];
             Place(fast, pods, placements);
-            // One pod a round, each of its own class: no memory of the last row, nor of what was hopeless.
+            // One pod per round, each with its own class, so neither the last row nor unschedulability is cached.
             for (var pod = 0; pod < pods.Length; pod++)
             {
                 var alone = new PodClass(pods[pod].Requests, pods[pod].Constraints, pods[pod].IsSpreading);
@@ -33,7 +33,7 @@ public sealed class RoundTests
         }
     }
 
-    // A class remembers the best row of each chunk of nodes; a new class remembers nothing.
+    // A class caches the best row of each chunk. A new class has no cache.
     [Fact]
     public void What_a_class_remembers_of_many_nodes_is_what_it_would_see()
     {
@@ -68,7 +68,7 @@ public sealed class RoundTests
         }
     }
 
-    // A queue that is left alone is served without a look at the tree; a limit that is never reached forbids that.
+    // The last remaining queue bypasses the tree. A limit that is never reached disables that fast path.
     [Fact]
     public void The_last_queue_of_a_round_is_served_as_if_others_could_still_come()
     {
@@ -154,14 +154,14 @@ public sealed class RoundTests
         table.Set(Node("other"), Capacity(1000, 10, 2));
         var plain = Class(100, 0, false);
         var indifferent = new PodClass([new(Cpu, 100), new(Pods, 1)], new PlacementConstraints { Tolerations = [new("k", true, "", null)] }, false);
-        // Best fit alone would take the small node first.
+        // Best fit alone would choose the small node first.
         Assert.Equal(1, PlaceOne(table, plain));
         Assert.Equal(0, PlaceOne(table, indifferent));
         table.Set(Node("spared", taints: [new Taint("k", "v", TaintEffect.PreferNoSchedule)]), Capacity(300, 10, 10));
         var placements = new int[4];
         Place(table, [plain, plain, plain, plain], placements);
         Assert.Equal([1, 0, 0, BestFit.None], placements);
-        // Without the taint it is a node like any other.
+        // Without the taint, it is an ordinary node.
         table.Set(Node("other"), Capacity(1000, 10, 9));
         table.Set(Node("spared"), Capacity(400, 10, 10));
         Assert.Equal(0, PlaceOne(table, plain));
@@ -175,7 +175,7 @@ public sealed class RoundTests
         table.Remove("n3");
         var port = table.ResourceId("hostPort/TCP/80");
         table.Set(Node("into-the-hole"), Capacity(1000, 10, 10));
-        // Beyond what the columns held when the port was first named.
+        // Grow beyond the columns' size at the time the port was first used.
         for (var node = 70; node < 300; node++) table.Set(Node($"n{node}"), Capacity(1000, 10, 10));
         var web = new PodClass([new(port, 1), new(Pods, 1)], PlacementConstraints.None, true);
         var placements = new int[301];
@@ -183,7 +183,7 @@ public sealed class RoundTests
         Assert.Equal([.. Enumerable.Range(0, 300)], placements.Take(300).Order());
         Assert.Equal(BestFit.None, placements[300]);
         Assert.Equal("0/300 nodes are available: 300 node(s) didn't have free ports for the requested pod ports.", Explanation.Of(table, web).ToString());
-        // A node that changes keeps what is taken, one that comes anew has its port.
+        // An updated node keeps its allocations, and a recreated one has its port free.
         table.Set(Node("n5", labels: [new("a", "b")]), Capacity(2000, 10, 10));
         Assert.Equal(BestFit.None, PlaceOne(table, web));
         table.Remove("n7");
@@ -195,7 +195,7 @@ public sealed class RoundTests
     public void Nobody_is_available_when_there_are_no_nodes() =>
         Assert.Equal("no nodes available to schedule pods", Explanation.Of(new NodeTable(), Class(1, 1, false)).ToString());
 
-    // One queue without settings.
+    // Runs a round with one default queue.
     private static void Place(NodeTable table, PodClass[] pods, int[] placements)
     {
         var tree = new QueueTree(table, [new("q")]);
