@@ -26,9 +26,11 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent;
 
-/// <summary>A kubelet in spirit: makes one machine, or many simulated ones, a node of the cluster and runs the pods
-/// bound to it. It only dials out. Pods do not depend on it: they run on while the API is away, and while the agent
-/// itself is restarted.</summary>
+/// <summary>
+/// The equivalent of the kubelet: registers one host, or many simulated nodes, with the cluster and runs the pods bound
+/// to them. It only makes outbound connections. Pods keep running while the API is unavailable and while the agent
+/// restarts.
+/// </summary>
 public sealed class AgentHost : IAsyncDisposable
 {
     private readonly AgentOptions _options;
@@ -37,7 +39,7 @@ public sealed class AgentHost : IAsyncDisposable
     private readonly Deadlines _deadlines;
     private readonly IContainerRuntime _runtime;
 
-    // The same runtime. Null: it is simulated.
+    // The same object as _runtime, or null if the runtime is simulated.
     private readonly IMachineRuntime? _machine;
     private readonly StatusWriter _status;
     private readonly IPodJournal _journal;
@@ -56,12 +58,12 @@ public sealed class AgentHost : IAsyncDisposable
     private readonly PodTrimmer _trimmer = new();
     private readonly CancellationTokenSource _stopping = new();
 
-    // Pods of an earlier agent that the API has not been asked about yet.
+    // UIDs of pods recovered from disk that have not been checked against the API yet.
     private readonly ConcurrentDictionary<string, bool> _unconfirmed = new();
     private Task _watching = Task.CompletedTask;
     private bool _isDisposed;
 
-    /// <summary>Sets the agent up; nothing happens before <see cref="StartAsync"/>.</summary>
+    /// <summary>Creates the agent. Nothing runs until <see cref="StartAsync"/> is called.</summary>
     public AgentHost(AgentOptions options)
     {
         _options = options;
@@ -101,7 +103,7 @@ public sealed class AgentHost : IAsyncDisposable
             new(AgentId(options.DataDirectory), options.NodeGracePeriod, options.NodeStatusInterval,
                 options.Logger, options.Chance), _nodes, Pressure, Learn);
 
-        // One watch for all: a simulated agent of ten thousand nodes takes every bound pod and picks its own.
+        // One watch serves all nodes: an agent with many simulated nodes watches every bound pod and filters locally.
         var ours = _nodes.Length == 1 ? $"spec.nodeName={_nodes[0].Name}" : "spec.nodeName!=";
         _pods = new(
             options.Client, Pod.Resource, new(FieldSelector: ours), indexes: [], time: options.Time,
@@ -109,10 +111,10 @@ public sealed class AgentHost : IAsyncDisposable
         {
             KeepsNamesOnly = true,
             OnInterrupted = interruption => options.Logger.LogWarning(
-                "watch of pods interrupted: {Reason}; pods run on, trying again", interruption.Message),
+                "pod watch interrupted: {Reason}; retrying, pods keep running", interruption.Message),
             OnHandlerFailed = (change, error) =>
             {
-                options.Logger.LogError(error, "pod {Pod} is skipped until its next change", change.Name);
+                options.Logger.LogError(error, "failed to sync pod {Pod}; skipping it until it changes", change.Name);
                 if (change.New is { } pod) _journal.SyncFailed(pod, error);
             },
         };
@@ -133,18 +135,22 @@ public sealed class AgentHost : IAsyncDisposable
             new(_runner, _machine?.Entry, options.Time), _meter, _keeper.SetGracePeriod);
     }
 
-    /// <summary>The nodes this agent speaks for.</summary>
+    /// <summary>The names of the nodes that this agent manages.</summary>
     public IReadOnlyCollection<string> NodeNames => _nodeNames;
 
-    /// <summary>Completes when every node is in the API. Fails with <see cref="NodeNameTakenException"/> when another
-    /// living agent has a node of ours.</summary>
+    /// <summary>
+    /// Completes when all nodes are registered. Fails with <see cref="NodeNameTakenException"/> if another live agent
+    /// owns one of them.
+    /// </summary>
     public Task WhenRegistered => _keeper.WhenRegistered;
 
-    /// <summary>The number of pods that the agent keeps, finished ones included.</summary>
+    /// <summary>The number of pods that the agent tracks, including finished ones.</summary>
     public int PodCount => _runner.Count;
 
-    /// <summary>Takes back the pods an earlier agent left, registers the nodes and begins to watch. Completes at once:
-    /// the API may be away, and the agent goes on trying.</summary>
+    /// <summary>
+    /// Adopts the pods found on disk, then registers the nodes and starts watching in the background. Returns
+    /// immediately; the agent keeps retrying while the API is unavailable.
+    /// </summary>
     public Task StartAsync(CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
@@ -164,10 +170,13 @@ public sealed class AgentHost : IAsyncDisposable
     }
 
     /// <summary>Stops the agent.</summary>
-    /// <param name="killPods">True: pods are ended with their grace first, and the next agent on this folder starts
-    /// them again. False: they run on, for the next agent to take over. Simulated pods are played on in either
-    /// case.</param>
-    /// <param name="cancellationToken">Ends the wait for pods and API; what still runs then runs on.</param>
+    /// <param name="killPods">
+    /// If true, terminates pods gracefully first; the next agent on this data directory restarts them. If false, they
+    /// keep running for the next agent to adopt. Ignored for simulated pods.
+    /// </param>
+    /// <param name="cancellationToken">
+    /// Cancels the wait for pods and the API. Pods that have not exited keep running.
+    /// </param>
     public async Task StopAsync(bool killPods, CancellationToken cancellationToken)
     {
         if (_isDisposed) return;
@@ -180,14 +189,14 @@ public sealed class AgentHost : IAsyncDisposable
             }
             catch (OperationCanceledException)
             {
-                _options.Logger.LogWarning("stopped before every pod had ended");
+                _options.Logger.LogWarning("stopped before all pods had terminated");
             }
         }
 
         await DisposeAsync();
     }
 
-    /// <summary>Stops without touching pods.</summary>
+    /// <summary>Stops the agent and leaves its pods running.</summary>
     public async ValueTask DisposeAsync()
     {
         if (_isDisposed) return;
@@ -210,12 +219,13 @@ public sealed class AgentHost : IAsyncDisposable
     {
         try
         {
-            // Not before: with a namesake alive, both would run the node's pods and answer for their logs.
+            // Wait until the node is ours. Otherwise two agents with the same node name would both run its pods and
+            // serve their logs.
             await _keeper.WhenAccepted.WaitAsync(_stopping.Token);
         }
         catch (Exception exception) when (exception is OperationCanceledException or NodeNameTakenException)
         {
-            // The agent stops, or is refused, which WhenRegistered tells.
+            // Shutting down, or the node name is taken, which WhenRegistered reports.
             return;
         }
 
@@ -232,8 +242,8 @@ public sealed class AgentHost : IAsyncDisposable
         {
             await _pods.WhenSynced(_stopping.Token);
 
-            // The API has answered once. A pod of an earlier agent that is not in the answer was deleted meanwhile, or
-            // given to another node.
+            // The informer has synced. A recovered pod that is not in the cache was deleted or bound to another node
+            // while the agent was down.
             var known = _pods.Cache.All().Select(pod => pod.Uid).ToHashSet();
             foreach (var uid in _unconfirmed.Keys)
             {
@@ -242,7 +252,7 @@ public sealed class AgentHost : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            // The agent stops before the API ever answered.
+            // Shutting down before the first sync.
         }
 
         await running;
@@ -250,13 +260,13 @@ public sealed class AgentHost : IAsyncDisposable
 
     private void Apply(CacheChange change)
     {
-        // A deleted pod may have a namesake by now; each is known by its uid.
+        // Compare UIDs: a deleted pod may have been recreated under the same name.
         if (change.Old is { } old && old.Uid != change.New?.Uid) _runner.ObserveGone(old.Uid);
         if (change.New is not { } latest) return;
         var pod = latest.As<Pod>();
         if (pod.Spec.NodeName is not { } node || !_nodeNames.Contains(node)) return;
 
-        // Of a pod that ended before this agent's time there is nothing to do, unless it waits to be let go.
+        // Skip pods that finished before this agent started, unless their deletion has to be confirmed.
         if (pod.IsFinished && !pod.Metadata.IsBeingDeleted && _runner.Find(pod.Metadata.Uid) is null) return;
         _runner.Observe(_machine is null && _runner.Find(pod.Metadata.Uid) is { State: not null } actor
             ? _trimmer.Trim(pod, actor.Pod) : pod);
@@ -278,7 +288,7 @@ public sealed class AgentHost : IAsyncDisposable
         return new(node.Name, node.Address, server?.Host, server?.Port, allocatable);
     }
 
-    // Drawn once a folder, so that an agent is known again after a crash.
+    // Generated once per data directory, so that the agent keeps its identity across restarts.
     private static string AgentId(string folder)
     {
         var path = Path.Combine(folder, "agent-id");
@@ -329,7 +339,7 @@ public sealed class AgentHost : IAsyncDisposable
             : options.Runtime is AgentRuntime.Auto or AgentRuntime.Images && ImageAbility.Missing() is null ? "images"
             : "process";
 
-        // Also when it is false: a label that the agent leaves out stays on the node.
+        // Set the rootless label even if false: labels that the agent omits are not removed from the node.
         return options.Labels.SetItem(RuntimeLabels.Runtime, runtime)
             .SetItem(RuntimeLabels.Rootless, Rootless.IsActive ? "true" : "false");
     }

@@ -10,108 +10,124 @@ using Microsoft.Extensions.Logging.Abstractions;
 
 namespace ControlPlane.Agent;
 
-/// <summary>Which runtime an agent gives its pods.</summary>
+/// <summary>The runtime that an agent uses for its pods.</summary>
 public enum AgentRuntime
 {
-    /// <summary>Plain processes of this machine, unless a pod asks for its images.</summary>
+    /// <summary>Runs pods as host processes, unless a pod requests containers.</summary>
     Process,
 
-    /// <summary>As <see cref="Images"/> where the agent can run images. Elsewhere pods with a command run it as a plain
-    /// process.</summary>
+    /// <summary>
+    /// Like <see cref="Images"/> if the agent can run containers. Otherwise pods that have a command run as host
+    /// processes.
+    /// </summary>
     Auto,
 
-    /// <summary>The images of all pods, unless a pod asks for plain processes.</summary>
+    /// <summary>Runs pods as containers with the built-in runtime, unless a pod requests host processes.</summary>
     Images,
 
-    /// <summary>containerd runs the images of all pods.</summary>
+    /// <summary>Runs all pods with containerd.</summary>
     Oci,
 
-    /// <summary>No processes: runs are played by the clock, for many nodes at once.</summary>
+    /// <summary>Starts no processes. Container runs are simulated with timers, for many nodes at once.</summary>
     Simulated,
 }
 
-/// <summary>The settings of an agent. Only <see cref="Client"/> and <see cref="DataDirectory"/> have no
-/// default.</summary>
+/// <summary>Agent settings. Only <see cref="Client"/> and <see cref="DataDirectory"/> are required.</summary>
 public sealed record AgentOptions
 {
-    /// <summary>The API, in process or over HTTP.</summary>
+    /// <summary>The API client, in-process or over HTTP.</summary>
     public required IResourceClient Client { get; init; }
 
-    /// <summary>The folder of the pods' files, logs and state. One agent a folder.</summary>
+    /// <summary>The directory for pod files, logs and state. Agents must not share one.</summary>
     public required string DataDirectory { get; init; }
 
-    /// <summary>The node's name when none is given: the machine's, as Kubernetes takes it.</summary>
+    /// <summary>The default node name: the hostname, normalized as the kubelet does.</summary>
     public static string DefaultNodeName => MachineFacts.NodeName();
 
-    /// <summary>Null: <see cref="DefaultNodeName"/>. For simulated nodes the prefix: <c>name-00042</c>.</summary>
+    /// <summary>
+    /// The node name, or null for <see cref="DefaultNodeName"/>. Simulated nodes use it as a prefix: <c>name-00042</c>.
+    /// </summary>
     public string? NodeName { get; init; }
 
-    /// <summary>The IPv4 address at which other nodes reach this one. Null: the machine's first.</summary>
+    /// <summary>The IPv4 address at which other nodes reach this one, or null for the host's first address.</summary>
     public IPAddress? NodeAddress { get; init; }
 
     public AgentRuntime Runtime { get; init; } = AgentRuntime.Process;
 
-    /// <summary>The socket of containerd, for <see cref="AgentRuntime.Oci"/>. Null: the usual one.</summary>
+    /// <summary>The containerd socket for <see cref="AgentRuntime.Oci"/>, or null for the default path.</summary>
     public string? ContainerdSocket { get; init; }
 
-    /// <summary>The number of nodes that a simulated agent plays.</summary>
+    /// <summary>The number of nodes to simulate.</summary>
     public int SimulatedNodes { get; init; } = 1;
 
     /// <summary>The resources of each simulated node.</summary>
     public NodeCapacity SimulatedCapacity { get; init; } = NodeCapacity.SimulatedDefault;
 
-    /// <summary>The duration of a simulated pod that is meant to end (restart policy Never or OnFailure) and has no
-    /// <c>controlplane.dev/run-seconds</c>.</summary>
+    /// <summary>
+    /// The run time of a simulated pod with restart policy Never or OnFailure that has no
+    /// <c>controlplane.dev/run-seconds</c>.
+    /// </summary>
     public TimeSpan SimulatedRunTime { get; init; } = TimeSpan.FromSeconds(3);
 
-    /// <summary>Null: what the machine has.</summary>
+    /// <summary>The node's capacity, or null to detect it from the host.</summary>
     public NodeCapacity? Capacity { get; init; }
 
-    /// <summary>Besides hostname, os and arch.</summary>
+    /// <summary>Node labels, in addition to hostname, os and arch.</summary>
     public ImmutableDictionary<string, string> Labels { get; init; } = ImmutableDictionary<string, string>.Empty;
 
-    /// <summary>Taints of a node that is registered for the first time. A node that is known keeps what it
-    /// has.</summary>
+    /// <summary>Taints to set when the node is first registered. An existing node keeps its taints.</summary>
     public IReadOnlyList<Taint> Taints { get; init; } = [];
 
-    /// <summary>The servers to open log streams to until Endpoints <c>default/kubernetes</c> names them:
-    /// <c>https://host:port</c>. May be empty: then logs cannot be read while Endpoints names none.</summary>
+    /// <summary>
+    /// The servers (<c>https://host:port</c>) to open agent streams to until Endpoints <c>default/kubernetes</c> lists
+    /// some. If both are empty, logs cannot be read.
+    /// </summary>
     public ImmutableArray<Uri> Servers { get; init; } = [];
 
-    /// <summary>Told the servers that Endpoints <c>default/kubernetes</c> names, whenever it was looked at: the way out
-    /// when the configured one dies.</summary>
+    /// <summary>
+    /// Called with the servers in Endpoints <c>default/kubernetes</c> after each read, so that the client can fail over
+    /// if the configured server dies.
+    /// </summary>
     public Action<ImmutableArray<Uri>> OnServersKnown { get; init; } = _ => { };
 
-    /// <summary>Opens a WebSocket to a <c>wss://…</c> or <c>ws://…</c> address with the agent's credentials; null:
-    /// without any.</summary>
+    /// <summary>
+    /// Opens a WebSocket to a <c>wss://</c> or <c>ws://</c> URL with the agent's credentials. If null, connects without
+    /// credentials.
+    /// </summary>
     public Func<Uri, CancellationToken, Task<WebSocket>>? ConnectStreamAsync { get; init; }
 
-    /// <summary>Silence after which a node counts as lost, until a server says otherwise. Leases are renewed four times
-    /// within it.</summary>
+    /// <summary>
+    /// The time without a heartbeat after which a node is considered unreachable, until a server sends its own value.
+    /// Leases are renewed four times per period.
+    /// </summary>
     public TimeSpan NodeGracePeriod { get; init; } = TimeSpan.FromSeconds(40);
 
-    /// <summary>The interval at which a node's status is repeated when nothing changes.</summary>
+    /// <summary>The interval at which an unchanged node status is reported again.</summary>
     public TimeSpan NodeStatusInterval { get; init; } = TimeSpan.FromMinutes(5);
 
-    /// <summary>The most bytes that a container's log holds; older ones are dropped.</summary>
+    /// <summary>The maximum size of a container's log. The oldest output is dropped.</summary>
     public long LogSizeMaxBytes { get; init; } = 64L << 20;
 
-    /// <summary>With less than this free on the machine, the agent evicts pods that use more than they asked for. Too
-    /// small, and the kernel kills or the disk is full before the agent looks.</summary>
+    /// <summary>
+    /// The eviction thresholds. With less free memory or disk, the agent evicts pods that exceed their requests. If
+    /// they are too low, the OOM killer runs or the disk fills before the agent's next check.
+    /// </summary>
     public (long Memory, long Disk) FreeMinBytes { get; init; } = (100 << 20, 500 << 20);
 
-    /// <summary>Folders besides <see cref="DataDirectory"/> that pods must not see, such as that of a server on this
-    /// machine. Needs an agent that is root.</summary>
+    /// <summary>
+    /// Directories to hide from pods in addition to <see cref="DataDirectory"/>, such as the data directory of a server
+    /// on this host. Requires root.
+    /// </summary>
     public ImmutableArray<string> HiddenFolders { get; init; } = [];
 
-    /// <summary>Mirrors, and registries without TLS.</summary>
+    /// <summary>Registry mirrors and insecure registries.</summary>
     public RegistryAddresses Registries { get; init; } = RegistryAddresses.Usual;
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
-    /// <summary>Spreads retries, so that many agents do not return at once. Any thread uses it.</summary>
+    /// <summary>The source of retry jitter. Must be thread-safe.</summary>
     public Random Chance { get; init; } = Random.Shared;
 
-    /// <summary>Progress and troubles, for the agent's operator.</summary>
+    /// <summary>The agent's logger.</summary>
     public ILogger Logger { get; init; } = NullLogger.Instance;
 }

@@ -5,27 +5,29 @@ using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent;
 
-/// <summary>The images in an agent's folder, for the command line. It may be used while the agent runs.</summary>
-/// <param name="data">The agent's folder: <see cref="AgentOptions.DataDirectory"/>.</param>
+/// <summary>
+/// Gives the CLI access to the images in an agent's data directory. Safe to use while the agent is running.
+/// </summary>
+/// <param name="data">See <see cref="AgentOptions.DataDirectory"/>.</param>
 public sealed class ImageShelf(string data, TimeProvider time)
 {
     private readonly ImageStore _store = new(data, time);
 
-    /// <summary>All images, in the order of their names.</summary>
+    /// <summary>Returns all images, sorted by name.</summary>
     public IReadOnlyList<ImageSummary> List() => [.. _store.All().Select(Summary)];
 
-    /// <summary>Adds the images of an archive that <c>docker save</c> wrote, or of an OCI layout.</summary>
-    /// <param name="path">The archive, which may be compressed or a pipe, or the directory of a layout.</param>
-    /// <param name="name">For images that have no name in the archive.</param>
-    /// <exception cref="InvalidDataException">It holds no images, or damaged ones.</exception>
+    /// <summary>Imports the images of a <c>docker save</c> archive or an OCI layout.</summary>
+    /// <param name="path">The archive, which may be compressed or a pipe, or the layout's directory.</param>
+    /// <param name="name">The name for images that have none in the archive.</param>
+    /// <exception cref="InvalidDataException">It contains no images or is corrupt.</exception>
     public Task<IReadOnlyList<ImageSummary>> LoadAsync(
         string path, ImageReference? name, CancellationToken cancellationToken) => Directory.Exists(path)
             ? LoadAsync(new ImageArchive(path), name, cancellationToken)
             : LoadAsync(File.OpenRead(path), path, name, cancellationToken);
 
-    /// <summary>Adds the images of an archive in a stream, and disposes the stream.</summary>
-    /// <param name="source">What messages call the stream.</param>
-    /// <exception cref="InvalidDataException">It holds no images, or damaged ones.</exception>
+    /// <summary>Imports the images of an archive from a stream, and disposes the stream.</summary>
+    /// <param name="source">The stream's name in error messages.</param>
+    /// <exception cref="InvalidDataException">It contains no images or is corrupt.</exception>
     public async Task<IReadOnlyList<ImageSummary>> LoadAsync(
         Stream input, string source, ImageReference? name, CancellationToken cancellationToken)
     {
@@ -33,8 +35,10 @@ public sealed class ImageShelf(string data, TimeProvider time)
         return await LoadAsync(new ImageArchive(source, file), name, cancellationToken);
     }
 
-    /// <summary>The user that the directory's agent runs as, if that is not the current user. Layers that another user
-    /// unpacks would have the wrong owners.</summary>
+    /// <summary>
+    /// Returns the UID of the data directory's agent, or null if it is the current user. Layers unpacked by a different
+    /// user would have the wrong ownership.
+    /// </summary>
     public long? OtherOwner()
     {
         using var id = FileCalls.Open(Path.Combine(data, "agent-id"), FileCalls.PathOnly) is var opened and >= 0
@@ -43,8 +47,8 @@ public sealed class ImageShelf(string data, TimeProvider time)
             && user != Native.EffectiveUserId() ? user : null;
     }
 
-    /// <summary>Removes the images that no pod of this machine uses.</summary>
-    /// <returns>Their names.</returns>
+    /// <summary>Removes the images that no pod on this node uses.</summary>
+    /// <returns>The names of the removed images.</returns>
     public IReadOnlyList<string> Prune() => _store.Prune(PodDirectory.LayerNotes(data));
 
     private async Task<IReadOnlyList<ImageSummary>> LoadAsync(
@@ -55,5 +59,5 @@ public sealed class ImageShelf(string data, TimeProvider time)
         new(image.Name, image.Digest, image.SizeBytes, image.StoredAt);
 }
 
-/// <param name="SizeBytes">Of the layers, as they were transferred.</param>
+/// <param name="SizeBytes">The total size of the layers as transferred.</param>
 public sealed record ImageSummary(string Name, string Digest, long SizeBytes, DateTimeOffset StoredAt);

@@ -2,8 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace ControlPlane.Agent.Containers;
 
-/// <summary>The seccomp profile <c>RuntimeDefault</c>: a program for the kernel that refuses the system calls by which
-/// containers have been left most often, and that no missing capability refuses anyway.</summary>
+/// <summary>
+/// The <c>RuntimeDefault</c> seccomp profile: a BPF program that denies the system calls most often used in container
+/// escapes, except those that a dropped capability already denies.
+/// </summary>
 internal static class CallFilter
 {
     public const int InstructionBytes = 8;
@@ -22,10 +24,10 @@ internal static class CallFilter
     private static readonly (SystemCall Call, string Capability)[] RefusedWithout =
         [(SystemCall.Bpf, "BPF"), (SystemCall.OpenCounter, "PERFMON"), (SystemCall.ReadKernelLog, "SYSLOG")];
 
-    /// <summary>The instructions, in classic BPF.</summary>
+    /// <summary>Builds the filter as classic BPF instructions.</summary>
     public static byte[] Of(ContainerRights rights)
     {
-        // Programs of 32 bits have other numbers for the same calls, and would pass.
+        // Check the architecture first: 32-bit binaries use other syscall numbers and would bypass the filter.
         List<Instruction> program =
         [
             new(Load, 0, 0, ProcessorAt), new(IfEqual, 1, 0, Processor.OfMachine.FilterNumber),
@@ -38,8 +40,8 @@ internal static class CallFilter
             program.AddRange(RefusedWithout.Where(row => !rights.Has(row.Capability))
                 .SelectMany(row => Answer(IfEqual, row.Call.Number, NotPermitted)));
 
-            // A new user namespace has all capabilities. A filter cannot see the flags of clone3; C libraries take
-            // clone where it is missing.
+            // A new user namespace grants all capabilities. seccomp cannot inspect the flags of clone3, so return
+            // ENOSYS, which makes libc fall back to clone.
             program.AddRange(
             [
                 .. Answer(IfEqual, SystemCall.Clone3.Number, NoSuchCall),

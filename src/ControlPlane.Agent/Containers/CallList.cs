@@ -4,25 +4,26 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Containers;
 
-/// <summary>A list of system calls as data, which <see cref="StartProgram"/> runs in a process of its own. .NET cannot
-/// make them itself: only a process inside a new pid namespace can mount its <c>/proc</c>, and .NET cannot
-/// fork.</summary>
+/// <summary>
+/// A sequence of system calls encoded as data, which <see cref="StartProgram"/> executes in a separate process. The
+/// agent cannot make them itself: only a process inside a new PID namespace can mount its <c>/proc</c>, and .NET cannot
+/// fork.
+/// </summary>
 /// <remarks>
-/// <code>
-/// 16 bytes   where the program notes the record that failed, and the result
-/// records    88 bytes each: number, six arguments, where the result goes, next record after a result below, at and
-///            above 0
-/// data       texts and numbers that arguments point to
-/// </code></remarks>
+/// <code>header   16 bytes: the address and result of the last record that failed
+/// records  88 bytes each: syscall number, six arguments, result address, and the next record
+/// for a negative, zero and positive result
+/// data     strings and values that the arguments point to</code>
+/// </remarks>
 internal sealed class CallList
 {
-    /// <summary>The address at which the program has the list.</summary>
+    /// <summary>The address at which the interpreter loads the script.</summary>
     public const long Address = 0x20000000;
 
-    /// <summary>The memory of the program from <see cref="Address"/> on.</summary>
+    /// <summary>The size of the interpreter's memory, starting at <see cref="Address"/>.</summary>
     public const int MemoryBytes = 1 << 20;
 
-    /// <summary>The last part of the memory is free for what a list reads.</summary>
+    /// <summary>The size of the I/O buffer at the end of that memory.</summary>
     public const int BufferBytes = 1 << 14;
 
     private const int HeaderBytes = 16;
@@ -33,13 +34,13 @@ internal sealed class CallList
     private readonly MemoryStream _data = new();
     private readonly List<(long At, long Target)> _pointers = [];
 
-    /// <summary>The address of <see cref="BufferBytes"/> free bytes.</summary>
+    /// <summary>The address of the I/O buffer of <see cref="BufferBytes"/> bytes.</summary>
     public static long Buffer => Address + MemoryBytes - BufferBytes;
 
-    /// <summary>The index of the step that is added next.</summary>
+    /// <summary>The index that the next added step will have.</summary>
     public int Next => _steps.Count;
 
-    /// <summary>The step to go on with when a call fails that must not.</summary>
+    /// <summary>The step to jump to when a required call fails.</summary>
     public int OnFailure { get; set; }
 
     public Argument Bytes(ReadOnlySpan<byte> bytes)
@@ -52,7 +53,7 @@ internal sealed class CallList
 
     public Argument Text(string text) => Bytes([.. Encoding.UTF8.GetBytes(text), 0]);
 
-    /// <summary>An array of pointers to texts, ended by 0.</summary>
+    /// <summary>Adds a null-terminated array of string pointers.</summary>
     public Argument Texts(IReadOnlyCollection<string> texts)
     {
         var all = texts.Select(Text).ToList();
@@ -61,7 +62,7 @@ internal sealed class CallList
         return array;
     }
 
-    /// <summary>Bytes of which the eight at an offset are the address of other data.</summary>
+    /// <summary>Adds a struct with a pointer to other data at the given offset.</summary>
     public Argument Pointing(ReadOnlySpan<byte> bytes, int offset, Argument target)
     {
         var at = Bytes(bytes);
@@ -70,7 +71,7 @@ internal sealed class CallList
     }
 
     /// <summary>Adds a call that must succeed.</summary>
-    /// <param name="purpose">For the message when it fails: <c>mount proc on /proc</c>.</param>
+    /// <param name="purpose">The description for the error message, such as <c>mount proc on /proc</c>.</param>
     public Step Do(string purpose, SystemCall call, params ReadOnlySpan<Argument> arguments)
     {
         Invariant.That(arguments.Length <= ArgumentMax);
@@ -79,7 +80,7 @@ internal sealed class CallList
         return step;
     }
 
-    /// <summary>Adds a call that may fail.</summary>
+    /// <summary>Adds a call whose failure is ignored.</summary>
     public Step Try(SystemCall call, params ReadOnlySpan<Argument> arguments)
     {
         var step = Do("", call, arguments);
@@ -87,15 +88,15 @@ internal sealed class CallList
         return step;
     }
 
-    /// <summary>The bytes for the program.</summary>
-    /// <exception cref="IOException">They are more than it has room for.</exception>
+    /// <summary>Encodes the script.</summary>
+    /// <exception cref="IOException">It does not fit in the interpreter's memory.</exception>
     public byte[] Build()
     {
         var dataAt = HeaderBytes + _steps.Count * RecordBytes;
         var unusedResult = dataAt + _data.Length + sizeof(long) - 1 & ~(sizeof(long) - 1L);
         if (unusedResult + sizeof(long) > MemoryBytes - BufferBytes)
         {
-            throw new IOException("command, variables and mounts are longer than the megabyte that there is room for");
+            throw new IOException("the container's command, environment and mounts exceed the limit of 1 MiB");
         }
 
         var list = new byte[unusedResult + sizeof(long)];
@@ -120,8 +121,8 @@ internal sealed class CallList
         return list;
     }
 
-    /// <summary>The call that failed, and why.</summary>
-    /// <param name="report">The 16 bytes that the program noted.</param>
+    /// <summary>Decodes a failure report into the failed call and its error.</summary>
+    /// <param name="report">The 16-byte header that the interpreter wrote.</param>
     public FailedCall Describe(ReadOnlySpan<byte> report)
     {
         var record = BinaryPrimitives.ReadInt64LittleEndian(report);
@@ -133,7 +134,7 @@ internal sealed class CallList
     private static void Put(byte[] list, long at, long value) =>
         BinaryPrimitives.WriteInt64LittleEndian(list.AsSpan((int)at), value);
 
-    /// <summary>A number, or the place of data.</summary>
+    /// <summary>An immediate value, or an offset into the data section.</summary>
     public readonly record struct Argument(long Value, bool IsInData)
     {
         public static implicit operator Argument(long value) => new(value, false);
@@ -141,7 +142,7 @@ internal sealed class CallList
         public static Argument InData(long at) => new(at, true);
     }
 
-    /// <summary>One call, and the steps that follow it. Null: the next one.</summary>
+    /// <summary>One call and its jump targets. A null target means the next step.</summary>
     public sealed class Step(string purpose, SystemCall call, Argument[] arguments)
     {
         public const int Fail = -1;
@@ -158,13 +159,13 @@ internal sealed class CallList
 
         public int? AfterMore { get; set; }
 
-        /// <summary>The step, and its argument, that the result becomes, such as a descriptor.</summary>
+        /// <summary>The step and argument that receive the result, for example a file descriptor.</summary>
         public (int Step, int Argument)? ResultTo { get; set; }
 
-        /// <summary>The place in the data for the result.</summary>
+        /// <summary>The location in the data section that receives the result.</summary>
         public Argument? ResultIn { get; set; }
     }
 }
 
-/// <param name="Text">The step and the kernel's reason: <c>mount proc on /proc: Operation not permitted</c>.</param>
+/// <param name="Text">The step and the errno message: <c>mount proc on /proc: Operation not permitted</c>.</param>
 internal sealed record FailedCall(SystemCall Call, string Text);

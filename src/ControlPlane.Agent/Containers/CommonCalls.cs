@@ -3,21 +3,21 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Containers;
 
-/// <summary>The steps, flags and descriptor numbers that several call lists use.</summary>
+/// <summary>Steps, flags and file descriptor numbers shared by several syscall scripts.</summary>
 internal static class CommonCalls
 {
-    /// <summary>Takes the 16 bytes of a failure; closed without any when the program runs.</summary>
+    /// <summary>Receives the 16-byte failure report. Closed without data if <c>execve</c> succeeds.</summary>
     public const int ReportDescriptor = 4;
 
-    /// <summary>Takes the program's pid when it starts and its status when it has ended, eight bytes each.</summary>
+    /// <summary>Receives the process's PID at start and its wait status at exit, eight bytes each.</summary>
     public const int NoteDescriptor = 5;
 
     public const int OutputWriter = 7;
 
-    // In the place of a folder's descriptor: the working folder.
+    // AT_FDCWD: resolves paths relative to the working directory.
     public const int Here = -100;
 
-    // Mounts that are prepared before the machine's files go out of sight. Lower numbers serve for a moment.
+    // Descriptors of mounts prepared before pivot_root hides the host's files. Lower numbers are temporary.
     public const int OwnProc = 38, MachineDevices = 39, FirstVolume = 40;
 
     public const int NewMounts = 0x20000, NewProcesses = 0x20000000, NewNames = 0x4000000, NewMessages = 0x8000000;
@@ -28,14 +28,14 @@ internal static class CommonCalls
 
     public const int PathOnly = FileCalls.PathOnly | Native.OpenCloseOnExec;
 
-    /// <summary>Joins the namespace that a file stands for.</summary>
+    /// <summary>Joins the namespace that a namespace file refers to.</summary>
     public static void Enter(CallList calls, string file, int kind, string what)
     {
         Open(calls, file, Native.OpenCloseOnExec);
         calls.Do($"join {what}", SystemCall.EnterNamespace, 0, kind);
     }
 
-    /// <summary>Changes user and groups, except in a rootless agent, which has no others.</summary>
+    /// <summary>Sets the user and groups. Does nothing in a rootless agent, which has only one UID and GID.</summary>
     public static void SetUser(CallList calls, ContainerUser user)
     {
         if (UserNamespace.IsRootless) return;
@@ -69,7 +69,7 @@ internal static class CommonCalls
         calls.Try(SystemCall.ControlDescriptor, descriptor, setFlags, closeOnExec);
     }
 
-    /// <summary>Opens a path for the next step, whose first argument the descriptor becomes.</summary>
+    /// <summary>Opens a path and passes the descriptor as the first argument of the next step.</summary>
     public static CallList.Step Open(CallList calls, string path, int flags)
     {
         var step = calls.Do($"open {path}", SystemCall.Open, Here, calls.Text(path), flags, 0);
@@ -78,9 +78,9 @@ internal static class CommonCalls
     }
 
     public static void ChangeFolder(CallList calls, string path) =>
-        calls.Do($"go to {path}", SystemCall.ChangeFolder, calls.Text(path));
+        calls.Do($"chdir to {path}", SystemCall.ChangeFolder, calls.Text(path));
 
-    /// <summary>Makes a folder and those above it; it may be there.</summary>
+    /// <summary>Creates a directory and its parents, like <c>mkdir -p</c>.</summary>
     public static void MakeFolder(CallList calls, string path)
     {
         const int mode = 0x1ed;

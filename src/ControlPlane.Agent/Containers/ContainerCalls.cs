@@ -5,17 +5,17 @@ using static ControlPlane.Agent.Containers.CommonCalls;
 
 namespace ControlPlane.Agent.Containers;
 
-/// <summary>The system calls between an agent's order and the first instruction of a container's program, in order.
-/// </summary>
-/// <remarks>Descriptors of the process that runs them: 0 the input, 1 the log, 2 the input's other end, 3 the list,
-/// 4 <see cref="ReportDescriptor"/>, 5 <see cref="NoteDescriptor"/>, 6 and 7 the pipe of the program's
-/// output, or the two sides of its terminal.</remarks>
+/// <summary>Builds the syscall scripts that set up a container and execute its command.</summary>
+/// <remarks>
+/// File descriptors of the interpreter: 0 stdin, 1 the log, 2 the write end of stdin, 3 the script, 4
+/// <see cref="ReportDescriptor"/>, 5 <see cref="NoteDescriptor"/>, 6 and 7 the output pipe or the two sides of the PTY.
+/// </remarks>
 internal static class ContainerCalls
 {
-    /// <summary>The keeper's end of the program's input, when that is a pipe.</summary>
+    /// <summary>The shim's end of the container's stdin, if that is a pipe.</summary>
     public const int InputWriter = 2;
 
-    /// <summary>The keeper's end of the program's output. A terminal takes the input there too.</summary>
+    /// <summary>The shim's end of the container's output. With a PTY, input is written here too.</summary>
     public const int OutputReader = 6;
 
     private const int ListDescriptor = 3;
@@ -25,7 +25,8 @@ internal static class ContainerCalls
         var calls = new CallList();
         calls.Try(SystemCall.CloseRange, OutputWriter + 1, uint.MaxValue, 0);
 
-        // The first process is the keeper. A service manager that stops the agent may signal it too.
+        // The first process becomes the shim. Block all signals: a service manager that stops the agent may signal the
+        // shim too.
         calls.Try(SystemCall.SetSignalMask, 0, calls.Bytes([255, 255, 255, 255, 255, 255, 255, 255]), 0, sizeof(long));
         var status = calls.Bytes(new byte[sizeof(long)]);
         if (start.Target is { } target) Enter(calls, $"/proc/{target}/ns/pid", NewProcesses, "the PID namespace");
@@ -37,23 +38,24 @@ internal static class ContainerCalls
 
         clone.AfterZero = calls.Next;
         calls.Try(SystemCall.SetSignalMask, 2, calls.Bytes(new byte[sizeof(long)]), 0, sizeof(long));
-        calls.Do("redirect the output", SystemCall.Duplicate, OutputWriter, 1, 0);
-        calls.Do("redirect the errors", SystemCall.Duplicate, OutputWriter, 2, 0);
+        calls.Do("redirect stdout", SystemCall.Duplicate, OutputWriter, 1, 0);
+        calls.Do("redirect stderr", SystemCall.Duplicate, OutputWriter, 2, 0);
         if (start.HasTerminal) BeginSession(calls, hasTerminal: true);
         else if (!isInit) calls.Do("create a process group", SystemCall.SetProcessGroup, 0, 0);
 
-        // Otherwise the program could not open /dev/stdout by name.
+        // Lets the container's user open /dev/stdout by path.
         calls.Try(SystemCall.ChangeOwnerOfOpen, 1, start.User.User, start.User.Group);
         for (var descriptor = ListDescriptor; descriptor <= OutputWriter; descriptor++) CloseOnExec(calls, descriptor);
         foreach (var group in start.Groups) WriteFile(calls, group, "0");
         SetOomScore(calls, start.OomScore);
         if (!UserNamespace.IsRootless) calls.Try(SystemCall.Unshare, NewControlGroups);
-        calls.Do("set the host name", SystemCall.SetHostName, calls.Text(start.HostName), start.HostName.Length);
-        if (start.Network is { } network) Enter(calls, network, NetworkCalls.NewNetwork, "the pod's network");
+        calls.Do("set the hostname", SystemCall.SetHostName, calls.Text(start.HostName), start.HostName.Length);
+        if (start.Network is { } network) Enter(calls, network, NetworkCalls.NewNetwork, "the pod's network namespace");
         if (start.Ipc is { } ipc) Enter(calls, ipc, NewMessages, "the pod's IPC namespace");
         RootCalls.EnterRoot(calls, start);
 
-        // Through /proc/self/fd, an image's working folder or program could lie in any folder that is still open.
+        // Through /proc/self/fd, an image could place its working directory or executable in any directory that is
+        // still open.
         CloseOthers(calls, uint.MaxValue);
         MakeFolder(calls, start.WorkingDirectory);
         if (start.IsRootReadOnly) Mount(calls, "", "/", null, Bind | Remount | ReadOnly | NoDevices);
@@ -65,12 +67,14 @@ internal static class ContainerCalls
         return calls;
     }
 
-    /// <summary>One more program in a running container. The process that runs the list waits for it and
-    /// writes its status to <see cref="ReportDescriptor"/>.</summary>
-    /// <param name="pid">The container's own program.</param>
+    /// <summary>
+    /// Builds the script that executes a command in a running container. The interpreter waits for the command and
+    /// writes its wait status to <see cref="ReportDescriptor"/>.
+    /// </summary>
+    /// <param name="pid">The container's main process.</param>
     /// <param name="groups">See <see cref="ContainerStart.Groups"/>.</param>
     /// <param name="words">See <see cref="ContainerStart.Words"/>.</param>
-    /// <param name="hasTerminal">Descriptor 0 is a terminal, which becomes the program's own.</param>
+    /// <param name="hasTerminal">Whether descriptor 0 is a PTY that becomes the controlling terminal.</param>
     public static CallList Join(int pid, IReadOnlyList<string> groups, IReadOnlyList<string> words,
         IReadOnlyDictionary<string, string> variables, ContainerUser user, ContainerRights rights,
         string workingDirectory, bool hasTerminal)
@@ -81,17 +85,17 @@ internal static class ContainerCalls
         for (var i = 0; i < groups.Count; i++)
         {
             Open(calls, groups[i], Native.OpenWriteOnly | Native.OpenCloseOnExec);
-            calls.Do("keep a group", SystemCall.Duplicate, 0, FirstVolume + i, Native.OpenCloseOnExec);
+            calls.Do("duplicate a cgroup descriptor", SystemCall.Duplicate, 0, FirstVolume + i, Native.OpenCloseOnExec);
         }
 
-        // All are opened before the first is entered: the pid means another process inside.
+        // Open all namespaces before joining any: inside them, the PID refers to another process.
         (string Name, int Kind)[] spaces =
         [
             ("cgroup", NewControlGroups), ("ipc", NewMessages), ("uts", NewNames), ("net", NetworkCalls.NewNetwork),
             ("pid", NewProcesses), ("mnt", NewMounts), ("user", NewUsers),
         ];
 
-        // Entering one of the agent's own needs rights that a rootless agent lacks.
+        // Skip namespaces shared with the agent: joining them requires privileges that a rootless agent lacks.
         static string? Identity(string process, string name) => new FileInfo($"/proc/{process}/ns/{name}").LinkTarget;
         spaces = Array.FindAll(spaces, space => Identity($"{pid}", space.Name) != Identity("thread-self", space.Name));
         var opened = spaces.Select(space => Open(calls, $"/proc/{pid}/ns/{space.Name}", Native.OpenCloseOnExec))
@@ -99,13 +103,13 @@ internal static class ContainerCalls
         for (var i = 0; i < spaces.Length; i++)
         {
             opened[i].ResultTo = (calls.Next, 0);
-            calls.Do($"enter the container ({spaces[i].Name})", SystemCall.EnterNamespace, 0, spaces[i].Kind);
+            calls.Do($"join the {spaces[i].Name} namespace", SystemCall.EnterNamespace, 0, spaces[i].Kind);
         }
 
         var status = calls.Bytes(new byte[sizeof(long)]);
         var clone = calls.Do("clone", SystemCall.Clone, 17 /* SIGCHLD */, 0, 0, 0, 0);
 
-        // The agent reads the output to its end: this process must not hold it.
+        // The agent reads the output until EOF, so this process must not hold it open.
         for (var descriptor = 0; descriptor <= 2; descriptor++) calls.Try(SystemCall.Close, descriptor);
         calls.Try(SystemCall.Wait, -1, status, 0, 0);
         calls.Try(SystemCall.Write, ReportDescriptor, status, sizeof(long));
@@ -119,7 +123,7 @@ internal static class ContainerCalls
             calls.Do($"join {groups[i]}", SystemCall.Write, FirstVolume + i, calls.Text("0"), 1);
         }
 
-        // What it leaves in the background lives on until the container ends.
+        // Background processes that the command starts keep running until the container exits.
         BeginSession(calls, hasTerminal);
         Restrict(calls, rights);
         BecomeUser(calls, user, workingDirectory);
@@ -128,16 +132,18 @@ internal static class ContainerCalls
         return calls;
     }
 
-    /// <summary>The keeper passes the output on to the log, waits, and notes how the program ended.</summary>
+    /// <summary>
+    /// Adds the shim's loop: copy the output to the log, wait for the process, and record its wait status.
+    /// </summary>
     private static void Keep(CallList calls, CallList.Argument status)
     {
-        calls.Do("note the pid", SystemCall.Write, NoteDescriptor, status, sizeof(long));
+        calls.Do("record the PID", SystemCall.Write, NoteDescriptor, status, sizeof(long));
         foreach (var descriptor in (ReadOnlySpan<int>)[0, ListDescriptor, ReportDescriptor, OutputWriter])
         {
             calls.Try(SystemCall.Close, descriptor);
         }
 
-        // A read of a terminal does not wait once the agent has attached to it.
+        // Poll first: the PTY becomes non-blocking once the agent has attached to it.
         var wait = calls.Next;
         calls.Try(SystemCall.Poll, calls.Bytes([OutputReader, 0, 0, 0, (byte)Native.PollIn, 0, 0, 0]), 1, 0, 0);
         var read = calls.Next;
@@ -151,12 +157,11 @@ internal static class ContainerCalls
         calls.Try(SystemCall.ExitAll, 0);
     }
 
-    // A negative score needs CAP_SYS_RESOURCE. Without it the container keeps the agent's.
+    // A negative score requires CAP_SYS_RESOURCE. Without it, the container inherits the agent's score.
     private static void SetOomScore(CallList calls, int score) =>
         WriteFile(calls, "/proc/self/oom_score_adj", score.ToString(CultureInfo.InvariantCulture)).AfterError = null;
 
-    /// <summary>Makes a rootless agent's only UID and GID appear as the container's, in a nested user namespace.
-    /// </summary>
+    /// <summary>Maps a rootless agent's only UID and GID to the container's, in a nested user namespace.</summary>
     private static void MapUser(CallList calls, ContainerUser user)
     {
         if (user is { User: 0, Group: 0 }) return;
@@ -168,35 +173,35 @@ internal static class ContainerCalls
     private static void BeginSession(CallList calls, bool hasTerminal)
     {
         const int takeTerminal = 0x540e;
-        calls.Do("begin a session", SystemCall.NewSession);
-        if (hasTerminal) calls.Do("take the terminal", SystemCall.ControlDevice, 0, takeTerminal, 0);
+        calls.Do("create a session", SystemCall.NewSession);
+        if (hasTerminal) calls.Do("set the controlling terminal", SystemCall.ControlDevice, 0, takeTerminal, 0);
     }
 
-    // Before the change of user: only root may do this.
+    // Requires root, so it must run before the user is changed.
     private static void Restrict(CallList calls, ContainerRights rights)
     {
         const int dropFromBounding = 24, capabilityMax = 63, noNewPrivileges = 38, setFilter = 1;
         for (var capability = 0; capability <= capabilityMax; capability++)
         {
-            // Those that a kernel does not have, it refuses to drop.
+            // Ignore errors: the kernel returns one for capabilities that it does not support.
             if ((rights.Capabilities >> capability & 1) == 0)
             {
                 calls.Try(SystemCall.ControlProcess, dropFromBounding, capability, 0, 0, 0);
             }
         }
 
-        if (!rights.MayEscalate) calls.Do("forbid new privileges", SystemCall.ControlProcess, noNewPrivileges, 1);
+        if (!rights.MayEscalate) calls.Do("set no_new_privs", SystemCall.ControlProcess, noNewPrivileges, 1);
         if (!rights.IsFiltered) return;
         var filter = CallFilter.Of(rights);
         var countAndAddress = new byte[2 * sizeof(long)];
         BinaryPrimitives.WriteInt32LittleEndian(countAndAddress, filter.Length / CallFilter.InstructionBytes);
-        calls.Do("filter system calls (seccompProfile Unconfined does without)", SystemCall.FilterCalls, setFilter, 0,
+        calls.Do("load the seccomp filter (seccompProfile Unconfined skips it)", SystemCall.FilterCalls, setFilter, 0,
             calls.Pointing(countAndAddress, sizeof(long), calls.Bytes(filter)));
     }
 
     private static void BecomeUser(CallList calls, ContainerUser user, string workingDirectory)
     {
-        // .NET had raised its own; programs close all up to the limit.
+        // .NET raises its own RLIMIT_NOFILE. Lower it, since some programs close every descriptor up to the limit.
         const int openFiles = 7;
         var limit = new byte[2 * sizeof(long)];
         BinaryPrimitives.WriteInt64LittleEndian(limit, 1024);
@@ -205,9 +210,10 @@ internal static class ContainerCalls
 
         SetUser(calls, user);
 
-        // After the change of user, which clears it: without its keeper a program would have no log and no exit code.
+        // Must follow the change of user, which clears the signal. Without its shim, a container would have no log and
+        // no exit code.
         const int setParentDeathSignal = 1;
-        calls.Do("end with the keeper", SystemCall.ControlProcess, setParentDeathSignal, Native.SigKill, 0, 0, 0);
+        calls.Do("set the death signal", SystemCall.ControlProcess, setParentDeathSignal, Native.SigKill, 0, 0, 0);
         const int othersMayNotWrite = 18;
         calls.Try(SystemCall.SetFileMask, othersMayNotWrite);
         ChangeFolder(calls, workingDirectory);
@@ -216,7 +222,7 @@ internal static class ContainerCalls
     private static void Execute(
         CallList calls, IReadOnlyList<string> words, IReadOnlyDictionary<string, string> variables)
     {
-        // glibc's posix_spawn leaves its two internal signals ignored, and execve would keep that.
+        // glibc's posix_spawn leaves its two internal signals ignored, and execve would preserve that.
         const int actionBytes = 32;
         foreach (var signal in (ReadOnlySpan<int>)[32, 33])
         {

@@ -6,18 +6,21 @@ using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Containers;
 
-/// <summary>Runs one more program in a container, with the variables, the user and the folder of the container's own.
+/// <summary>
+/// Executes a command in a running container, with the container's environment, user and working directory.
 /// </summary>
 internal static class ContainerExec
 {
-    /// <summary>Starts the program.</summary>
-    /// <param name="program">The pid of the container's own program.</param>
+    /// <summary>Starts the command.</summary>
+    /// <param name="program">The PID of the container's main process.</param>
     /// <param name="stem">See <see cref="ContainerRun"/>.</param>
-    /// <param name="streams">Three descriptors: what it reads, what it writes, and its errors.</param>
-    /// <param name="hasTerminal">They are a terminal.</param>
-    /// <returns>The pid of the process that waits for the program, which ends with it; and the exit code (128 + signal
-    /// for a signal), or an <see cref="IOException"/> when the program is not there.</returns>
-    /// <exception cref="IOException">The container has ended.</exception>
+    /// <param name="streams">The descriptors for stdin, stdout and stderr.</param>
+    /// <param name="hasTerminal">Whether the descriptors are a PTY.</param>
+    /// <returns>
+    /// The PID of the command's parent, whose death kills the command, and a task with the exit code (128 + signal if
+    /// killed). The task fails with <see cref="IOException"/> if the executable is not found.
+    /// </returns>
+    /// <exception cref="IOException">The container has exited.</exception>
     public static (int Child, Task<int> Ended) Start(int program, string stem,
         IReadOnlyList<string> words, ContainerRights rights, ReadOnlySpan<int> streams, bool hasTerminal)
     {
@@ -29,7 +32,7 @@ internal static class ContainerExec
         if (hasTerminal) variables.TryAdd("TERM", "xterm");
         foreach (var stream in streams)
         {
-            // Otherwise the program could not open /dev/stdout or its terminal by name.
+            // Lets the container's user open /dev/stdout or its terminal by path.
             _ = Native.ChangeOwner(stream, user.User, uint.MaxValue);
         }
 
@@ -52,14 +55,14 @@ internal static class ContainerExec
         }
     }
 
-    /// <summary>The variables with which a process was started.</summary>
-    /// <exception cref="IOException">It has ended.</exception>
+    /// <summary>Returns the environment that a process was started with.</summary>
+    /// <exception cref="IOException">The process has exited.</exception>
     public static Dictionary<string, string> VariablesOf(int pid) =>
         Encoding.UTF8.GetString(File.ReadAllBytes(string.Create(CultureInfo.InvariantCulture, $"/proc/{pid}/environ")))
             .Split('\0').Select(pair => pair.Split('=', 2)).Where(pair => pair.Length == 2)
             .DistinctBy(pair => pair[0]).ToDictionary(pair => pair[0], pair => pair[1], StringComparer.Ordinal);
 
-    /// <summary>The user of a process.</summary>
+    /// <summary>Parses the user and groups of a process.</summary>
     /// <param name="status">The lines of <c>/proc/PID/status</c>.</param>
     internal static ContainerUser UserIn(IReadOnlyList<string> status)
     {
@@ -85,7 +88,7 @@ internal static class ContainerExec
 
         Reap(child);
         if (length >= failureSizeBytes) throw new IOException(calls.Describe(said).Text);
-        if (length < sizeof(long)) throw new IOException("the program was killed");
+        if (length < sizeof(long)) throw new IOException("the process was killed");
         return ContainerRun.ExitCodeOf(BinaryPrimitives.ReadInt64LittleEndian(said));
     }
 

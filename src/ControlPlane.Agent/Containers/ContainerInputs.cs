@@ -5,13 +5,17 @@ using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Containers;
 
-/// <summary>The standard input of containers that have one, for clients that attach. The keeper holds it open, so it
-/// outlives the agent. An input that ends with its first client (<c>stdinOnce</c>) is held here.</summary>
+/// <summary>
+/// Provides the stdin of containers to clients that attach. The shim holds stdin open, so it survives an agent restart.
+/// With <c>stdinOnce</c>, this class holds it instead, so that it closes when the first client detaches.
+/// </summary>
 internal sealed class ContainerInputs
 {
     private readonly ConcurrentDictionary<string, DescriptorStream> _forFirstClient = new();
 
-    /// <summary>Calls <see cref="ContainerRun.Start"/> with the input that the container asks for.</summary>
+    /// <summary>
+    /// Calls <see cref="ContainerRun.Start"/> with the stdin or PTY that the container's spec requests.
+    /// </summary>
     public int Start(Container container, ContainerStart start, string stem)
     {
         if (container.Tty == true) return ContainerRun.Start(start with { HasTerminal = true }, stem);
@@ -27,18 +31,18 @@ internal sealed class ContainerInputs
         return keeper;
     }
 
-    /// <returns>The caller's own. Null: the container reads nothing, or no more.</returns>
-    /// <exception cref="IOException">The container has ended.</exception>
+    /// <returns>A stream that the caller owns, or null if the container has no stdin or it is closed.</returns>
+    /// <exception cref="IOException">The container has exited.</exception>
     public DescriptorStream? Open(Container container, int keeper, string stem)
     {
         if (container.Stdin != true) return null;
         if (container is { StdinOnce: true, Tty: not true }) return Take(stem);
         var kept = container.Tty == true ? ContainerCalls.OutputReader : ContainerCalls.InputWriter;
         return Native.CopyDescriptor(keeper, kept) is >= 0 and var copy ? new(copy)
-            : throw new IOException("the container has ended, or the agent lacks CAP_SYS_PTRACE to reach its input");
+            : throw new IOException("the container has exited, or the agent lacks CAP_SYS_PTRACE to open its stdin");
     }
 
-    /// <summary>The run has ended.</summary>
+    /// <summary>Releases the stdin of a run that has exited.</summary>
     public void Forget(string stem) => Take(stem)?.Dispose();
 
     private DescriptorStream? Take(string stem) => _forFirstClient.TryRemove(stem, out var input) ? input : null;

@@ -9,7 +9,9 @@ internal static class ContainerResources
 {
     private const int GuaranteedScore = -997, BestEffortScore = 1000;
 
-    /// <summary>A container without a limit of its own gets that of the pod's <c>spec.resources</c>.</summary>
+    /// <summary>
+    /// Returns the cgroup limits. A container without its own limit gets the one in the pod's <c>spec.resources</c>.
+    /// </summary>
     public static CgroupLimits LimitsOf(Pod pod, Container container)
     {
         Quantity? Limit(string name) =>
@@ -18,7 +20,8 @@ internal static class ContainerResources
             Find(container.Resources?.Requests, "cpu")?.MilliValue ?? 0);
     }
 
-    /// <summary>The <c>oom_score_adj</c>: the less memory a container requests, the sooner the OOM killer picks it.
+    /// <summary>
+    /// Returns the <c>oom_score_adj</c>. The less memory a container requests, the sooner the OOM killer picks it.
     /// </summary>
     /// <param name="node">The node's resources by name.</param>
     public static int OomScoreOf(Pod pod, Container container, IReadOnlyDictionary<string, Quantity> node)

@@ -2,13 +2,13 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Containers;
 
-/// <summary>The limits on what the programs of a container may ask of the kernel.</summary>
-/// <param name="Capabilities">One bit for each capability that root has in the container, by its number.</param>
-/// <param name="MayEscalate">Programs with the set-user bit gain their owner's rights.</param>
-/// <param name="IsFiltered">The kernel refuses the calls of <see cref="CallFilter"/>.</param>
+/// <summary>The security settings of a container's processes.</summary>
+/// <param name="Capabilities">The capability bounding set, as a bit mask indexed by capability number.</param>
+/// <param name="MayEscalate">Whether setuid binaries can gain privileges.</param>
+/// <param name="IsFiltered">Whether <see cref="CallFilter"/> is applied.</param>
 internal sealed record ContainerRights(ulong Capabilities, bool MayEscalate, bool IsFiltered)
 {
-    // In the order of their numbers.
+    // Indexed by capability number.
     private static readonly string[] Names =
     [
         "CHOWN", "DAC_OVERRIDE", "DAC_READ_SEARCH", "FOWNER", "FSETID", "KILL", "SETGID", "SETUID", "SETPCAP",
@@ -19,18 +19,21 @@ internal sealed record ContainerRights(ulong Capabilities, bool MayEscalate, boo
         "CHECKPOINT_RESTORE",
     ];
 
-    /// <summary>Docker's capabilities, without the making of devices: nothing here limits which ones may be
-    /// used.</summary>
+    /// <summary>
+    /// Docker's default capabilities, without MKNOD, since no device cgroup restricts which devices can be used.
+    /// </summary>
     public static ContainerRights Usual { get; } = new(BitsOf(
     [
         "CHOWN", "DAC_OVERRIDE", "FOWNER", "FSETID", "KILL", "SETGID", "SETUID", "SETPCAP", "NET_BIND_SERVICE",
         "NET_RAW", "SYS_CHROOT", "AUDIT_WRITE", "SETFCAP",
     ]), MayEscalate: true, IsFiltered: true);
 
-    /// <summary>The container has the machine's devices, and may change the kernel's settings.</summary>
+    /// <summary>Whether the container has the host's devices and may change kernel settings.</summary>
     public bool IsPrivileged { get; init; }
 
-    /// <exception cref="FormatException">The container asks for something that does not exist here.</exception>
+    /// <exception cref="FormatException">
+    /// The container requests an unknown capability or unsupported seccomp profile.
+    /// </exception>
     public static ContainerRights Of(Pod pod, Container container)
     {
         var own = container.SecurityContext;
@@ -43,7 +46,7 @@ internal sealed record ContainerRights(ulong Capabilities, bool MayEscalate, boo
         if (profile is not (null or "RuntimeDefault" or "Unconfined"))
         {
             throw new FormatException(
-                $"securityContext.seccompProfile.type is \"{profile}\"; this agent has RuntimeDefault and Unconfined");
+                $"securityContext.seccompProfile.type \"{profile}\" is unsupported; use RuntimeDefault or Unconfined");
         }
 
         var (added, dropped) = (own?.Capabilities?.Add ?? [], own?.Capabilities?.Drop ?? []);
@@ -64,5 +67,5 @@ internal sealed record ContainerRights(ulong Capabilities, bool MayEscalate, boo
     private static int NumberOf(string name) =>
         Array.IndexOf(Names, name.ToUpperInvariant().Replace("CAP_", "")) is >= 0 and var number ? number
             : throw new FormatException(
-                $"securityContext.capabilities names \"{name}\", which Linux does not have; write one like NET_ADMIN");
+                $"securityContext.capabilities: unknown capability \"{name}\"; use a name such as NET_ADMIN");
 }

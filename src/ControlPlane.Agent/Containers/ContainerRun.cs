@@ -5,24 +5,28 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Containers;
 
-/// <summary>Starts a container and reads what its keeper noted. The keeper is the parent of the container's program: it
-/// copies the output to the log and notes the exit code, and so both are whole after the agent itself was killed.
+/// <summary>
+/// Starts a container and reads the files that its shim writes. The shim is the parent of the container's main process.
+/// It copies the output to the log and records the exit code, so neither is lost if the agent is killed.
 /// <code>
-/// &lt;attempt&gt;.run   the program's pid, then its status when it has ended: eight bytes each
-/// &lt;attempt&gt;.log   the program's output
+/// &lt;attempt&gt;.run   the process's PID, then its wait status after it exits: eight bytes each
+/// &lt;attempt&gt;.log   the container's output
 /// &lt;attempt&gt;.exec  see ExecSettings
-/// &lt;attempt&gt;.root/ what the container writes: removed at its end
-/// </code></summary>
+/// &lt;attempt&gt;.root/ the writable layer, removed when the container exits
+/// </code>
+/// </summary>
 internal static unsafe class ContainerRun
 {
     private const string KeeperName = "controlplane-container";
 
-    /// <summary>Completes when the program runs.</summary>
-    /// <param name="stem">The path of the attempt's files without extension. It stands in the keeper's command line, so
-    /// that an agent that comes back knows it.</param>
-    /// <returns>The keeper's pid: a child of this process, in a session of its own.</returns>
-    /// <exception cref="ContainerStartException">The kernel refused a step, or the program is not there.</exception>
-    /// <exception cref="IOException">Nothing was started.</exception>
+    /// <summary>Starts the container and returns once its command has been executed.</summary>
+    /// <param name="stem">
+    /// The path of the attempt's files, without extension. It appears in the shim's command line, so that a restarted
+    /// agent can identify the shim.
+    /// </param>
+    /// <returns>The PID of the shim, a child of this process in its own session.</returns>
+    /// <exception cref="ContainerStartException">A system call failed, or the executable was not found.</exception>
+    /// <exception cref="IOException">No process was started.</exception>
     public static int Start(ContainerStart start, string stem)
     {
         foreach (var folder in ContainerStart.WritableFolders)
@@ -63,7 +67,7 @@ internal static unsafe class ContainerRun
         {
             var list = Opened(StartProgram.MemoryFile("controlplane-start-list", calls.Build()), "");
             var log = Opened(FileCalls.Open(stem + ".log", append, ownerAndGroup), "open the log");
-            var note = Opened(FileCalls.Open(NoteOf(stem), append, ownerAndGroup), "open the note of the run");
+            var note = Opened(FileCalls.Open(NoteOf(stem), append, ownerAndGroup), "open the run's status file");
             var nothing = Opened(FileCalls.Open("/dev/null", 2), "open /dev/null");
             var output = start.HasTerminal ? Terminal() : Pipe();
             var input = start.HasTerminal ? output.Writer : start.Input ?? nothing;
@@ -78,7 +82,8 @@ internal static unsafe class ContainerRun
             foreach (var descriptor in opened) _ = Native.Close(descriptor);
         }
 
-        // Ends without a byte when the last copy of the other end is closed: by the keeper, and by the program's start.
+        // EOF without data means success: the shim has closed its copy of the write end, and execve has closed the
+        // container's.
         var failure = stackalloc byte[16];
         nint count;
         do count = Native.Read(reports, failure, 16);
@@ -90,32 +95,32 @@ internal static unsafe class ContainerRun
         throw new ContainerStartException(calls.Describe(new(failure, 16)));
     }
 
-    /// <summary>The file that the keeper writes.</summary>
+    /// <summary>Returns the path of the status file that the shim writes.</summary>
     public static string NoteOf(string stem) => stem + ".run";
 
-    /// <summary>The pid of a run's program, or null when none was started.</summary>
+    /// <summary>Returns the PID of a run's main process, or null if none was started.</summary>
     public static int? ReadProgram(string stem) => (int?)ReadNumber(stem, 0);
 
-    /// <summary>The exit code of the program (128 + signal for a signal), or null when the keeper noted none.</summary>
+    /// <summary>Returns the exit code (128 + signal if killed), or null if the shim recorded none.</summary>
     public static int? ReadExitCode(string stem) => ReadNumber(stem, 1) is { } status ? ExitCodeOf(status) : null;
 
-    /// <summary>The exit code in a status of <c>wait4</c>.</summary>
+    /// <summary>Converts a <c>wait4</c> status to an exit code.</summary>
     public static int ExitCodeOf(long status) =>
         (int)((status & 0x7f) is var signal and not 0 ? 128 + signal : status >> 8 & 0xff);
 
-    /// <summary>The pid of the keeper of a live run, or null.</summary>
+    /// <summary>Returns the PID of the shim of a live run, or null.</summary>
     public static int? FindKeeper(string stem)
     {
         if (ReadProgram(stem) is not { } program || ReadNumber(stem, 1) is not null) return null;
         try
         {
-            // The program's name stands in parentheses and may hold anything; its state and its parent follow.
+            // The comm field is in parentheses and may contain any character. The state and the parent PID follow it.
             var line = File.ReadAllText($"/proc/{program.ToString(CultureInfo.InvariantCulture)}/stat");
             return int.Parse(line[(line.LastIndexOf(')') + 2)..].Split(' ')[1], CultureInfo.InvariantCulture);
         }
         catch (IOException)
         {
-            // It has ended.
+            // The process has exited.
             return null;
         }
     }
@@ -129,17 +134,19 @@ internal static unsafe class ContainerRun
     }
 }
 
-/// <summary>The kernel refused a step of a container's start; the message names it.</summary>
+/// <summary>A system call failed while a container was starting. The message names the step.</summary>
 internal sealed class ContainerStartException(FailedCall failure) : Exception(failure.Text + RemedyFor(failure.Call))
 {
-    /// <summary>The image does not have the program; else this machine cannot run containers, or not now.</summary>
+    /// <summary>
+    /// True if the executable is missing from the image. Otherwise the host cannot run containers at present.
+    /// </summary>
     public bool IsProgramMissing => failure.Call == SystemCall.Execute;
 
     private static string RemedyFor(SystemCall call) =>
         call == SystemCall.Clone
-            ? " (this agent may not make namespaces: it runs in a container, or without CAP_SYS_ADMIN)"
+            ? " (the agent cannot create namespaces: it runs in a container or lacks CAP_SYS_ADMIN)"
         : call == SystemCall.Mount
-            ? " (images need an agent that may mount, and a --data folder on a disk that can be the upper folder of "
-                + "overlayfs, such as ext4 or xfs)"
+            ? " (containers require permission to mount, and a --data directory on a file system that supports an "
+            + "overlayfs upper directory, such as ext4 or xfs)"
         : "";
 }

@@ -3,25 +3,27 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Containers;
 
-/// <summary>All that the start of one container needs to know.</summary>
+/// <summary>The parameters for starting one container.</summary>
 internal sealed record ContainerStart
 {
-    /// <summary>The folders that must be in <see cref="Writable"/>.</summary>
+    /// <summary>The subdirectories that <see cref="Writable"/> must contain.</summary>
     public static IReadOnlyList<string> WritableFolders { get; } = ["upper", "work", "root"];
 
-    /// <summary>The folder in which the layers lie.</summary>
+    /// <summary>The directory that contains the unpacked layers.</summary>
     public required string LayerRoot { get; init; }
 
-    /// <summary>Names in <see cref="LayerRoot"/>, from the lowest to the highest.</summary>
+    /// <summary>Directory names in <see cref="LayerRoot"/>, from the lowest layer to the highest.</summary>
     public required ImmutableArray<string> Layers { get; init; }
 
-    /// <summary>An empty folder that takes what the container writes.</summary>
+    /// <summary>An empty directory for the writable layer.</summary>
     public required string Writable { get; init; }
 
-    /// <summary>The disk of <see cref="Writable"/> cannot be a part of an overlay.</summary>
+    /// <summary>
+    /// Whether to use tmpfs because the file system of <see cref="Writable"/> does not support overlayfs.
+    /// </summary>
     public bool WritesInMemory { get; init; }
 
-    /// <summary>The program and its arguments. A program without a slash is looked for in PATH.</summary>
+    /// <summary>The command and its arguments. A command without a slash is looked up in PATH.</summary>
     public required IReadOnlyList<string> Words { get; init; }
 
     public required IReadOnlyDictionary<string, string> Variables { get; init; }
@@ -34,13 +36,13 @@ internal sealed record ContainerStart
 
     public bool IsRootReadOnly { get; init; }
 
-    /// <summary>The pid of a program whose fellow processes the container sees. Null: it sees only its own.</summary>
+    /// <summary>A process whose PID namespace the container joins, or null to join none.</summary>
     public int? Target { get; init; }
 
-    /// <summary>The container is in the host's PID namespace, unless it has a <see cref="Target"/>.</summary>
+    /// <summary>Whether the container uses the host's PID namespace. Ignored if <see cref="Target"/> is set.</summary>
     public bool HasHostPid { get; init; }
 
-    /// <summary>The file of the IPC namespace to join. Null: the host's.</summary>
+    /// <summary>The IPC namespace file to join, or null for the host's namespace.</summary>
     public string? Ipc { get; init; }
 
     public int OomScore { get; init; }
@@ -48,24 +50,25 @@ internal sealed record ContainerStart
     /// <summary>Directories of the image that stay writable when <see cref="IsRootReadOnly"/>.</summary>
     public IReadOnlyList<string> ImageVolumes { get; init; } = [];
 
-    /// <summary>Input and output are a terminal.</summary>
+    /// <summary>Whether stdin and stdout are a PTY.</summary>
     public bool HasTerminal { get; init; }
 
-    /// <summary>The descriptor that the program reads when it has no terminal; the caller closes it. Null: there is
-    /// nothing to read.</summary>
+    /// <summary>The stdin descriptor if there is no PTY, or null for <c>/dev/null</c>. The caller closes it.</summary>
     public int? Input { get; init; }
 
-    /// <summary>The other end of <see cref="Input"/>, if the keeper is to hold it open.</summary>
+    /// <summary>The write end of <see cref="Input"/>, if the shim should hold it open.</summary>
     public int? KeptInput { get; init; }
 
     public required string HostName { get; init; }
 
-    /// <summary>The file that stands for the network to join. Null: the machine's.</summary>
+    /// <summary>The network namespace file to join, or null for the host's namespace.</summary>
     public string? Network { get; init; }
 
-    /// <summary>Files by which the container joins the groups that limit it: see <see cref="ControlGroup"/>.</summary>
+    /// <summary>
+    /// The files to write to in order to join the container's cgroups. See <see cref="ControlGroup"/>.
+    /// </summary>
     public IReadOnlyList<string> Groups { get; init; } = [];
 
-    /// <summary>Outer paths first.</summary>
+    /// <summary>The bind mounts, parents before children.</summary>
     public IReadOnlyList<BindMount> Mounts { get; init; } = [];
 }

@@ -3,17 +3,17 @@ using System.Globalization;
 
 namespace ControlPlane.Agent.Containers;
 
-/// <summary>The user of a container's program.</summary>
+/// <summary>The user that a container runs as.</summary>
 /// <param name="Groups">The supplementary groups.</param>
-/// <param name="Home">Its folder, for the variable HOME.</param>
+/// <param name="Home">The home directory, for <c>$HOME</c>.</param>
 internal sealed record ContainerUser(uint User, uint Group, ImmutableArray<uint> Groups, string Home)
 {
-    /// <summary>Finds a user in the files of an image.</summary>
-    /// <param name="name"><c>user</c>, <c>uid</c>, <c>user:group</c> or <c>uid:gid</c>; empty: root.</param>
-    /// <param name="group">A group that is asked for besides; null: the one that the name or the file says.</param>
-    /// <param name="users">The text of <c>/etc/passwd</c>, or null.</param>
-    /// <param name="groups">The text of <c>/etc/group</c>, or null.</param>
-    /// <exception cref="FormatException">The image does not know the name.</exception>
+    /// <summary>Resolves a user against an image's passwd and group files.</summary>
+    /// <param name="name"><c>user</c>, <c>uid</c>, <c>user:group</c> or <c>uid:gid</c>. Empty means root.</param>
+    /// <param name="group">A GID that overrides the one from the name or the passwd file, or null.</param>
+    /// <param name="users">The content of <c>/etc/passwd</c>, or null.</param>
+    /// <param name="groups">The content of <c>/etc/group</c>, or null.</param>
+    /// <exception cref="FormatException">The user or group is not defined in the image.</exception>
     public static ContainerUser Resolve(string name, uint? group, string? users, string? groups)
     {
         var (user, groupName) = name.Split(':', 2) is [var before, var after] ? (before, after) : (name, "");
@@ -35,7 +35,7 @@ internal sealed record ContainerUser(uint User, uint Group, ImmutableArray<uint>
                 ?? throw new FormatException($"unable to find group {groupName}: no matching entries in group file");
         }
 
-        // As at a login; an unknown user is in root's group, as with Docker.
+        // Use the primary group from passwd, as login does. As in Docker, an unknown UID gets GID 0.
         var first = chosen ?? (entry is null ? 0 : Number(entry[3]) ?? 0);
         var others = entry is null ? [] : Lines(groups, 4).Where(fields => fields[3].Split(',').Contains(entry[0]))
             .Select(fields => Number(fields[2])).OfType<uint>().Where(other => other != first).Distinct();

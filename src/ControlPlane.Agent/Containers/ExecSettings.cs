@@ -3,13 +3,16 @@ using System.Text.Json.Serialization;
 
 namespace ControlPlane.Agent.Containers;
 
-/// <summary>The settings with which a container was started, for <c>exec</c>, probes and hooks. Its process does not
-/// show them: nginx, PostgreSQL and redis overwrite their environment, and entry points change user and directory.
+/// <summary>
+/// The settings that a container was started with, saved for <c>exec</c>, probes and hooks. They cannot be read from
+/// <c>/proc</c>: nginx, PostgreSQL and redis overwrite their environment, and entrypoints change the user and working
+/// directory.
 /// </summary>
 internal sealed record ExecSettings(
     IReadOnlyDictionary<string, string> Variables, ContainerUser User, string WorkingDirectory)
 {
-    /// <summary>Writes them beside the run's other files, for the agent's user only: variables may hold secrets.
+    /// <summary>
+    /// Writes the settings next to the run's other files, with mode 0600, since variables may hold secrets.
     /// </summary>
     public void Save(string stem)
     {
@@ -22,7 +25,7 @@ internal sealed record ExecSettings(
         JsonSerializer.Serialize(file, this, ExecSettingsJson.Default.ExecSettings);
     }
 
-    /// <returns>Null: an earlier release started the run.</returns>
+    /// <returns>Null if the run was started by a release that does not save these settings.</returns>
     public static ExecSettings? Load(string stem) => !File.Exists(FileOf(stem)) ? null
         : JsonSerializer.Deserialize(File.ReadAllBytes(FileOf(stem)), ExecSettingsJson.Default.ExecSettings);
 

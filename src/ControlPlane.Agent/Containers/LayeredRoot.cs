@@ -11,11 +11,11 @@ internal sealed class LayeredRoot(IReadOnlyList<string> layers)
     // The kernel's limit for one lookup.
     private const int SymlinksMax = 40;
 
-    /// <summary>The path that remains when all symlinks are followed. It need not exist.</summary>
+    /// <summary>Returns the path with all symlinks resolved. It need not exist.</summary>
     /// <param name="mounts">Resolved mount points. They hide the image's symlinks below them.</param>
     public string Resolve(string path, IReadOnlyCollection<string> mounts) => Find(path, mounts).Path;
 
-    /// <summary>The text of a regular file, or null if the image has none there.</summary>
+    /// <summary>Returns the content of a regular file, or null if the image has none at this path.</summary>
     public string? ReadText(string path) => Find(path, []) is { Layers: [var layer, ..] } found
         ? UnpackedLayer.ReadText(layer, FileCalls.NameOf(found.Path)) : null;
 
@@ -73,6 +73,6 @@ internal sealed class LayeredRoot(IReadOnlyList<string> layers)
         return new(path, merged);
     }
 
-    /// <param name="Layers">Those that contribute to it. Empty: it does not exist.</param>
+    /// <param name="Layers">The layers that contribute to the entry. Empty if it does not exist.</param>
     private sealed record Entry(string Path, IReadOnlyList<string> Layers, string? LinkTarget = null);
 }

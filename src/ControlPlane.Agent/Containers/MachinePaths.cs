@@ -2,7 +2,9 @@ using System.Collections.Immutable;
 
 namespace ControlPlane.Agent.Containers;
 
-/// <summary>The parts of <c>/proc</c> and <c>/sys</c> that only a privileged container may change or see.</summary>
+/// <summary>
+/// The paths in <c>/proc</c> and <c>/sys</c> that are read-only or masked in unprivileged containers.
+/// </summary>
 internal static class MachinePaths
 {
     public static readonly ImmutableArray<string> ReadOnly =

@@ -10,11 +10,13 @@ internal static class PauseProcess
 {
     private const uint Unprivileged = 65535;
 
-    /// <summary>Starts it. It is no child of the agent, and outlives it.</summary>
-    /// <param name="stem">An existing directory. It is part of the command line, and
-    /// <see cref="ContainerRun.ReadProgram"/> finds the PID by it.</param>
-    /// <param name="network">The file of the pod's network namespace. Null: the host's.</param>
-    /// <exception cref="ContainerStartException">The kernel rejected a step.</exception>
+    /// <summary>Starts the pause process. It is not a child of the agent and outlives it.</summary>
+    /// <param name="stem">
+    /// An existing directory. It appears in the command line, and <see cref="ContainerRun.ReadProgram"/> uses it to
+    /// find the PID.
+    /// </param>
+    /// <param name="network">The pod's network namespace file, or null for the host's namespace.</param>
+    /// <exception cref="ContainerStartException">A system call failed.</exception>
     public static unsafe void Start(string stem, string? network)
     {
         var calls = CallsOf(stem, network);
@@ -42,18 +44,18 @@ internal static class PauseProcess
     {
         const int childSignal = 17, ignore = 1, actionBytes = 32, setName = 15;
         var calls = new CallList();
-        if (network is not null) Enter(calls, network, NetworkCalls.NewNetwork, "the pod's network");
+        if (network is not null) Enter(calls, network, NetworkCalls.NewNetwork, "the pod's network namespace");
         var pid = calls.Bytes(new byte[sizeof(long)]);
         var clone = calls.Do("clone", SystemCall.Clone, NewMounts | NewProcesses | childSignal, 0, 0, 0, 0);
         clone.ResultIn = pid;
-        calls.Do("note the pid", SystemCall.Write, NoteDescriptor, pid, sizeof(long));
+        calls.Do("record the PID", SystemCall.Write, NoteDescriptor, pid, sizeof(long));
         calls.Try(SystemCall.ExitAll, 0);
 
         clone.AfterZero = calls.Next;
         Mount(calls, "", "/", null, Recursive | Slave);
         Mount(calls, "tmpfs", stem, "tmpfs", ReadOnly);
         ChangeFolder(calls, stem);
-        calls.Do("change the root", SystemCall.SetRoot, calls.Text("."), calls.Text("."));
+        calls.Do("pivot_root", SystemCall.SetRoot, calls.Text("."), calls.Text("."));
         calls.Do("unmount the old root", SystemCall.Unmount, calls.Text("."), Native.UnmountDetach);
         SetUser(calls, new(Unprivileged, Unprivileged, [], "/"));
         calls.Try(SystemCall.ControlProcess, setName, calls.Text("pause"));

@@ -2,11 +2,11 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Containers;
 
-/// <summary>A kind of processor, with the code of <see cref="StartProgram"/> for it.</summary>
-/// <param name="Name">As in the names of GNU's tools.</param>
-/// <param name="ElfNumber">Its number in the header of a program.</param>
-/// <param name="Listing">The code in the language of GNU's assembler.</param>
-/// <param name="Code">The same, assembled, in hexadecimal digits. A test compares the two.</param>
+/// <summary>A CPU architecture and the machine code of <see cref="StartProgram"/> for it.</summary>
+/// <param name="Name">The name in GNU target triples.</param>
+/// <param name="ElfNumber">The <c>e_machine</c> value of the ELF header.</param>
+/// <param name="Listing">The source, in GNU assembler syntax.</param>
+/// <param name="Code">The assembled code, in hexadecimal. A test checks it against the source.</param>
 internal sealed record Processor(string Name, int ElfNumber, string Listing, string Code)
 {
     public static readonly Processor X64 = new("x86_64", 62,
@@ -86,7 +86,8 @@ internal sealed record Processor(string Name, int ElfNumber, string Listing, str
 
     public static Processor OfMachine => Native.IsArm64 ? Arm64 : X64;
 
-    /// <summary>The number by which a filter of system calls knows it: with the bits for "64 bits" and "lowest byte
-    /// first".</summary>
+    /// <summary>
+    /// The <c>AUDIT_ARCH_*</c> value for seccomp: the ELF machine with the 64-bit and little-endian flags.
+    /// </summary>
     public uint FilterNumber => 0xc0000000 | (uint)ElfNumber;
 }

@@ -4,7 +4,7 @@ using static ControlPlane.Agent.Containers.CommonCalls;
 
 namespace ControlPlane.Agent.Containers;
 
-/// <summary>The system calls that build a container's root filesystem and make it the root.</summary>
+/// <summary>Adds the system calls that assemble a container's root file system and pivot into it.</summary>
 internal static class RootCalls
 {
     private static readonly (string Name, int Major, int Minor)[] Devices =
@@ -14,7 +14,7 @@ internal static class RootCalls
     {
         var root = $"{start.Writable}/root";
 
-        // A user namespace may create neither device nodes nor, in the host's network, a sysfs.
+        // A user namespace cannot create device nodes, nor mount sysfs while in the host's network namespace.
         var isRootless = UserNamespace.IsRootless;
         IReadOnlyList<BindMount> mounts = !isRootless ? start.Mounts :
         [
@@ -23,7 +23,7 @@ internal static class RootCalls
             .. start.Mounts,
         ];
 
-        // Only a copy made before the next step stays in the peer group of the host's mount.
+        // Only a clone made before the next step stays in the peer group of the host's mount.
         KeepVolumes(calls, mounts, isBidirectional: true);
         Mount(calls, "", "/", null, Recursive | Slave);
         ChangeFolder(calls, start.LayerRoot);
@@ -41,8 +41,8 @@ internal static class RootCalls
             KeepMounts(calls, MachineDevices);
         }
 
-        // Relative names: a page of memory holds the options of 200 layers. No devices: an image may bring the
-        // machine's disk.
+        // Relative layer names let the options for 200 layers fit in one page. nodev, because an image could contain a
+        // device node for the host's disk.
         var writable = start.Writable.Replace("\\", "\\\\").Replace(",", "\\,");
         Mount(calls, "overlay", root, "overlay", NoDevices,
             $"lowerdir={string.Join(':', start.Layers.Reverse())},upperdir={writable}/upper,workdir={writable}/work"
@@ -51,21 +51,22 @@ internal static class RootCalls
         KeepProc(calls);
         var oldRoot = Open(calls, "/", PathOnly);
         ChangeFolder(calls, root);
-        calls.Do("make the image the root", SystemCall.SetRoot, calls.Text("."), calls.Text("."));
+        calls.Do("pivot_root into the image", SystemCall.SetRoot, calls.Text("."), calls.Text("."));
 
-        // Inside a user namespace the kernel gives a sysfs only while the old one is there.
+        // In a user namespace, the kernel allows mounting sysfs only while the old one is still visible.
         MakeRealFolder(calls, "/sys");
         if (!isRootless) MountSys(calls, NoSetUser | NoDevices | NoExecute | (isPrivileged ? 0 : ReadOnly));
 
-        // Until it is unmounted, "/.." leads to the old root. So no link of the image is followed before.
+        // "/.." leads to the old root until it is unmounted, so no symlink in the image may be followed before this.
         oldRoot.ResultTo = (calls.Next, 0);
-        calls.Do("go to the old root", SystemCall.ChangeToOpenFolder, 0);
-        calls.Do("part from the old root", SystemCall.Mount, calls.Text(""), calls.Text("."), 0, Recursive | Slave, 0);
+        calls.Do("chdir to the old root", SystemCall.ChangeToOpenFolder, 0);
+        calls.Do("make old root rslave", SystemCall.Mount, calls.Text(""), calls.Text("."), 0, Recursive | Slave, 0);
         const int detach = 2;
         calls.Do("unmount the old root", SystemCall.Unmount, calls.Text("."), detach);
         ChangeFolder(calls, "/");
 
-        // A mount of its own is not affected when the root becomes read-only, and has the image's files without a copy.
+        // A separate bind mount stays writable when the root becomes read-only, and shows the image's files without
+        // copying them.
         foreach (var path in start.ImageVolumes)
         {
             MakeFolder(calls, path);
@@ -78,7 +79,8 @@ internal static class RootCalls
         MountDeviceFolders(calls);
         for (var i = 0; i < mounts.Count; i++) MountVolume(calls, mounts[i], FirstVolume + i);
 
-        // After the volumes: a link in the place of one could lead through /proc/self/fd to the machine's files.
+        // Mount /proc after the volumes: a symlink at a mount point could otherwise reach the host's files through
+        // /proc/self/fd.
         MakeRealFolder(calls, "/proc");
         Attach(calls, OwnProc, "/proc");
         if (!isPrivileged) HideMachine(calls);
@@ -119,19 +121,21 @@ internal static class RootCalls
         }
     }
 
-    /// <summary>Keeps a copy of the mounts at and below the path that the last step has opened.</summary>
+    /// <summary>
+    /// Clones the mount tree at the path that the previous step opened, and stores it in the given descriptor.
+    /// </summary>
     private static void KeepMounts(CallList calls, int descriptor)
     {
         const int copy = 1, emptyPath = 0x1000, recursive = 0x8000;
-        var step = calls.Do("copy the mounts of a volume", SystemCall.CopyMounts, 0, calls.Text(""),
+        var step = calls.Do("clone the mounts of a volume", SystemCall.CopyMounts, 0, calls.Text(""),
             copy | emptyPath | recursive | Native.OpenCloseOnExec);
         KeepResult(calls, step, descriptor);
     }
 
-    /// <summary>Keeps a <c>/proc</c> of the container's processes that is mounted nowhere yet.</summary>
+    /// <summary>Creates a detached procfs mount for the container's PID namespace.</summary>
     private static void KeepProc(CallList calls)
     {
-        const string purpose = "make a /proc";
+        const string purpose = "create procfs";
         const int closeOnExec = 1, setText = 1, create = 6;
         var proc = calls.Text("proc");
         KeepResult(calls, calls.Do(purpose, SystemCall.OpenFileSystem, proc, closeOnExec), OwnProc);
@@ -142,11 +146,11 @@ internal static class RootCalls
         KeepResult(calls, step, OwnProc);
     }
 
-    /// <summary>Gives a fixed number to the descriptor that the last step returns.</summary>
+    /// <summary>Moves the descriptor that the previous step returns to a fixed number.</summary>
     private static void KeepResult(CallList calls, CallList.Step last, int descriptor)
     {
         last.ResultTo = (calls.Next, 0);
-        calls.Do("keep a mount", SystemCall.Duplicate, 0, descriptor, Native.OpenCloseOnExec);
+        calls.Do("duplicate a mount descriptor", SystemCall.Duplicate, 0, descriptor, Native.OpenCloseOnExec);
         CloseOthers(calls, OwnProc - 1);
     }
 
@@ -157,11 +161,11 @@ internal static class RootCalls
             calls.Text(target), emptySource | followLinks);
     }
 
-    /// <summary>Makes a folder in the root, and fails when the image has a link or a file in its place.</summary>
+    /// <summary>Creates a directory in the root. Fails if the image has a symlink or a file at that path.</summary>
     private static void MakeRealFolder(CallList calls, string path)
     {
         MakeFolder(calls, path);
-        calls.Do($"use {path} of the image, which must be a folder and no link", SystemCall.Open, Here,
+        calls.Do($"open {path} in the image (must be a directory, not a symlink)", SystemCall.Open, Here,
             calls.Text(path), PathOnly | FileCalls.IsFolder | FileCalls.NoFollow, 0);
     }
 
@@ -172,15 +176,15 @@ internal static class RootCalls
         {
             const int characterDeviceForAll = 0x21b6, forAll = 0x1b6;
             var path = calls.Text($"/dev/{name}");
-            calls.Do($"make /dev/{name}", SystemCall.MakeNode, Here, path, characterDeviceForAll, major << 8 | minor);
-            calls.Do($"open /dev/{name} to all", SystemCall.ChangeMode, Here, path, forAll);
+            calls.Do($"create /dev/{name}", SystemCall.MakeNode, Here, path, characterDeviceForAll, major << 8 | minor);
+            calls.Do($"chmod /dev/{name}", SystemCall.ChangeMode, Here, path, forAll);
         }
 
         foreach (var (name, target) in (ReadOnlySpan<(string, string)>)
             [("fd", "/proc/self/fd"), ("stdin", "/proc/self/fd/0"), ("stdout", "/proc/self/fd/1"),
                 ("stderr", "/proc/self/fd/2"), ("ptmx", "pts/ptmx")])
         {
-            calls.Do($"make /dev/{name}", SystemCall.MakeLink, calls.Text(target), Here, calls.Text($"/dev/{name}"));
+            calls.Do($"create /dev/{name}", SystemCall.MakeLink, calls.Text(target), Here, calls.Text($"/dev/{name}"));
         }
     }
 
@@ -193,7 +197,7 @@ internal static class RootCalls
         TryMount(calls, "mqueue", "/dev/mqueue", "mqueue", NoSetUser | NoDevices | NoExecute);
     }
 
-    // A running container may put a link in the place of a subPath after the agent has looked.
+    // Forbid symlinks: a running container could replace a subPath with one after the agent has checked it.
     private static void OpenVolume(CallList calls, BindMount mount)
     {
         Open(calls, mount.Volume ?? mount.Source, PathOnly);
@@ -212,7 +216,7 @@ internal static class RootCalls
         MakeFolder(calls, isFolder ? volume.Target : Path.GetDirectoryName(volume.Target)!);
         if (!isFolder)
         {
-            // Mounted over, so an empty file will do. The image may have a named pipe there, which would wait.
+            // An empty file suffices as a mount point. O_NONBLOCK, because the image may have a FIFO there.
             const int mode = 0x1a4;
             var file = calls.Try(SystemCall.Open, Here, calls.Text(volume.Target),
                 FileCalls.Create | FileCalls.NonBlocking | Native.OpenWriteOnly | Native.OpenCloseOnExec, mode);
@@ -225,19 +229,19 @@ internal static class RootCalls
         var readOnly = Bind | Remount | ReadOnly | (volume.IsReadOnly ? MountTable.RestrictionsOf(volume.Source) : 0);
         if (!isFolder)
         {
-            // No link leads through a file, so the path still means the same place.
+            // A symlink cannot lead through a file, so the path still resolves to the same location.
             if (volume.IsReadOnly) Mount(calls, "", volume.Target, null, readOnly);
             return;
         }
 
-        // Not by its path: with links in it, that may lead elsewhere now.
-        calls.Do($"go to {volume.Target}", SystemCall.ChangeToOpenFolder, descriptor);
+        // Use the descriptor: if the path contains symlinks, it may resolve differently after the mount.
+        calls.Do($"chdir to {volume.Target}", SystemCall.ChangeToOpenFolder, descriptor);
         if (volume.Propagation == MountPropagation.None) Mount(calls, "", ".", null, Recursive | Private);
         if (volume.IsReadOnly) Mount(calls, "", ".", null, readOnly);
         ChangeFolder(calls, "/");
     }
 
-    /// <summary>Hides or protects the parts of <c>/proc</c> and <c>/sys</c> that concern the machine.</summary>
+    /// <summary>Masks the host-specific paths in <c>/proc</c> and <c>/sys</c>, or makes them read-only.</summary>
     private static void HideMachine(CallList calls)
     {
         foreach (var path in MachinePaths.ReadOnly)

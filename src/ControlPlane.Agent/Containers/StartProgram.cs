@@ -4,29 +4,31 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Containers;
 
-/// <summary>A program of some 100 bytes that reads a <see cref="CallList"/> from descriptor 3 and does what it says.
-/// It is never on disk, and nothing can change it.</summary>
+/// <summary>
+/// An executable with about 100 bytes of code that reads a <see cref="CallList"/> from descriptor 3 and executes it. It
+/// exists only in a sealed memfd.
+/// </summary>
 internal static class StartProgram
 {
     private static readonly Lazy<int> File = new(() =>
     {
-        // Above the descriptors that a child is given: one of those in its place would be executed instead.
+        // Move it above the descriptors passed to children. Otherwise one of them would replace it and be executed.
         const int duplicateCloseOnExec = 1030, free = 64;
         var file = MemoryFile("controlplane-start", Executable());
         var kept = Native.FileControl(file, duplicateCloseOnExec, free);
         _ = Native.Close(file);
-        return kept >= 0 ? kept : throw new IOException($"keep a file: {Marshal.GetLastPInvokeErrorMessage()}");
+        return kept >= 0 ? kept : throw new IOException($"duplicate a memfd: {Marshal.GetLastPInvokeErrorMessage()}");
     });
 
-    /// <summary>A path under which a child of this process can execute the program.</summary>
-    /// <exception cref="IOException">The kernel gives no file in memory.</exception>
+    /// <summary>The path at which a child of this process can execute the interpreter.</summary>
+    /// <exception cref="IOException">The memfd cannot be created.</exception>
     public static string Path => $"/proc/self/fd/{File.Value}";
 
-    /// <summary>Null: this machine can run it. Else the reason, as a sentence.</summary>
+    /// <summary>A sentence explaining why this host cannot run the interpreter, or null if it can.</summary>
     public static string? Missing => RuntimeInformation.OSArchitecture is Architecture.X64 or Architecture.Arm64 ? null
-        : $"This agent runs images on x86-64 and arm64 only, and this machine is {RuntimeInformation.OSArchitecture}.";
+        : $"Containers are supported only on x86-64 and arm64, but this host is {RuntimeInformation.OSArchitecture}.";
 
-    /// <summary>An ELF file: code at 0x10000000, and zeroed memory for the list.</summary>
+    /// <summary>Builds the ELF file: code at 0x10000000 and a zero-filled segment for the script.</summary>
     internal static byte[] Executable()
     {
         const long codeAddress = 0x10000000;
@@ -67,17 +69,18 @@ internal static class StartProgram
         return file;
     }
 
-    /// <summary>A file in memory that cannot be changed any more. A container that gets hold of it cannot give the next
-    /// one another program.</summary>
-    /// <returns>Its descriptor, at the beginning of the file. The caller closes it.</returns>
-    /// <exception cref="IOException">The kernel gives none.</exception>
+    /// <summary>
+    /// Creates a sealed memfd. A container that obtains it cannot tamper with what the next container executes.
+    /// </summary>
+    /// <returns>The descriptor, positioned at offset 0. The caller closes it.</returns>
+    /// <exception cref="IOException">The memfd cannot be created.</exception>
     public static unsafe int MemoryFile(string name, ReadOnlySpan<byte> content)
     {
-        // Kernels since 6.3 want to be told that a file is to be executed; older ones refuse the word.
+        // Linux 6.3 and later expect MFD_EXEC for an executable memfd. Older kernels reject the flag.
         const uint closeOnExec = 1, mayBeSealed = 2, mayExecute = 16;
         var file = Native.MakeMemoryFile(name, closeOnExec | mayBeSealed | mayExecute);
         if (file < 0) file = Native.MakeMemoryFile(name, closeOnExec | mayBeSealed);
-        if (file < 0) throw new IOException($"make a file in memory: {Marshal.GetLastPInvokeErrorMessage()}");
+        if (file < 0) throw new IOException($"create a memfd: {Marshal.GetLastPInvokeErrorMessage()}");
         for (var at = 0; at < content.Length;)
         {
             fixed (byte* rest = content[at..])
@@ -88,7 +91,7 @@ internal static class StartProgram
                 {
                     var why = Marshal.GetLastPInvokeErrorMessage();
                     _ = Native.Close(file);
-                    throw new IOException($"write a file in memory: {why}");
+                    throw new IOException($"write to a memfd: {why}");
                 }
             }
         }

@@ -2,7 +2,7 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Containers;
 
-/// <summary>A system call that both processors have. A test compares the numbers with the kernel's headers.</summary>
+/// <summary>A system call and its numbers on x86-64 and arm64. A test checks them against the kernel headers.</summary>
 internal sealed class SystemCall(string name, uint onX64, uint onArm64)
 {
     public static readonly SystemCall Read = new("read", 0, 63);
@@ -58,13 +58,13 @@ internal sealed class SystemCall(string name, uint onX64, uint onArm64)
     public static readonly SystemCall HandlePageFaults = new("userfaultfd", 323, 282);
     public static readonly SystemCall SetUpRing = new("io_uring_setup", 425, 425);
 
-    /// <summary>The name in the kernel.</summary>
+    /// <summary>The kernel's name for the call.</summary>
     public string Name => name;
 
     public uint OnX64 => onX64;
 
     public uint OnArm64 => onArm64;
 
-    /// <summary>The number on this machine.</summary>
+    /// <summary>The number on this host.</summary>
     public uint Number => Native.IsArm64 ? OnArm64 : OnX64;
 }

@@ -10,7 +10,9 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Agent.Environments;
 
-/// <summary>Asks the API at every start, as a restarted container must see the present content.</summary>
+/// <summary>
+/// Reads from the API on every container start, so that a restarted container sees the current content.
+/// </summary>
 internal sealed class ApiSourceReader(IResourceClient client) : ISourceReader
 {
     public async Task<IReadOnlyList<Service>> ServicesAsync(Pod pod, CancellationToken cancellationToken)
@@ -42,7 +44,7 @@ internal sealed class ApiSourceReader(IResourceClient client) : ISourceReader
         var found = await FindAsync("persistentvolumeclaim", claim, () => client.GetForPodAsync(
             new(PersistentVolumeClaim.Resource, pod.Metadata.Namespace, claim), pod.Metadata.Name, cancellationToken));
 
-        // An ephemeral volume never takes the claim of another owner.
+        // An ephemeral volume must not use a claim that belongs to another owner.
         if (found?.As<PersistentVolumeClaim>().Metadata is { } metadata
             && pod.Spec.Volumes.Any(one => one.Ephemeral is not null && one.ClaimNameIn(pod.Metadata.Name) == claim)
             && EphemeralVolumeSource.OwnershipError(pod.Metadata, metadata) is not null)

@@ -10,8 +10,10 @@ internal static class CacheFile
 {
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
-    /// <summary>Replaces the file atomically, unless it has this content. Creates its directory if the parent of that
-    /// exists, so a late write cannot revive a deleted pod's directory.</summary>
+    /// <summary>
+    /// Replaces the file atomically if the content differs. Creates its directory only if the parent exists, so that a
+    /// late write cannot recreate a deleted pod's directory.
+    /// </summary>
     public static void Write(string path, JsonNode content)
     {
         var (bytes, directory) = (Encoding.UTF8.GetBytes(content.ToJsonString()), Path.GetDirectoryName(path)!);
@@ -32,13 +34,13 @@ internal static class CacheFile
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
-            // The disk is full, most likely. An outdated copy must not pass for the last known one.
+            // Most likely the disk is full. Delete the file, so that stale data is not taken for the latest.
             TryDelete(temporary);
             TryDelete(path);
         }
     }
 
-    /// <returns>Null: there is no usable copy.</returns>
+    /// <returns>Null if the file is missing or unreadable.</returns>
     public static T? Read<T>(string path, Func<JsonNode, T> read) where T : class
     {
         try

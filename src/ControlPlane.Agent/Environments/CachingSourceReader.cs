@@ -9,13 +9,15 @@ using ControlPlane.Api.Kinds.Services;
 
 namespace ControlPlane.Agent.Environments;
 
-/// <summary>Keeps the last result of each read in the pod's directory, and returns it while the API is unavailable. So
-/// containers restart during an outage, also after a reboot. The API is always asked first.</summary>
-/// <param name="directoryOf">The directory for a pod's copies, which is deleted with the pod.</param>
+/// <summary>
+/// Caches the last result of each read in the pod's directory and returns it while the API is unavailable, so that
+/// containers can restart during an outage, even after a reboot. Always tries the API first.
+/// </summary>
+/// <param name="directoryOf">Returns a pod's cache directory, which is deleted with the pod.</param>
 internal sealed class CachingSourceReader(ISourceReader api, Func<Pod, string> directoryOf, TimeProvider time)
     : ISourceReader
 {
-    // With a copy at hand, a server that hangs is not waited for any longer.
+    // How long to wait for an unresponsive server if a cached copy exists.
     private static readonly TimeSpan TimeoutWithCopy = TimeSpan.FromSeconds(5);
 
     public Task<SourceData?> ReadAsync(Pod pod, SourceName name, CancellationToken cancellationToken) =>
@@ -41,7 +43,7 @@ internal sealed class CachingSourceReader(ISourceReader api, Func<Pod, string> d
     private async Task<T> ReadThroughAsync<T>(Pod pod, string key, Func<CancellationToken, Task<T>> ask,
         Func<T, JsonNode?> write, Func<JsonNode?, T> read, CancellationToken cancellationToken)
     {
-        // Hashed, since an object's name may be longer than a file's.
+        // Hashed, since an object name can exceed the maximum length of a file name.
         var path = Path.Combine(directoryOf(pod), Convert.ToHexStringLower(
             SHA256.HashData(Encoding.UTF8.GetBytes(key)).AsSpan(0, 16)));
         using var timeout = new CancellationTokenSource(
@@ -61,7 +63,7 @@ internal sealed class CachingSourceReader(ISourceReader api, Func<Pod, string> d
         }
     }
 
-    // A server that denies access is not absent, and its decision stands.
+    // A 403 is not an outage, so it must not fall back to the cache.
     private static bool IsOutage(Exception failure) => failure is OperationCanceledException
         or SourceUnavailableException { InnerException: not ApiException { Status.Code: 403 } };
 }

@@ -4,32 +4,34 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Agent.Environments;
 
-/// <summary>Makes a container's environment as Kubernetes does: services, then <c>envFrom</c> in order, then <c>env</c>
-/// in order; later wins, and a value may name what came before it.</summary>
+/// <summary>
+/// Builds a container's environment as the kubelet does: service variables, then <c>envFrom</c>, then <c>env</c>. Later
+/// entries override earlier ones and may reference them.
+/// </summary>
 internal static class ContainerEnvironment
 {
-    /// <summary>The PATH of a container that sets none.</summary>
+    /// <summary>The default PATH.</summary>
     public const string DefaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-    /// <param name="sources">The ConfigMaps and Secrets that <see cref="SourcesOf"/> named; null where one is
-    /// absent.</param>
-    /// <param name="services">Those of the pod's namespace.</param>
-    /// <param name="ofImage">Variables of the image, <c>NAME=value</c>; all others win over them.</param>
-    /// <exception cref="ConfigurationMissingException">Something that is not optional is absent; the message names
-    /// it.</exception>
+    /// <param name="sources">
+    /// The ConfigMaps and Secrets returned by <see cref="SourcesOf"/>, with null for those not found.
+    /// </param>
+    /// <param name="services">The Services in the pod's namespace.</param>
+    /// <param name="ofImage">The image's variables, as <c>NAME=value</c>. They have the lowest precedence.</param>
+    /// <exception cref="ConfigurationMissingException">A required object, key or field is missing.</exception>
     public static ContainerVariables Make(
         Pod pod, Container container, HostFacts node, IReadOnlyDictionary<SourceName, SourceData?> sources,
         IEnumerable<Service> services, IEnumerable<string>? ofImage = null)
     {
         var environment = new Dictionary<string, string>(StringComparer.Ordinal);
         foreach (var (name, value) in ServiceVariables.Of(services)) environment[name] = value;
-        // The address by which the agent reaches the API: it answers every program of the machine.
+        // Use the address at which the agent reaches the API, since every process on the host can reach it too.
         if (node.ApiHost is { } host && node.ApiPort is { } port)
         {
             foreach (var (name, value) in ServiceVariables.OfApi(host, port)) environment[name] = value;
         }
 
-        // NVIDIA's libraries and container tools show a program only these.
+        // CUDA and the NVIDIA container toolkit expose only the GPUs listed here.
         if (pod.Metadata.Annotations?.GetValueOrDefault(Pod.GpusAnnotation) is { } gpus)
         {
             environment["CUDA_VISIBLE_DEVICES"] = gpus;
@@ -67,7 +69,7 @@ internal static class ContainerEnvironment
         return all;
     }
 
-    /// <summary>Every ConfigMap and Secret that <see cref="Make"/> will want.</summary>
+    /// <summary>Returns the ConfigMaps and Secrets that <see cref="Make"/> needs.</summary>
     public static IEnumerable<SourceName> SourcesOf(Container container)
     {
         foreach (var from in container.EnvFrom)
@@ -97,13 +99,13 @@ internal static class ContainerEnvironment
             case { FieldRef: { } field }:
                 return DownwardField.Of(pod, field.FieldPath, node)
                     ?? throw new ConfigurationMissingException($"env {variable.Name}: field {field.FieldPath} "
-                        + $"is not offered; offered are {DownwardField.Offered}");
+                        + $"is not supported; supported values: {DownwardField.Offered}");
             case { ResourceFieldRef: { } resource }:
                 var target = resource.ContainerName is { Length: > 0 } name
                     ? pod.Spec.Containers.FirstOrDefault(other => other.Name == name) ?? container : container;
                 return DownwardField.OfResource(target, resource, node)
                     ?? throw new ConfigurationMissingException($"env {variable.Name}: resource {resource.Resource} "
-                        + "is not offered; offered are limits.* and requests.* of cpu, memory and ephemeral-storage");
+                        + "is not supported; use limits.* or requests.* of cpu, memory and ephemeral-storage");
             case { ConfigMapKeyRef: { } map }:
                 return KeyOf(new(SourceKind.ConfigMap, map.Name ?? ""), map, pod, sources);
             case { SecretKeyRef: { } secret }:
@@ -133,16 +135,16 @@ internal static class ContainerEnvironment
     };
 }
 
-/// <summary>Facts about its machine that a container may ask for.</summary>
-/// <param name="Address">The node's.</param>
-/// <param name="ApiHost">Where the API answers, or null when not known.</param>
-/// <param name="Allocatable">By resource name; the default of a limit that was not set.</param>
+/// <summary>Information about the node that can be exposed to a container.</summary>
+/// <param name="Address">The node's IP address.</param>
+/// <param name="ApiHost">The API server's host, or null if unknown.</param>
+/// <param name="Allocatable">The allocatable resources by name, used as defaults for unset limits.</param>
 internal sealed record HostFacts(
     string Name, string Address, string? ApiHost, int? ApiPort, IReadOnlyDictionary<string, Quantity> Allocatable)
 {
-    /// <summary>The node's, unless the pod has a network of its own.</summary>
+    /// <summary>The pod's IP address. Equals the node's unless the pod has its own network namespace.</summary>
     public string PodAddress { get; init; } = Address;
 }
 
-/// <summary>Something a container needs is not there (yet): <c>CreateContainerConfigError</c>.</summary>
+/// <summary>Configuration that a container needs is missing. Reported as <c>CreateContainerConfigError</c>.</summary>
 internal sealed class ConfigurationMissingException(string message) : Exception(message);

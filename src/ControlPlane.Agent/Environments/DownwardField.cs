@@ -4,14 +4,16 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Agent.Environments;
 
-/// <summary>Fields of a pod and of its resources, as environment variables and files name them.</summary>
+/// <summary>Resolves downward API field and resource references, for environment variables and volumes.</summary>
 internal static class DownwardField
 {
     public const string Offered =
         "metadata.name, metadata.namespace, metadata.uid, metadata.labels['key'], metadata.annotations['key'], "
             + "spec.nodeName, spec.serviceAccountName, status.hostIP, status.hostIPs, status.podIP, status.podIPs";
 
-    /// <summary>The value, "" when the pod has none; null when the path is not one of <see cref="Offered"/>.</summary>
+    /// <summary>
+    /// Returns the field's value, "" if it is unset, or null if the path is not in <see cref="Offered"/>.
+    /// </summary>
     public static string? Of(Pod pod, string path, HostFacts node) => path switch
     {
         "metadata.name" => pod.Metadata.Name,
@@ -29,8 +31,10 @@ internal static class DownwardField
         _ => null,
     };
 
-    /// <summary>A container's request or limit in units of the divisor, rounded up; the node's allocatable where no
-    /// limit was set.</summary>
+    /// <summary>
+    /// Returns a container's request or limit in units of the divisor, rounded up. An unset limit defaults to the
+    /// node's allocatable amount.
+    /// </summary>
     public static string? OfResource(Container container, ResourceFieldReference reference, HostFacts node)
     {
         var dot = reference.Resource.IndexOf('.');
@@ -50,7 +54,7 @@ internal static class DownwardField
         var divisor = reference.Divisor is { Length: > 0 } and not "0"
             ? Quantity.Parse(reference.Divisor).MilliValue : 1000;
 
-        // Decimal, because a memory size in thousandths may pass 63 bits.
+        // Use decimal: a memory size in milli-units can overflow 63 bits.
         return decimal.Ceiling((resource == "cpu" ? quantity.MilliValue : quantity.Value * 1000m) / divisor)
             .ToString(CultureInfo.InvariantCulture);
     }
@@ -59,7 +63,7 @@ internal static class DownwardField
         path.StartsWith(of + "['", StringComparison.Ordinal)
             && path.EndsWith("']", StringComparison.Ordinal) ? path[(of.Length + 2)..^2] : null;
 
-    // key="value" lines in key order: the form of a downwardAPI file.
+    // The format of a downwardAPI file: key="value" lines, sorted by key.
     private static string Lines(IEnumerable<KeyValuePair<string, string>>? pairs) =>
         string.Join('\n', (pairs ?? [])
             .OrderBy(pair => pair.Key, StringComparer.Ordinal).Select(pair => $"{pair.Key}=\"{Escape(pair.Value)}\""));

@@ -7,18 +7,18 @@ namespace ControlPlane.Agent.Environments;
 /// <summary>Reads ConfigMaps, Secrets, Services and volumes.</summary>
 internal interface ISourceReader
 {
-    /// <summary>The content of a source that the pod uses, or null when it is not there.</summary>
-    /// <exception cref="SourceUnavailableException">The API did not answer, or refused.</exception>
+    /// <summary>Returns the content of a ConfigMap or Secret that the pod uses, or null if it is not found.</summary>
+    /// <exception cref="SourceUnavailableException">The API request failed.</exception>
     Task<SourceData?> ReadAsync(Pod pod, SourceName name, CancellationToken cancellationToken);
 
-    /// <summary>The services that the pod's environment names.</summary>
-    /// <exception cref="SourceUnavailableException">The API did not answer, or refused.</exception>
+    /// <summary>Returns the Services for the pod's environment variables.</summary>
+    /// <exception cref="SourceUnavailableException">The API request failed.</exception>
     Task<IReadOnlyList<Service>> ServicesAsync(Pod pod, CancellationToken cancellationToken);
 
-    /// <summary>The volume of a claim that the pod uses. Null: the claim has none yet.</summary>
-    /// <exception cref="SourceUnavailableException">The API did not answer, or refused.</exception>
+    /// <summary>Returns the volume bound to one of the pod's claims, or null if the claim is not bound yet.</summary>
+    /// <exception cref="SourceUnavailableException">The API request failed.</exception>
     Task<PersistentVolume?> VolumeAsync(Pod pod, string claim, CancellationToken cancellationToken);
 }
 
-/// <summary>It is not known whether a ConfigMap, Secret or claim exists.</summary>
+/// <summary>A ConfigMap, Secret or claim could not be read, so it is unknown whether it exists.</summary>
 internal sealed class SourceUnavailableException(string message, Exception inner) : Exception(message, inner);

@@ -4,25 +4,25 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Environments;
 
-/// <summary>The names of a pod, by the kubelet's rules.</summary>
+/// <summary>Computes a pod's hostname and FQDN, by the kubelet's rules.</summary>
 internal static class PodHostname
 {
     private const int LabelLengthMax = 63;
     private const int KernelLengthMax = 64;
 
-    /// <summary><c>spec.hostname</c>, or the pod's name cut to one DNS label.</summary>
+    /// <summary>Returns <c>spec.hostname</c> or the pod's name, truncated to one DNS label.</summary>
     public static string ShortOf(Pod pod)
     {
         var name = pod.Spec.Hostname is { Length: > 0 } given ? given : pod.Metadata.Name;
         return name.Length > LabelLengthMax ? name[..LabelLengthMax].TrimEnd('-', '.') : name;
     }
 
-    /// <summary>Null: the pod has no <c>spec.subdomain</c>.</summary>
+    /// <summary>Returns the FQDN, or null if the pod has no <c>spec.subdomain</c>.</summary>
     public static string? QualifiedOf(Pod pod) => pod.Spec.Subdomain is { Length: > 0 } service
         ? $"{ShortOf(pod)}.{service}.{pod.Metadata.Namespace}.svc.{ClusterNetwork.Domain}" : null;
 
-    /// <summary>The kernel's hostname in the pod, and <c>$HOSTNAME</c>.</summary>
-    /// <exception cref="ConfigurationMissingException">It is too long for the kernel.</exception>
+    /// <summary>Returns the pod's kernel hostname, which is also <c>$HOSTNAME</c>.</summary>
+    /// <exception cref="ConfigurationMissingException">It exceeds the kernel's limit.</exception>
     public static string Of(Pod pod)
     {
         if (pod.Spec.HostNetwork == true) return Dns.GetHostName();

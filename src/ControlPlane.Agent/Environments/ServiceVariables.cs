@@ -3,20 +3,24 @@ using ControlPlane.Api.Kinds.Services;
 
 namespace ControlPlane.Agent.Environments;
 
-/// <summary>The variables by which a container finds the services of its namespace: <c>WEB_SERVICE_HOST</c>,
-/// <c>WEB_SERVICE_PORT</c>, and the older ones that begin with <c>WEB_PORT</c>.</summary>
+/// <summary>
+/// Builds the service discovery variables: <c>WEB_SERVICE_HOST</c>, <c>WEB_SERVICE_PORT</c>, and the Docker-link-style
+/// <c>WEB_PORT*</c>.
+/// </summary>
 internal static class ServiceVariables
 {
-    /// <summary>Services without an address of their own have none.</summary>
+    /// <summary>Returns the variables of all Services that have a cluster IP.</summary>
     public static IEnumerable<KeyValuePair<string, string>> Of(IEnumerable<Service> services) =>
         services.Where(HasVariables)
             .SelectMany(service => Of(NameOf(service.Metadata.Name), service.Spec.ClusterIP!, service.Spec));
 
-    /// <summary><c>KUBERNETES_SERVICE_HOST</c>, <c>KUBERNETES_PORT</c> and the rest, which every pod gets.</summary>
+    /// <summary>
+    /// Returns <c>KUBERNETES_SERVICE_HOST</c>, <c>KUBERNETES_PORT</c> and related variables, which every pod gets.
+    /// </summary>
     public static IEnumerable<KeyValuePair<string, string>> OfApi(string host, int port) =>
         Of("KUBERNETES", host.Trim('[', ']'), new() { Ports = [new() { Name = "https", Port = port }] });
 
-    // The API itself has variables of its own.
+    // The API server's Service is covered by OfApi.
     private static bool HasVariables(Service service) =>
         service.Metadata is not { Namespace: "default", Name: "kubernetes" }
         && service.Spec.ClusterIP is { Length: > 0 } and not "None" && !service.Spec.Ports.IsEmpty;

@@ -10,10 +10,10 @@ internal enum SourceKind
     Secret,
 }
 
-/// <summary>Names a ConfigMap or Secret of the pod's namespace.</summary>
+/// <summary>A reference to a ConfigMap or Secret in the pod's namespace.</summary>
 internal readonly record struct SourceName(SourceKind Kind, string Name)
 {
-    /// <summary>As Kubernetes' messages spell it.</summary>
+    /// <summary>The lowercase kind, as used in Kubernetes' messages.</summary>
     public string Word => Kind == SourceKind.ConfigMap ? "configmap" : "secret";
 }
 
@@ -22,8 +22,9 @@ internal sealed class SourceData
 {
     private readonly SortedDictionary<string, byte[]> _entries = new(StringComparer.Ordinal);
 
-    /// <summary>Reads <c>data</c> and <c>binaryData</c>: base64 in a Secret and in binaryData, text in a ConfigMap's
-    /// data.</summary>
+    /// <summary>
+    /// Reads <c>data</c> and <c>binaryData</c>. Values are base64, except in a ConfigMap's <c>data</c>.
+    /// </summary>
     public SourceData(JsonObject document, SourceKind kind)
     {
         foreach (var (key, value) in document["data"] as JsonObject ?? [])
@@ -38,10 +39,10 @@ internal sealed class SourceData
         }
     }
 
-    /// <summary>In key order.</summary>
+    /// <summary>The entries, sorted by key.</summary>
     public IReadOnlyDictionary<string, byte[]> Entries => _entries;
 
-    /// <summary>A document from which the constructor reads the same content, whatever the kind.</summary>
+    /// <summary>Returns a document that round-trips through the constructor for either kind.</summary>
     public JsonObject ToDocument() => new()
     {
         ["binaryData"] = new JsonObject(

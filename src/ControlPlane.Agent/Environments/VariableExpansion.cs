@@ -2,8 +2,10 @@ using System.Text;
 
 namespace ControlPlane.Agent.Environments;
 
-/// <summary>Kubernetes' <c>$(NAME)</c>: replaced by the variable when it is known, left as it stands when it is not;
-/// <c>$$</c> is one dollar.</summary>
+/// <summary>
+/// Expands <c>$(NAME)</c> as Kubernetes does. References to undefined variables are left unchanged, and <c>$$</c> is an
+/// escaped <c>$</c>.
+/// </summary>
 internal static class VariableExpansion
 {
     public static string Expand(string text, IReadOnlyDictionary<string, string> variables)

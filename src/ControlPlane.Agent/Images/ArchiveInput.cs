@@ -8,8 +8,8 @@ namespace ControlPlane.Agent.Images;
 /// bzip2 are decompressed.</summary>
 internal static class ArchiveInput
 {
-    /// <param name="input">The result owns it.</param>
-    /// <exception cref="InvalidDataException">It cannot be decompressed.</exception>
+    /// <param name="input">Ownership passes to this method.</param>
+    /// <exception cref="InvalidDataException">The input cannot be decompressed.</exception>
     public static async Task<FileStream> OpenAsync(Stream input, ImageStore store, CancellationToken cancellationToken)
     {
         if (input is not FileStream { CanSeek: true } file)
@@ -17,7 +17,7 @@ internal static class ArchiveInput
             await using (input) file = await SpoolAsync(input, store, cancellationToken);
         }
 
-        // .NET has neither format. Docker also runs the xz program.
+        // .NET supports neither format, so run the external tool, as Docker does for xz.
         var program = Decompression.Peek(file) switch
         {
             [0xfd, 0x37, 0x7a, 0x58, 0x5a, 0] => "xz",

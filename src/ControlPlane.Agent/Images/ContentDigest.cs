@@ -3,7 +3,7 @@ using System.Text;
 
 namespace ControlPlane.Agent.Images;
 
-/// <summary>The SHA-256 of some content, which is also its name in registries and on disk.</summary>
+/// <summary>A SHA-256 digest, which addresses content in registries and on disk.</summary>
 public readonly record struct ContentDigest
 {
     private const string Prefix = "sha256:";
@@ -11,29 +11,31 @@ public readonly record struct ContentDigest
 
     private ContentDigest(string hex) => Hex = hex;
 
-    /// <summary>64 lowercase hexadecimal digits: safe as a name of a file.</summary>
+    /// <summary>64 lowercase hexadecimal digits. Safe to use as a file name.</summary>
     public string Hex { get; }
 
-    /// <summary>Null: not a digest that this program can check.</summary>
+    /// <summary>Returns null unless the string is a valid SHA-256 digest.</summary>
     public static ContentDigest? TryParse(string? text) =>
         text is not null && text.StartsWith(Prefix, StringComparison.Ordinal)
             && text.Length == Prefix.Length + HexLength && text.AsSpan(Prefix.Length).IndexOfAnyExcept(
                 "0123456789abcdef") < 0
             ? new(text[Prefix.Length..]) : null;
 
-    /// <exception cref="InvalidDataException">Not a digest that this program can check.</exception>
+    /// <exception cref="InvalidDataException">The string is not a valid SHA-256 digest.</exception>
     public static ContentDigest Parse(string? text) => TryParse(text)
-        ?? throw new InvalidDataException($"\"{text}\" is not a SHA-256 digest, the only kind that is checked here");
+        ?? throw new InvalidDataException($"\"{text}\" is not a SHA-256 digest; no other algorithm is supported");
 
     public static ContentDigest Of(ReadOnlySpan<byte> content) =>
         new(Convert.ToHexStringLower(SHA256.HashData(content)));
 
-    /// <summary>The digest of what was appended; the hash begins anew.</summary>
+    /// <summary>Returns the digest of the appended data and resets the hash.</summary>
     public static ContentDigest Of(IncrementalHash sha256) => new(Convert.ToHexStringLower(sha256.GetHashAndReset()));
 
-    /// <summary>The name of a layer together with all below it, as the OCI image specification defines it. The same
-    /// layer on another base may need other owners for folders that it does not describe.</summary>
-    /// <param name="below">Null for the lowest layer.</param>
+    /// <summary>
+    /// Computes a layer's ChainID, as defined by the OCI image specification. The same layer on a different base can
+    /// need different owners for its implicit parent directories.
+    /// </summary>
+    /// <param name="below">The parent's ChainID, or null for the lowest layer.</param>
     public static ContentDigest Chain(ContentDigest? below, ContentDigest layer) =>
         below is null ? layer : Of(Encoding.ASCII.GetBytes($"{below} {layer}"));
 

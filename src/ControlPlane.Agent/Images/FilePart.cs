@@ -2,7 +2,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Images;
 
-/// <summary>A part of a file as a stream of its own. The caller keeps the file open.</summary>
+/// <summary>A read-only stream over a range of a file. The caller keeps the file open.</summary>
 internal sealed class FilePart(SafeFileHandle file, long start, long sizeBytes) : Stream
 {
     public override bool CanRead => true;

@@ -4,8 +4,9 @@ using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Images;
 
-/// <summary>Images in a file: an archive that <c>docker save</c> wrote, or an OCI layout as an archive or a
-/// folder.</summary>
+/// <summary>
+/// Reads images from a <c>docker save</c> archive, or from an OCI layout in an archive or a directory.
+/// </summary>
 internal sealed class ImageArchive
 {
     private const string NameAnnotation = "org.opencontainers.image.ref.name";
@@ -14,17 +15,17 @@ internal sealed class ImageArchive
 
     private readonly string _path;
 
-    /// <summary>The files of an archive; null for a folder.</summary>
+    /// <summary>The location of each file in the archive. Null for a directory.</summary>
     private readonly Dictionary<string, Place>? _places;
     private readonly SafeFileHandle? _file;
 
     /// <summary>Reads a directory.</summary>
     public ImageArchive(string path) => _path = path;
 
-    /// <summary>Reads a tar file.</summary>
-    /// <param name="path">Its name in messages.</param>
-    /// <param name="file">Uncompressed. The caller keeps it open.</param>
-    /// <exception cref="InvalidDataException">It is a damaged archive.</exception>
+    /// <summary>Indexes a tar file.</summary>
+    /// <param name="path">Its name in error messages.</param>
+    /// <param name="file">The uncompressed archive. The caller keeps it open.</param>
+    /// <exception cref="InvalidDataException">The archive is corrupt.</exception>
     public ImageArchive(string path, FileStream file)
     {
         (_path, _file) = (path, file.SafeFileHandle);
@@ -36,7 +37,7 @@ internal sealed class ImageArchive
             var name = Inside(entry.Name);
             if (entry.Kind == LayerEntryKind.File) _places[name] = new(file.Position, entry.SizeBytes);
 
-            // Images that share a layer: the second has a link to the first.
+            // A layer shared by two images is stored once and linked from the second.
             else if (entry.Kind == LayerEntryKind.SymbolicLink)
             {
                 links[name] = Inside(Path.Combine(Path.GetDirectoryName(name) ?? "", entry.Target));
@@ -50,26 +51,26 @@ internal sealed class ImageArchive
         }
     }
 
-    /// <summary>Adds every image of the archive to a store.</summary>
-    /// <param name="name">The name of an image that has none in the archive; null: such an image is refused.</param>
-    /// <exception cref="InvalidDataException">It holds no images, or damaged ones.</exception>
+    /// <summary>Imports all images of the archive into a store.</summary>
+    /// <param name="name">The name for images that have none in the archive. If null, such images are rejected.</param>
+    /// <exception cref="InvalidDataException">The archive contains no images or is corrupt.</exception>
     public async Task<IReadOnlyList<StoredImage>> LoadAsync(
         ImageStore store, ImageReference? name, CancellationToken cancellationToken)
     {
         var found = Has("manifest.json") ? Saved() : Has("index.json") ? await LaidAsync()
             : throw new InvalidDataException(
-                $"{_path} is neither an archive of `docker save` nor an OCI layout: it has no manifest.json and no "
+                $"{_path} is neither a `docker save` archive nor an OCI layout: it has no manifest.json or "
                     + "index.json");
         var loaded = new List<StoredImage>();
         foreach (var image in found)
         {
             var names = image.Names.IsEmpty && name is not null ? [name] : image.Names;
-            if (names.IsEmpty) throw new InvalidDataException($"an image in {_path} has no name: give one with --name");
+            if (names.IsEmpty) throw new InvalidDataException($"an image in {_path} has no name: set one with --name");
             var config = Read(image.Config);
             var parsed = ImageConfig.Parse(config);
             if (parsed.Layers.Count() != image.Layers.Length)
             {
-                throw new InvalidDataException($"{names[0]} in {_path} is damaged: its two lists of layers differ");
+                throw new InvalidDataException($"{names[0]} in {_path} is corrupt: manifest and config layers differ");
             }
 
             foreach (var one in names)
@@ -99,12 +100,12 @@ internal sealed class ImageArchive
             var config = manifest.RequireConfig();
             var text = listed.Annotations?.GetValueOrDefault(WholeNameAnnotation)
                 ?? listed.Annotations?.GetValueOrDefault(NameAnnotation);
-            // A tag alone, such as "1.2", is no name.
+            // A bare tag, such as "1.2", is not an image name.
             ImmutableArray<ImageReference> names = text is not null && text.AsSpan().ContainsAny('/', ':')
                 ? [Parse(text)] : [];
             _ = Checked(config);
 
-            // Variants of one image share a name, and the best came first.
+            // Variants of one image share a name. Keep the first, which is the best match.
             if (listed.Platform is not null && found.Any(other => other.Names.SequenceEqual(names))) continue;
             found.Add(new(names, listed.Content, BlobOf(config), [.. manifest.Layers.Select(BlobOf)]));
         }
@@ -116,7 +117,7 @@ internal sealed class ImageArchive
     {
         var bytes = Read(BlobOf(content));
         return ContentDigest.Of(bytes) == content.Content ? bytes
-            : throw new InvalidDataException($"{content.Digest} in {_path} is damaged");
+            : throw new InvalidDataException($"{content.Digest} in {_path} is corrupt");
     }
 
     private static string BlobOf(ContentDescriptor content) => $"blobs/sha256/{content.Content.Hex}";
@@ -162,13 +163,13 @@ internal sealed class ImageArchive
             ? new FilePart(_file!, place.At, place.SizeBytes) : throw Missing(name);
     }
 
-    private InvalidDataException Missing(string name) => new($"{_path} is not whole: it has no {name}");
+    private InvalidDataException Missing(string name) => new($"{_path} is incomplete: {name} is missing");
 
-    // Names in an archive stay in it.
+    // Normalizes a path so that it cannot escape the archive.
     private static string Inside(string name) => Path.GetFullPath(name, "/")[1..];
 
-    /// <param name="Digest">Null: the archive has no manifest.</param>
-    /// <param name="Config">The name of a file in the archive, as are the layers.</param>
+    /// <param name="Digest">Null if the archive has no image manifest.</param>
+    /// <param name="Config">A path in the archive, like each of the layers.</param>
     private sealed record Found(ImmutableArray<ImageReference> Names, ContentDigest? Digest, string Config,
         ImmutableArray<string> Layers);
 

@@ -2,20 +2,22 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Images;
 
-/// <summary>Makes room when the disk fills: removes pulled images that no pod uses, the longest unused first. Images
-/// that a person loaded stay, since no registry may have them.</summary>
+/// <summary>
+/// Image garbage collection. When disk space is low, removes unused pulled images, least recently used first. Loaded
+/// images are kept, since they may not exist in any registry.
+/// </summary>
 /// <param name="notes">See <see cref="ImageStore.TryUse"/>.</param>
-/// <param name="freePart">The free part of the images' disk, from 0 to 1.</param>
+/// <param name="freePart">Returns the free fraction of the image file system, from 0 to 1.</param>
 internal sealed class ImageCollector(
     ImageStore store, Func<IEnumerable<string>> notes, Func<double> freePart, TimeProvider time, ILogger logger)
 {
-    // A kubelet's defaults. The node tells of a full disk later, when a tenth is free.
+    // The kubelet's defaults. DiskPressure is reported later, at 10% free.
     private const double FreeMin = 0.15;
     private const double FreeWanted = 0.20;
 
     private static readonly TimeSpan Every = TimeSpan.FromMinutes(1);
 
-    /// <summary>Runs until it is cancelled.</summary>
+    /// <summary>Runs until canceled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         using var timer = new PeriodicTimer(Every, time);
@@ -25,11 +27,11 @@ internal sealed class ImageCollector(
         }
         catch (OperationCanceledException)
         {
-            // The agent stops.
+            // Shutting down.
         }
     }
 
-    /// <summary>One look at the disk.</summary>
+    /// <summary>Runs one garbage collection pass.</summary>
     public void Collect()
     {
         try
@@ -38,12 +40,12 @@ internal sealed class ImageCollector(
             if (freePart() >= FreeMin) return;
             while (freePart() < FreeWanted && store.PruneOldest(notes()) is { } removed)
             {
-                logger.LogInformation("the disk fills: removed the image {Image}, which no pod uses", removed);
+                logger.LogInformation("disk space is low: removed unused image {Image}", removed);
             }
         }
         catch (Exception refused) when (refused is IOException or UnauthorizedAccessException)
         {
-            logger.LogWarning("cannot look for images to remove: {Reason}", refused.Message);
+            logger.LogWarning("image garbage collection failed: {Reason}", refused.Message);
         }
     }
 }

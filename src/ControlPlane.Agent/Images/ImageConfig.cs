@@ -3,7 +3,7 @@ using System.Text.Json.Serialization;
 
 namespace ControlPlane.Agent.Images;
 
-/// <summary>The description of an image: the program in it, and its layers.</summary>
+/// <summary>An OCI image configuration: the execution parameters and the layers.</summary>
 internal sealed record ImageConfig
 {
     [JsonPropertyName("config")]
@@ -15,21 +15,21 @@ internal sealed record ImageConfig
 
     public ImageRoot? Rootfs { get; init; }
 
-    /// <summary>The digests of the layers when unpacked, from the lowest to the highest.</summary>
-    /// <exception cref="InvalidDataException">One cannot be checked.</exception>
+    /// <summary>The diff IDs (digests of the uncompressed layers), from the lowest to the highest.</summary>
+    /// <exception cref="InvalidDataException">One is not a SHA-256 digest.</exception>
     [JsonIgnore]
     public IEnumerable<ContentDigest> Layers =>
         Rootfs is { DiffIds.IsDefault: false } ? Rootfs.DiffIds.Select(ContentDigest.Parse) : [];
 
-    /// <exception cref="InvalidDataException">Not the configuration of an image.</exception>
+    /// <exception cref="InvalidDataException">The JSON is not an image configuration.</exception>
     public static ImageConfig Parse(ReadOnlySpan<byte> json) =>
         ImageJson.Read(json, ImageJson.Default.ImageConfig, "configuration");
 }
 
-/// <summary>The start of a container when its pod says nothing else.</summary>
+/// <summary>An image's execution parameters, which the pod spec can override.</summary>
 internal sealed record ImageProgram
 {
-    /// <summary><c>user</c>, <c>uid</c>, <c>user:group</c> or <c>uid:gid</c>; empty: root.</summary>
+    /// <summary><c>user</c>, <c>uid</c>, <c>user:group</c> or <c>uid:gid</c>. Empty means root.</summary>
     [JsonPropertyName("User")]
     public string? User { get; init; }
 
@@ -43,8 +43,10 @@ internal sealed record ImageProgram
     [JsonPropertyName("Cmd")]
     public ImmutableArray<string> Arguments { get; init => field = value.IsDefault ? [] : value; } = [];
 
-    /// <summary>Paths that get a writable directory even with a read-only root, sorted. As the image wrote them: they
-    /// may be relative or contain <c>..</c>.</summary>
+    /// <summary>
+    /// Paths that stay writable with a read-only root, sorted. They are not normalized, so they may be relative or
+    /// contain <c>..</c>.
+    /// </summary>
     [JsonPropertyName("Volumes")]
     [JsonConverter(typeof(KeySetConverter))]
     public ImmutableArray<string> Volumes { get; init => field = value.IsDefault ? [] : value; } = [];
@@ -52,12 +54,14 @@ internal sealed record ImageProgram
     [JsonPropertyName("WorkingDir")]
     public string? WorkingDirectory { get; init; }
 
-    /// <summary><c>SIGQUIT</c> or a number; null: SIGTERM.</summary>
+    /// <summary>A signal name such as <c>SIGQUIT</c>, or a number. Null means SIGTERM.</summary>
     [JsonPropertyName("StopSignal")]
     public string? StopSignal { get; init; }
 
-    /// <summary>The words to run. A pod's <c>command</c> replaces the entry point and its arguments; <c>args</c>
-    /// replace the arguments only.</summary>
+    /// <summary>
+    /// Returns the command line. A pod's <c>command</c> replaces both Entrypoint and Cmd; <c>args</c> replaces only
+    /// Cmd.
+    /// </summary>
     public ImmutableArray<string> Words(ImmutableArray<string> command, ImmutableArray<string> args) =>
         command.IsEmpty ? [.. EntryPoint, .. args.IsEmpty ? Arguments : args] : [.. command, .. args];
 }

@@ -4,11 +4,13 @@ using System.Text.Json.Serialization;
 
 namespace ControlPlane.Agent.Images;
 
-/// <summary>A manifest of one image, or an index that names one manifest for each platform. OCI's and Docker's have the
-/// same fields.</summary>
+/// <summary>
+/// An image manifest, or an index that lists one manifest per platform. The OCI and Docker formats have the same
+/// fields.
+/// </summary>
 internal sealed record ImageManifest
 {
-    /// <summary>A registry answers in the first of these forms that it has.</summary>
+    /// <summary>The accepted media types, in order of preference.</summary>
     public const string MediaTypes =
         "application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, "
             + "application/vnd.docker.distribution.manifest.list.v2+json, "
@@ -17,36 +19,41 @@ internal sealed record ImageManifest
     // Bounds the walk through nested indexes.
     private const int ManifestsReadMax = 32;
 
-    /// <summary>The processor of this machine, as images name it.</summary>
+    /// <summary>The host's architecture, as named in images.</summary>
     public static string Architecture => ImagePlatform.OfHost.Architecture!;
 
     public int SchemaVersion { get; init; }
 
-    /// <summary>In an index only.</summary>
+    /// <summary>Set only in an index.</summary>
     public ImmutableArray<ContentDescriptor> Manifests { get; init => field = value.IsDefault ? [] : value; } = [];
 
-    /// <summary>In a manifest only.</summary>
+    /// <summary>Set only in an image manifest.</summary>
     public ContentDescriptor? Config { get; init; }
 
-    /// <summary>From the lowest to the highest.</summary>
+    /// <summary>The layers, from the lowest to the highest.</summary>
     public ImmutableArray<ContentDescriptor> Layers { get; init => field = value.IsDefault ? [] : value; } = [];
 
     [JsonIgnore]
     public bool IsIndex => !Manifests.IsEmpty;
 
-    /// <exception cref="InvalidDataException">Not a manifest.</exception>
+    /// <exception cref="InvalidDataException">The JSON is not a manifest.</exception>
     public static ImageManifest Parse(ReadOnlySpan<byte> json) =>
         ImageJson.Read(json, ImageJson.Default.ImageManifest, "manifest");
 
-    /// <summary>The entries of this index that a host may run, best first. Entries without a platform come
-    /// last.</summary>
+    /// <summary>
+    /// Returns the entries of this index that a host can run, best first. Entries without a platform come last.
+    /// </summary>
     public IEnumerable<ContentDescriptor> CandidatesFor(ImagePlatform host) => Manifests
         .Select(entry => (Entry: entry, Rank: entry.Platform is null ? int.MaxValue : entry.Platform.RankOn(host)))
         .Where(pair => pair.Rank is not null).OrderBy(pair => pair.Rank).Select(pair => pair.Entry);
 
-    /// <summary>Follows this index, and indexes in it, to the image manifest for a host. An image manifest is its own
-    /// result.</summary>
-    /// <exception cref="InvalidDataException">There is none; the message lists the platforms there are.</exception>
+    /// <summary>
+    /// Resolves this index, including nested indexes, to the image manifest for a host. An image manifest resolves to
+    /// itself.
+    /// </summary>
+    /// <exception cref="InvalidDataException">
+    /// No manifest matches. The message lists the available platforms.
+    /// </exception>
     public async Task<ImageManifest> ResolveAsync(ImagePlatform host, Func<ContentDescriptor, Task<ImageManifest>> read)
     {
         if (!IsIndex) return this;
@@ -74,7 +81,7 @@ internal sealed record ImageManifest
         var platforms = indexes.SelectMany(index => index.Manifests).Select(entry => entry.Platform)
             .Where(platform => platform is { Os: not "unknown" }).Distinct().ToList();
         return new($"no image for {host with { Variant = null }}"
-            + (platforms.Count == 0 ? "" : $"; there are images for {string.Join(", ", platforms)}"));
+            + (platforms.Count == 0 ? "" : $"; available platforms: {string.Join(", ", platforms)}"));
     }
 
     // Helm charts, signatures and other artifacts have a config of their own type.
@@ -85,21 +92,22 @@ internal sealed record ImageManifest
     };
 }
 
-/// <summary>Names a piece of content.</summary>
-/// <param name="Size">In bytes.</param>
+/// <summary>An OCI content descriptor.</summary>
+/// <param name="Size">The size in bytes.</param>
 internal sealed record ContentDescriptor(string? Digest, long Size = 0, string? MediaType = null,
     ImagePlatform? Platform = null, IReadOnlyDictionary<string, string>? Annotations = null)
 {
-    /// <summary>Other places that serve the content.</summary>
+    /// <summary>Alternative URLs for the content.</summary>
     public ImmutableArray<string> Urls { get; init => field = value.IsDefault ? [] : value; } = [];
 
-    /// <exception cref="InvalidDataException">It cannot be checked.</exception>
+    /// <exception cref="InvalidDataException">The digest is not a valid SHA-256 digest.</exception>
     [JsonIgnore]
     public ContentDigest Content => ContentDigest.Parse(Digest);
 }
 
-/// <summary>Reads the documents of images, which others wrote. As in Go, names ignore case and every field may be
-/// null.</summary>
+/// <summary>
+/// Parses image documents as leniently as Go does: names are case-insensitive and any field may be null.
+/// </summary>
 [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull, PropertyNameCaseInsensitive = true,
     Converters = [typeof(LenientListConverter<string>), typeof(LenientListConverter<ContentDescriptor>),
@@ -112,7 +120,7 @@ internal sealed record ContentDescriptor(string? Digest, long Size = 0, string? 
 [JsonSerializable(typeof(ImmutableArray<SavedImage>))]
 internal sealed partial class ImageJson : JsonSerializerContext
 {
-    /// <exception cref="InvalidDataException">The text is not what it should be.</exception>
+    /// <exception cref="InvalidDataException">The JSON is empty or malformed.</exception>
     public static T Read<T>(
         ReadOnlySpan<byte> json, System.Text.Json.Serialization.Metadata.JsonTypeInfo<T> type, string what)
     {

@@ -13,8 +13,10 @@ internal sealed record ImagePlatform(string? Os, string? Architecture, string? V
                 : Avx2.IsSupported && Bmi2.IsSupported && Fma.IsSupported ? "v3" : Sse42.IsSupported ? "v2" : "v1")
             : new("linux", RuntimeInformation.OSArchitecture.ToString().ToLowerInvariant());
 
-    /// <summary>Ranks an image of this platform for a host; lower is better. As in containerd the baseline variant
-    /// wins, so that all nodes run the same code. Null: the host cannot run it.</summary>
+    /// <summary>
+    /// Ranks an image of this platform for a host; lower is better. As in containerd, the baseline variant wins, so
+    /// that all nodes run the same code. Returns null if the host cannot run it.
+    /// </summary>
     public int? RankOn(ImagePlatform host)
     {
         var architecture = Architecture?.ToLowerInvariant() switch

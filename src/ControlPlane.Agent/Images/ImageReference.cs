@@ -2,10 +2,10 @@ using System.Text.RegularExpressions;
 
 namespace ControlPlane.Agent.Images;
 
-/// <summary>The name of an image. <c>nginx</c> is short for <c>docker.io/library/nginx:latest</c>.</summary>
-/// <param name="Registry">A host, perhaps with a port. <see cref="DockerHub"/> when the name has none.</param>
-/// <param name="Tag">Null only when there is a digest.</param>
-/// <param name="Digest">Names the content; wins over the tag. Null: the tag's content may change.</param>
+/// <summary>An image reference. <c>nginx</c> is short for <c>docker.io/library/nginx:latest</c>.</summary>
+/// <param name="Registry">A host with an optional port. Defaults to <see cref="DockerHub"/>.</param>
+/// <param name="Tag">Null only if there is a digest.</param>
+/// <param name="Digest">Pins the content and takes precedence over the tag. May be null.</param>
 public sealed partial record ImageReference(string Registry, string Repository, string? Tag, ContentDigest? Digest)
 {
     public const string DockerHub = "docker.io";
@@ -13,15 +13,15 @@ public sealed partial record ImageReference(string Registry, string Repository, 
     private const string LatestTag = "latest";
     private const int RepositoryLengthMax = 255;
 
-    /// <summary>The part of the name that a registry is asked for: digest or tag.</summary>
+    /// <summary>The reference to request from the registry: the digest if set, otherwise the tag.</summary>
     public string Version => Digest?.ToString() ?? Tag ?? LatestTag;
 
-    /// <exception cref="FormatException">The text is not a name of an image; the message says why.</exception>
+    /// <exception cref="FormatException">The string is not a valid image reference.</exception>
     public static ImageReference Parse(string text)
     {
         var (name, digest) = text.Split('@', 2) is [var before, var after]
             ? (before, ContentDigest.TryParse(after)
-                ?? throw Invalid(text, "after @ stands sha256: and 64 hexadecimal digits"))
+                ?? throw Invalid(text, "the digest must be sha256: and 64 hex digits"))
             : (text, (ContentDigest?)null);
         var registry = DockerHub;
         var slash = name.IndexOf('/');
@@ -33,15 +33,15 @@ public sealed partial record ImageReference(string Registry, string Repository, 
         registry = NormalizeRegistry(registry);
         if (registry == DockerHub && !name.Contains('/')) name = $"library/{name}";
 
-        if (!Host().IsMatch(registry)) throw Invalid(text, $"\"{registry}\" is not a host");
+        if (!Host().IsMatch(registry)) throw Invalid(text, $"\"{registry}\" is not a valid host");
         if (!RepositoryName().IsMatch(name) || name.Length > RepositoryLengthMax)
         {
-            throw Invalid(text, "a repository has lowercase letters, digits and single . _ - / between them");
+            throw Invalid(text, "the repository must be lowercase letters and digits, separated by . _ - or /");
         }
 
         if (tag is not null && !TagName().IsMatch(tag))
         {
-            throw Invalid(text, "a tag has up to 128 letters, digits and . _ -");
+            throw Invalid(text, "the tag must be at most 128 letters, digits or . _ -");
         }
 
         return new(registry, name, tag ?? (digest is null ? LatestTag : null), digest);
@@ -51,11 +51,11 @@ public sealed partial record ImageReference(string Registry, string Repository, 
     internal static string NormalizeRegistry(string host) =>
         host is "index.docker.io" or "registry-1.docker.io" ? DockerHub : host;
 
-    /// <summary>The whole name: registry, repository, tag and digest.</summary>
+    /// <summary>Returns the fully qualified reference: registry, repository, tag and digest.</summary>
     public override string ToString() =>
         $"{Registry}/{Repository}{(Tag is null ? "" : $":{Tag}")}{(Digest is { } digest ? $"@{digest}" : "")}";
 
-    // A first part without dot and port is an account of Docker Hub: "team/web".
+    // A first component without a dot or port is a Docker Hub account, as in "team/web".
     private static bool IsHost(string part) => part.Contains('.') || part.Contains(':') || part == "localhost";
 
     private static FormatException Invalid(string text, string why) => new($"invalid image name \"{text}\": {why}");

@@ -7,40 +7,41 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Images;
 
-/// <summary>The images of this machine. Images that have layers in common share their folders.
+/// <summary>
+/// The node's local image store. Images share the directories of common layers.
 /// <code>
 /// &lt;data&gt;/images/names/&lt;sha256 of the name&gt;.json   one name of an image (StoredImage)
-/// &lt;data&gt;/images/layers/&lt;16 hex digits&gt;/           an unpacked layer, named by itself and all below it
-/// &lt;data&gt;/images/incoming/                         layers on their way
-/// &lt;data&gt;/pods/&lt;uid&gt;/layers                        the layers that a pod's containers use, one a line
+/// &lt;data&gt;/images/layers/&lt;16 hex digits&gt;/           an unpacked layer, named by its ChainID
+/// &lt;data&gt;/images/incoming/                         downloads and layers being unpacked
+/// &lt;data&gt;/pods/&lt;uid&gt;/layers                        the layers that a pod uses, one per line
 /// </code>
-/// The command line works on it beside a running agent: a process that adds or removes layers holds the lock.</summary>
-/// <param name="data">The agent's folder.</param>
+/// The CLI may use the store while an agent is running, so adding or removing layers takes a file lock.
+/// </summary>
+/// <param name="data">The agent's data directory.</param>
 internal sealed class ImageStore(string data, TimeProvider time)
 {
-    // More would only wait for the disk.
+    // More parallelism would only contend for the disk.
     private const int ParallelLayers = 3;
 
     private const int FolderNameLength = 16;
 
-    // As a kubelet: an image that was just pulled is about to be used.
+    // The kubelet's minimum age for garbage collection: a freshly pulled image is about to be used.
     private static readonly TimeSpan UnusedMin = TimeSpan.FromMinutes(2);
 
     private readonly string _root = Path.Combine(Path.GetFullPath(data), "images");
     private readonly StagedLayers _staged = new(time);
 
-    /// <summary>The folder of all layers.</summary>
+    /// <summary>The directory of unpacked layers.</summary>
     public string Layers => Path.Combine(_root, "layers");
 
-    /// <summary>A folder for files on their way to a layer. It lies on the layers' disk.</summary>
+    /// <summary>The staging directory, on the same file system as the layers.</summary>
     public string Incoming => Path.Combine(_root, "incoming");
 
     private string Names => Path.Combine(_root, "names");
 
-    /// <summary>Moves a store that is still empty into memory if it lies on overlayfs, which cannot hold the marks by
-    /// which a layer deletes files.</summary>
-    /// <returns>Whether the agent's folder lies on overlayfs.</returns>
-    /// <exception cref="IOException">The agent may not mount.</exception>
+    /// <summary>Mounts a tmpfs over an empty store that is on overlayfs, which cannot store whiteouts.</summary>
+    /// <returns>Whether the data directory is on overlayfs.</returns>
+    /// <exception cref="IOException">The agent is not permitted to mount.</exception>
     public bool UseMemoryOnOverlay()
     {
         if (!IsOn(Path.GetDirectoryName(_root)!, "overlay")) return false;
@@ -49,7 +50,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
         return true;
     }
 
-    /// <summary>Forgets all images, if they lie in memory.</summary>
+    /// <summary>Discards all images if the store is on tmpfs.</summary>
     public void DropMemory()
     {
         if (IsOn(_root, "tmpfs")) MemoryFolders.Drop(_root);
@@ -58,11 +59,13 @@ internal sealed class ImageStore(string data, TimeProvider time)
     private static bool IsOn(string folder, string fileSystem) =>
         new DriveInfo(folder).DriveFormat.StartsWith(fileSystem, StringComparison.Ordinal);
 
-    /// <summary>The image of a name, or null. A name with a digest also finds what was pulled by a tag.</summary>
+    /// <summary>
+    /// Returns the image with this name, or null. A digest reference also matches an image pulled by tag.
+    /// </summary>
     public StoredImage? Find(ImageReference name) => Load(FileOf(name.ToString()))
         ?? (name.Digest is null ? null : All().FirstOrDefault(image => image.Id == $"{name with { Tag = null }}"));
 
-    /// <summary>The indexes of an image's layers that would have to be downloaded.</summary>
+    /// <summary>Returns the indexes of the image's layers that need to be downloaded.</summary>
     public IReadOnlyList<int> MissingLayers(ImageConfig config)
     {
         var slots = FoldersOf([.. config.Layers]).Select(_staged.Acquire).ToList();
@@ -71,7 +74,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
         return missing;
     }
 
-    /// <summary>A file on the layers' disk that is deleted when it is closed.</summary>
+    /// <summary>Creates a file in the staging directory that is deleted on close.</summary>
     public FileStream CreateTemporaryFile()
     {
         Directory.CreateDirectory(Incoming);
@@ -79,23 +82,24 @@ internal sealed class ImageStore(string data, TimeProvider time)
             FileShare.None, 1, FileOptions.DeleteOnClose);
     }
 
-    /// <summary>Whether all layers of an image are here.</summary>
+    /// <summary>Returns whether all layers of an image are present.</summary>
     public bool IsWhole(StoredImage image) =>
         image.Layers.All(layer => Directory.Exists(Path.Combine(Layers, layer)));
 
-    /// <summary>All names of all images, in the order of the alphabet.</summary>
+    /// <summary>Returns one entry per image name, sorted by name.</summary>
     public IReadOnlyList<StoredImage> All() => !Directory.Exists(Names) ? [] :
         [.. Directory.EnumerateFiles(Names, "*.json").Select(Load).OfType<StoredImage>()
             .OrderBy(image => image.Name, StringComparer.Ordinal)];
 
-    /// <summary>Adds an image. Layers that are here already are not opened, nor are those that a concurrent call or a
-    /// recent failed pull has unpacked.</summary>
-    /// <param name="name">A name that another image had goes over to this one.</param>
-    /// <param name="digest">The identity of the image.</param>
-    /// <param name="open">Opens a layer by its index, packed or not. The caller's stream must be able to go
-    /// back.</param>
+    /// <summary>
+    /// Adds an image. Skips layers that are already stored, or that a concurrent call or a recent failed pull has
+    /// unpacked.
+    /// </summary>
+    /// <param name="name">Reassigned if another image has it.</param>
+    /// <param name="digest">The image's digest.</param>
+    /// <param name="open">Opens a layer by index, compressed or not. The stream must be seekable.</param>
     /// <param name="isLoaded">See <see cref="StoredImage"/>.</param>
-    /// <exception cref="InvalidDataException">The image is damaged.</exception>
+    /// <exception cref="InvalidDataException">The image is corrupt.</exception>
     public async Task<StoredImage> AddAsync(ImageReference name, ContentDigest digest, ImageConfig config,
         long sizeBytes, Func<int, CancellationToken, Task<Stream>> open, CancellationToken cancellationToken,
         bool isLoaded = false)
@@ -117,7 +121,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
         var isComplete = false;
         try
         {
-            // Again when `image prune` took a layer away meanwhile.
+            // Retry if a concurrent `image prune` removed a layer.
             while (!(isComplete = TryKeep(image, slots)))
             {
                 await Parallel.ForAsync(0, slots.Count, parallel,
@@ -132,9 +136,11 @@ internal sealed class ImageStore(string data, TimeProvider time)
         }
     }
 
-    /// <summary>Notes that a pod uses an image, so that its layers stay. False: they are gone, and the image must be
-    /// added anew.</summary>
-    /// <param name="note">A file in the pod's folder.</param>
+    /// <summary>
+    /// Records that a pod uses an image, which protects its layers from removal. Returns false if layers are missing
+    /// and the image must be added again.
+    /// </summary>
+    /// <param name="note">The layer reference file in the pod's directory.</param>
     public bool TryUse(StoredImage image, string note)
     {
         using var held = FolderLock.Take(_root);
@@ -145,21 +151,21 @@ internal sealed class ImageStore(string data, TimeProvider time)
         return true;
     }
 
-    /// <summary>Removes the images that no pod of this machine uses, and what crashes left.</summary>
+    /// <summary>Removes the images that no pod on this node uses, and any orphaned layers.</summary>
     /// <param name="notes">See <see cref="TryUse"/>.</param>
-    /// <returns>The names that were removed.</returns>
+    /// <returns>The names of the removed images.</returns>
     public IReadOnlyList<string> Prune(IEnumerable<string> notes) => Remove(notes, unused => unused);
 
-    /// <summary>Removes the image that has been unused for the longest time, if a registry has it.</summary>
+    /// <summary>Removes the least recently used image that is unused and was pulled from a registry.</summary>
     /// <param name="notes">See <see cref="TryUse"/>.</param>
-    /// <returns>Its name. Null: there is none.</returns>
+    /// <returns>Its name, or null if there is none.</returns>
     public string? PruneOldest(IEnumerable<string> notes) => Remove(notes, unused =>
     {
         var latest = time.GetUtcNow() - UnusedMin;
         return unused.Where(image => !image.IsLoaded && LastUseOf(image) <= latest).OrderBy(LastUseOf).Take(1);
     }).FirstOrDefault();
 
-    /// <summary>Notes the time for the images that pods use now.</summary>
+    /// <summary>Updates the last-used time of the images that pods currently use.</summary>
     /// <param name="notes">See <see cref="TryUse"/>.</param>
     public void NoteUses(IEnumerable<string> notes) => Remove(notes, _ => []);
 
@@ -182,7 +188,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
             used.UnionWith(All().SelectMany(image => image.Layers));
             foreach (var layer in FoldersIn(Layers).Where(layer => !used.Contains(Path.GetFileName(layer))))
             {
-                // Out of the way in one step; the rest takes its time without the lock.
+                // Rename under the lock; the slow deletion happens after it is released.
                 var place = Path.Combine(Incoming, $"removed-{Guid.NewGuid():n}");
                 Directory.CreateDirectory(Incoming);
                 Directory.Move(layer, place);
@@ -194,14 +200,15 @@ internal sealed class ImageStore(string data, TimeProvider time)
         return removed;
     }
 
-    /// <summary>Removes what a crash left on its way. For the agent at its start: nothing of its own is on its way
-    /// then.</summary>
+    /// <summary>
+    /// Removes staging files left by a crash. Call only at agent startup, when no pull is in progress.
+    /// </summary>
     public void Tidy()
     {
         if (Directory.Exists(Incoming)) FolderRemoval.Delete(Incoming);
     }
 
-    /// <summary>The names of the layers' folders, from the lowest to the highest.</summary>
+    /// <summary>Returns the layers' directory names, from the lowest to the highest.</summary>
     internal static ImmutableArray<string> FoldersOf(ImmutableArray<ContentDigest> layers)
     {
         var folders = ImmutableArray.CreateBuilder<string>(layers.Length);
@@ -215,7 +222,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
         return folders.MoveToImmutable();
     }
 
-    // In this order: a staged layer is moved into the store first, and forgotten then.
+    // The order of the checks matters: a staged layer is moved into the store before its slot is cleared.
     private bool IsMissing(StagedLayers.Slot slot) =>
         slot.Content is null && !Directory.Exists(Path.Combine(Layers, slot.Layer));
 
@@ -248,10 +255,12 @@ internal sealed class ImageStore(string data, TimeProvider time)
         writer.Write(new LayerReader(new BufferedStream(content, 1 << 16)));
         var found = ContentDigest.Of(content.Finish());
         return found == expected ? writer.Undescribed
-            : throw new InvalidDataException($"layer {expected} unpacks to {found}: it is damaged");
+            : throw new InvalidDataException($"layer {expected} is corrupt: its content has digest {found}");
     }
 
-    /// <summary>Moves new layers to their places and writes the name. False: a layer is missing.</summary>
+    /// <summary>
+    /// Moves staged layers into the store and writes the name file. Returns false if a layer is missing.
+    /// </summary>
     private bool TryKeep(StoredImage image, List<StagedLayers.Slot> slots)
     {
         string PlaceOf(int index) => Path.Combine(Layers, image.Layers[index]);
@@ -260,7 +269,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
         var isHere = image.Layers.Select(layer => Directory.Exists(Path.Combine(Layers, layer))).ToList();
         if (Enumerable.Range(0, unpacked.Length).Any(index => !isHere[index] && unpacked[index] is null)) return false;
 
-        // From the lowest up: a folder may take its owner from one that took it from below.
+        // Go bottom-up: an implicit directory can inherit its owner through several layers.
         for (var index = 0; index < unpacked.Length; index++)
         {
             if (isHere[index]) continue;
@@ -269,11 +278,11 @@ internal sealed class ImageStore(string data, TimeProvider time)
             AdoptFromBelow(unpacked[index]!, below);
         }
 
-        // Before the layers count as whole: a power cut would leave empty files in them.
+        // Sync before publishing the layers. Otherwise a power loss could leave empty files in them.
         if (isHere.Contains(false)) FileCalls.SyncDisk(_root);
         for (var index = 0; index < unpacked.Length; index++)
         {
-            // An image may have one layer twice.
+            // An image can contain the same layer twice.
             if (isHere[index] || Directory.Exists(PlaceOf(index))) continue;
             Directory.Move(unpacked[index]!.Folder, PlaceOf(index));
             slots[index].Content = null;
@@ -305,16 +314,16 @@ internal sealed class ImageStore(string data, TimeProvider time)
     {
         try
         {
-            return ImageJson.Read(File.ReadAllBytes(file), ImageJson.Default.StoredImage, "note");
+            return ImageJson.Read(File.ReadAllBytes(file), ImageJson.Default.StoredImage, "metadata");
         }
         catch (Exception exception) when (exception is IOException or InvalidDataException)
         {
-            // Not there, or cut by a crash: then the image is fetched again.
+            // Missing, or truncated by a crash. The image is pulled again.
             return null;
         }
     }
 
-    // The time of the file with the image's name is when a pod last used it.
+    // The mtime of the name file is the image's last-used time.
     private DateTimeOffset LastUseOf(StoredImage image) => File.GetLastWriteTimeUtc(FileOf(image.Name));
 
     private void NoteUse(string name) => File.SetLastWriteTimeUtc(FileOf(name), time.GetUtcNow().UtcDateTime);

@@ -5,8 +5,10 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace ControlPlane.Agent.Images;
 
-/// <summary>Reads a list as image builders write it: <c>null</c> is the empty list, null items are skipped, and a
-/// single string is a list of one, as in Docker's <c>Cmd</c>.</summary>
+/// <summary>
+/// Reads a list leniently: <c>null</c> is an empty list, null items are skipped, and a single string is a list of one,
+/// as in Docker's <c>Cmd</c>.
+/// </summary>
 internal sealed class LenientListConverter<T> : JsonConverter<ImmutableArray<T>> where T : class
 {
     public override ImmutableArray<T> Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)

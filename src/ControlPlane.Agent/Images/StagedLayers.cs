@@ -2,16 +2,18 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Images;
 
-/// <summary>Layers that are unpacked while their image is incomplete. Concurrent pulls share them, and they outlive a
-/// failed pull, so that its retry downloads only the rest. Thread-safe.</summary>
+/// <summary>
+/// Tracks unpacked layers whose image is still incomplete. Concurrent pulls share them, and they outlive a failed pull,
+/// so that a retry downloads only the rest. Thread-safe.
+/// </summary>
 internal sealed class StagedLayers(TimeProvider time)
 {
-    /// <summary>The lifetime of a layer that no pull uses. Longer than the longest back-off.</summary>
+    /// <summary>How long a layer is kept while no pull uses it. Exceeds the maximum pull backoff.</summary>
     public static readonly TimeSpan Retention = TimeSpan.FromMinutes(15);
 
     private readonly Dictionary<string, Slot> _slots = new(StringComparer.Ordinal);
 
-    /// <summary>The slot of a layer, by its directory name in the store. The caller must release it.</summary>
+    /// <summary>Returns the slot of a layer, by its directory name in the store. The caller must release it.</summary>
     public Slot Acquire(string layer)
     {
         lock (_slots)
@@ -23,7 +25,7 @@ internal sealed class StagedLayers(TimeProvider time)
         }
     }
 
-    /// <param name="retain">Keep the content for a retry.</param>
+    /// <param name="retain">Whether to keep the content for a retry.</param>
     public void Release(Slot slot, bool retain)
     {
         lock (_slots)
@@ -54,7 +56,7 @@ internal sealed class StagedLayers(TimeProvider time)
         }
         catch (IOException)
         {
-            // The agent's next start removes what is left.
+            // Leftovers are removed when the agent next starts.
         }
     }
 
@@ -67,7 +69,7 @@ internal sealed class StagedLayers(TimeProvider time)
         /// <summary>Held while the layer is downloaded and unpacked.</summary>
         public SemaphoreSlim Gate { get; } = new(1, 1);
 
-        /// <summary>Null: not unpacked yet, or moved into the store.</summary>
+        /// <summary>Null if the layer is not unpacked yet or has been moved into the store.</summary>
         public StagedLayer? Content
         {
             get => _content;

@@ -3,13 +3,13 @@ using ZstdSharp.Unsafe;
 
 namespace ControlPlane.Agent.Layers;
 
-/// <summary>Detects gzip and zstd by their first bytes, since media types and file names are often wrong.</summary>
+/// <summary>Detects gzip and zstd by their magic bytes, since media types and file names are often wrong.</summary>
 internal static class Decompression
 {
     // containerd's limit, 512 MiB. The library's default rejects what `zstd --long=28` writes.
     private const int ZstdWindowLogMax = 29;
 
-    /// <summary>The first bytes of a seekable stream, which stays where it is. Zeros beyond its end.</summary>
+    /// <summary>Returns the next bytes of a seekable stream without advancing it, padded with zeros.</summary>
     public static byte[] Peek(Stream stream)
     {
         var head = new byte[6];
@@ -18,7 +18,7 @@ internal static class Decompression
         return head;
     }
 
-    /// <param name="packed">Seekable. The result owns it.</param>
+    /// <param name="packed">A seekable stream, which the result takes ownership of.</param>
     /// <returns><paramref name="packed"/> itself if it is not compressed.</returns>
     public static Stream Open(Stream packed)
     {
@@ -38,7 +38,7 @@ internal static class Decompression
     }
 
     /// <summary>Reads from a stream that <see cref="Open"/> returned.</summary>
-    /// <exception cref="InvalidDataException">The compressed data is damaged.</exception>
+    /// <exception cref="InvalidDataException">The compressed data is corrupt.</exception>
     public static int Read(Stream plain, Span<byte> buffer)
     {
         try

@@ -2,7 +2,7 @@ using System.Security.Cryptography;
 
 namespace ControlPlane.Agent.Layers;
 
-/// <summary>A layer's archive as it was before it was compressed. It counts into a SHA-256 what is read.</summary>
+/// <summary>Decompresses a layer and computes the SHA-256 of the bytes read.</summary>
 /// <param name="packed">See <see cref="Decompression.Open"/>.</param>
 internal sealed class LayerContent(Stream packed) : Stream
 {
@@ -23,13 +23,13 @@ internal sealed class LayerContent(Stream packed) : Stream
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Reads to the end, and takes the hash of everything.</summary>
+    /// <summary>Reads to the end and returns the hash of the whole content.</summary>
     public IncrementalHash Finish()
     {
         var waste = new byte[1 << 16];
         while (Read(waste) > 0)
         {
-            // An archive ends with empty blocks, which count too.
+            // The zero blocks that end a tar archive are part of the digest.
         }
 
         return _hash;

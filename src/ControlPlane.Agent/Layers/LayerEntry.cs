@@ -11,27 +11,29 @@ internal enum LayerEntryKind
     NamedPipe,
 }
 
-/// <summary>One entry of a layer's archive. Texts hold one byte a character (Latin-1), so that no name is changed on
-/// the way.</summary>
+/// <summary>
+/// One entry of a layer's tar archive. Strings are Latin-1, one character per byte, so that any file name is preserved
+/// exactly.
+/// </summary>
 internal sealed record LayerEntry(LayerEntryKind Kind, string Name)
 {
     /// <summary>The target of a link.</summary>
     public string Target { get; init; } = "";
 
-    /// <summary>The permissions, with setuid, setgid and sticky bit.</summary>
+    /// <summary>The permissions, including the setuid, setgid and sticky bits.</summary>
     public int Mode { get; init; }
 
     public long User { get; init; }
 
     public long Group { get; init; }
 
-    /// <summary>The size of a file, with its holes; 0 for all but files.</summary>
+    /// <summary>The file size, including holes. 0 for other entry types.</summary>
     public long SizeBytes { get; init; }
 
-    /// <summary>The parts of a sparse file that the content fills. Null: the content is the whole file.</summary>
+    /// <summary>The data segments of a sparse file, or null if the file is not sparse.</summary>
     public IReadOnlyList<SparseSegment>? Segments { get; init; }
 
-    /// <summary>Time of the last change, in seconds since 1970.</summary>
+    /// <summary>The modification time, in seconds since the Unix epoch.</summary>
     public long Seconds { get; init; }
 
     public int Nanoseconds { get; init; }
@@ -40,6 +42,6 @@ internal sealed record LayerEntry(LayerEntryKind Kind, string Name)
 
     public long DeviceMinor { get; init; }
 
-    /// <summary>Extended attributes, such as a program's capabilities.</summary>
+    /// <summary>Extended attributes, such as file capabilities.</summary>
     public IReadOnlyList<KeyValuePair<string, byte[]>> Attributes { get; init; } = [];
 }

@@ -3,17 +3,18 @@ using System.Text;
 
 namespace ControlPlane.Agent.Layers;
 
-/// <summary>Reads archives in the formats ustar, pax and GNU, as layers have them.</summary>
-/// <remarks>System.Formats.Tar changes binary attributes, refuses absolute links, and throws on user numbers above
-/// 2³¹.</remarks>
+/// <summary>Reads tar archives in the ustar, pax and GNU formats.</summary>
+/// <remarks>
+/// System.Formats.Tar corrupts binary extended attributes, rejects absolute links, and throws on UIDs above 2³¹.
+/// </remarks>
 internal sealed class LayerReader(Stream archive)
 {
     private const int BlockBytes = 512;
 
-    // Names and attributes; a real one has some kilobytes at most.
+    // Limits extended headers. Real ones are a few kilobytes at most.
     private const int HeaderSizeMaxBytes = 1 << 20;
 
-    // More than a disk holds, and far from an overflow.
+    // Larger than any disk, and far from overflowing.
     private const long SizeMaxBytes = 1L << 50;
 
     private const string AttributePrefix = "SCHILY.xattr.";
@@ -24,8 +25,8 @@ internal sealed class LayerReader(Stream archive)
     private long _contentLeft;
     private long _padding;
 
-    /// <summary>The next entry, or null at the end. Content that was not read is passed over.</summary>
-    /// <exception cref="InvalidDataException">The archive is damaged, or of a kind that is not read here.</exception>
+    /// <summary>Returns the next entry, or null at the end. Skips any unread content of the current entry.</summary>
+    /// <exception cref="InvalidDataException">The archive is corrupt or uses an unsupported feature.</exception>
     public LayerEntry? Next()
     {
         Skip(_contentLeft);
@@ -55,7 +56,7 @@ internal sealed class LayerReader(Stream archive)
         }
     }
 
-    /// <summary>Reads on in the content of the present entry; 0 at its end.</summary>
+    /// <summary>Reads content of the current entry. Returns 0 at its end.</summary>
     public int Read(Span<byte> buffer)
     {
         if (_contentLeft == 0 || buffer.Length == 0) return 0;
@@ -70,7 +71,7 @@ internal sealed class LayerReader(Stream archive)
     {
         var isUstar = Encoding.Latin1.GetString(_block, 257, 5) == "ustar";
 
-        // GNU's own format has times where ustar has the first part of the name.
+        // The GNU format stores timestamps where ustar stores the name prefix.
         var prefix = isUstar && _block[262] == 0 ? Text(345, 155) : "";
         var name = TextOf(extended, "GNU.sparse.name") ?? TextOf(extended, "path") ?? longName
             ?? (prefix.Length > 0 ? $"{prefix}/" : "") + Text(0, 100);
@@ -83,10 +84,10 @@ internal sealed class LayerReader(Stream archive)
             '4' => LayerEntryKind.BlockDevice,
             '5' => LayerEntryKind.Folder,
             '6' => LayerEntryKind.NamedPipe,
-            _ => throw new InvalidDataException($"archive: entry {name} is of type '{type}', which is not read here"),
+            _ => throw new InvalidDataException($"archive: entry {name} has unsupported type '{type}'"),
         };
         var size = NumberOf(extended, "size") ?? Number(124, 12);
-        if (size is < 0 or > SizeMaxBytes) throw new InvalidDataException($"archive: {name} has {size} bytes");
+        if (size is < 0 or > SizeMaxBytes) throw new InvalidDataException($"archive: {name} has invalid size {size}");
         _contentLeft = kind == LayerEntryKind.File ? size : 0;
         _padding = -_contentLeft & (BlockBytes - 1);
         var (seconds, nanoseconds) = TimeOf(extended) ?? (Number(136, 12), 0);
@@ -109,7 +110,7 @@ internal sealed class LayerReader(Stream archive)
             : type == 'S' ? ReadGnuSparse(entry) : ReadPaxSparse(entry, extended);
     }
 
-    /// <summary>GNU's own format: the map is in the header, and continues in blocks after it.</summary>
+    /// <summary>Reads an old GNU sparse entry, whose map is in the header and continues in extension blocks.</summary>
     private LayerEntry ReadGnuSparse(LayerEntry entry)
     {
         const int numberBytes = 12;
@@ -123,7 +124,9 @@ internal sealed class LayerReader(Stream archive)
         }
     }
 
-    /// <summary>The pax formats: 0.0 and 0.1 have the map in the extended header, 1.0 before the content.</summary>
+    /// <summary>
+    /// Reads a pax sparse entry. Versions 0.0 and 0.1 store the map in the extended header, 1.0 before the content.
+    /// </summary>
     private LayerEntry ReadPaxSparse(LayerEntry entry, Dictionary<string, byte[]> extended)
     {
         if ((NumberOf(extended, "GNU.sparse.realsize") ?? NumberOf(extended, "GNU.sparse.size")) is not { } size)
@@ -163,13 +166,13 @@ internal sealed class LayerReader(Stream archive)
         : throw SparseMap.Damaged(entry.Name);
 
     private static long Owner(string name, long number) => number is >= 0 and < uint.MaxValue
-        ? number : throw new InvalidDataException($"archive: {name} belongs to user or group {number}");
+        ? number : throw new InvalidDataException($"archive: {name} has invalid UID or GID {number}");
 
     private byte[] Header(long size)
     {
         if (size is < 0 or > HeaderSizeMaxBytes)
         {
-            throw new InvalidDataException($"archive: a header of {size} bytes, at most {HeaderSizeMaxBytes} are read");
+            throw new InvalidDataException($"archive: invalid header size {size}; the limit is {HeaderSizeMaxBytes}");
         }
 
         var data = new byte[size];
@@ -180,7 +183,7 @@ internal sealed class LayerReader(Stream archive)
 
     private void CheckSum()
     {
-        // Some old programs add the bytes as signed numbers.
+        // Some old tar implementations sum the bytes as signed values.
         var (unsigned, signed) = (0, 0);
         for (var i = 0; i < BlockBytes; i++)
         {
@@ -191,7 +194,7 @@ internal sealed class LayerReader(Stream archive)
         var stated = Number(148, 8);
         if (stated != unsigned && stated != signed)
         {
-            throw new InvalidDataException("archive: the checksum of a header is wrong");
+            throw new InvalidDataException("archive: invalid header checksum");
         }
     }
 
@@ -206,7 +209,7 @@ internal sealed class LayerReader(Stream archive)
         }
     }
 
-    /// <summary>A number in octal, or in base 256 when the first bit is set.</summary>
+    /// <summary>Parses a numeric field: octal, or base-256 if the high bit is set.</summary>
     private long Number(int at, int length)
     {
         var field = _block.AsSpan(at, length);
@@ -223,7 +226,7 @@ internal sealed class LayerReader(Stream archive)
         foreach (var digit in field.Trim(" \0"u8))
         {
             if (digit == 0) break;
-            if (digit is < (byte)'0' or > (byte)'7') throw new InvalidDataException("archive: a number is not octal");
+            if (digit is < (byte)'0' or > (byte)'7') throw new InvalidDataException("archive: invalid octal number");
             value = value << 3 | (uint)(digit - '0');
         }
 
@@ -259,7 +262,7 @@ internal sealed class LayerReader(Stream archive)
         return ((long)seconds, (int)((time - seconds) * 1_000_000_000m));
     }
 
-    /// <summary>Reads records of the form <c>length key=value\n</c>. Values may hold any byte.</summary>
+    /// <summary>Parses pax records of the form <c>length key=value\n</c>. Values may contain any byte.</summary>
     private static void ReadRecords(ReadOnlySpan<byte> data, Dictionary<string, byte[]> into)
     {
         var sparseMap = new List<string>();
@@ -270,13 +273,13 @@ internal sealed class LayerReader(Stream archive)
                 || !int.TryParse(data[..space], NumberStyles.None, CultureInfo.InvariantCulture, out var length)
                 || length < space + 3 || length > data.Length || data[length - 1] != '\n')
             {
-                throw new InvalidDataException("archive: an extended header is damaged");
+                throw new InvalidDataException("archive: invalid extended header");
             }
 
             var record = data[(space + 1)..(length - 1)];
             data = data[length..];
             var equals = record.IndexOf((byte)'=');
-            if (equals <= 0) throw new InvalidDataException("archive: an extended header is damaged");
+            if (equals <= 0) throw new InvalidDataException("archive: invalid extended header");
             var (key, value) = (Encoding.Latin1.GetString(record[..equals]), record[(equals + 1)..].ToArray());
 
             // Sparse format 0.0 repeats these two keys; together they are the map of format 0.1.
@@ -287,5 +290,5 @@ internal sealed class LayerReader(Stream archive)
         if (sparseMap.Count > 0) into[SparseMapKey] = Encoding.Latin1.GetBytes(string.Join(',', sparseMap));
     }
 
-    private static InvalidDataException Cut() => new("archive: it ends in the middle of an entry");
+    private static InvalidDataException Cut() => new("archive: unexpected end of file");
 }

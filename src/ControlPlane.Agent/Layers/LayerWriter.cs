@@ -3,8 +3,10 @@ using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Layers;
 
-/// <summary>Unpacks one layer into an empty folder, in the form that overlayfs joins. The kernel resolves each path as
-/// if the folder were the root, so nothing that an archive says leads outside.</summary>
+/// <summary>
+/// Unpacks one layer into an empty directory, in overlayfs format. Paths are resolved with <c>RESOLVE_IN_ROOT</c>, so
+/// no archive entry can escape the directory.
+/// </summary>
 internal sealed class LayerWriter : IDisposable
 {
     private const string WhiteoutPrefix = ".wh.";
@@ -18,9 +20,11 @@ internal sealed class LayerWriter : IDisposable
     private string? _openName;
     private SafeFileHandle? _open;
 
-    /// <param name="folder">Made when it is not there.</param>
-    /// <param name="isRootless">Null: <see cref="LayerPrivileges.IsRootless"/>. If so, owners and attributes that
-    /// cannot be set are skipped, and devices become empty files.</param>
+    /// <param name="folder">Created if it does not exist.</param>
+    /// <param name="isRootless">
+    /// Defaults to <see cref="LayerPrivileges.IsRootless"/>. If true, owners and attributes that cannot be set are
+    /// skipped, and devices become empty files.
+    /// </param>
     public LayerWriter(string folder, bool? isRootless = null)
     {
         _isRootless = isRootless ?? LayerPrivileges.IsRootless;
@@ -28,12 +32,13 @@ internal sealed class LayerWriter : IDisposable
         _root = Handle(FileCalls.Open(folder, FileCalls.PathOnly | FileCalls.IsFolder), folder, "open");
     }
 
-    /// <summary>Folders that the archive used and did not describe: their owner and mode are those of the layer
-    /// below.</summary>
+    /// <summary>
+    /// Parent directories that have no entry in the archive. They inherit their owner and mode from a lower layer.
+    /// </summary>
     public IReadOnlyCollection<string> Undescribed => _undescribed;
 
-    /// <exception cref="InvalidDataException">The archive is damaged.</exception>
-    /// <exception cref="IOException">The kernel refused something; the message names it.</exception>
+    /// <exception cref="InvalidDataException">The archive is corrupt.</exception>
+    /// <exception cref="IOException">A system call failed.</exception>
     public void Write(LayerReader archive)
     {
         var folders = new Stack<LayerEntry>();
@@ -58,7 +63,7 @@ internal sealed class LayerWriter : IDisposable
             if (entry.Kind == LayerEntryKind.Folder) folders.Push(entry);
         }
 
-        // What was written into a folder changed its time.
+        // Set directory mtimes last, since creating entries in a directory changes them.
         while (folders.TryPop(out var entry))
         {
             using var folder = OpenFolder(Clean(entry.Name));
@@ -67,11 +72,10 @@ internal sealed class LayerWriter : IDisposable
         }
     }
 
-    /// <summary>Gives a folder that the archive did not describe the owner and mode that it has in a lower
-    /// layer.</summary>
+    /// <summary>Gives an implicit directory the owner and mode that it has in a lower layer.</summary>
     public void Adopt(string folder, long user, long group, int mode)
     {
-        // It may be gone by now: a later entry may have replaced it.
+        // A later entry may have replaced the directory.
         using var opened = OpenFolder(folder);
         if (opened is null) return;
         ChangeOwner((int)opened.DangerousGetHandle(), ".", folder, user, group);
@@ -84,8 +88,7 @@ internal sealed class LayerWriter : IDisposable
         _root.Dispose();
     }
 
-    /// <summary>Opens a folder by its name in the archive. By the name alone, a link on the way could lead
-    /// outside.</summary>
+    /// <summary>Opens a directory by its path in the archive, without letting a symlink escape the root.</summary>
     private SafeFileHandle? OpenFolder(string path)
     {
         var opened = FileCalls.OpenInRoot(Root, path, FileCalls.PathOnly | FileCalls.IsFolder | FileCalls.NoFollow);
@@ -108,7 +111,7 @@ internal sealed class LayerWriter : IDisposable
             if (entry.Kind == LayerEntryKind.Folder && IsFolder(parent, name)) made = 0;
             else
             {
-                // The last entry of a name counts. The open folder may be one of those that vanish.
+                // The last entry with a name wins. The cached open directory may be among those deleted.
                 FolderRemoval.Delete((int)parent.DangerousGetHandle(), name);
                 _openName = null;
                 parent = Open(folder);
@@ -125,7 +128,7 @@ internal sealed class LayerWriter : IDisposable
             if (entry.Segments is not null) RandomAccess.SetLength(file, entry.SizeBytes);
         }
 
-        // A hard link has the attributes of its target.
+        // A hard link shares the metadata of its target.
         if (entry.Kind != LayerEntryKind.HardLink) Describe(parent, name, path, entry);
     }
 
@@ -162,19 +165,20 @@ internal sealed class LayerWriter : IDisposable
         var (from, file) = Split(Clean(target));
         if (file.Length == 0) throw new InvalidDataException($"archive: {name} is a hard link to the root");
         using var parent = Handle(
-            FileCalls.OpenInRoot(Root, from, FileCalls.PathOnly | FileCalls.IsFolder), target, "open the folder of");
+            FileCalls.OpenInRoot(Root, from, FileCalls.PathOnly | FileCalls.IsFolder), target,
+            "open the parent directory of");
         return FileCalls.MakeHardLink((int)parent.DangerousGetHandle(), file, folder, name);
     }
 
-    // Owner first: a change of owner clears setuid bits and capabilities.
+    // Set the owner first: chown clears setuid bits and capabilities.
     private void Describe(SafeFileHandle parent, string name, string path, LayerEntry entry)
     {
-        // Also for 0:0, since a file inherits the group of a setgid directory.
+        // Needed even for 0:0, since a file inherits the group of a setgid directory.
         var folder = (int)parent.DangerousGetHandle();
         ChangeOwner(folder, name, path, entry.User, entry.Group);
         if (entry.Kind != LayerEntryKind.SymbolicLink)
         {
-            // An ordinary user could neither fill nor remove a directory that is read-only for its owner.
+            // An unprivileged user could neither populate nor remove a directory that is read-only for its owner.
             var mode = _isRootless && entry.Kind == LayerEntryKind.Folder ? entry.Mode | 0x1c0 /* 0700 */ : entry.Mode;
             Check(FileCalls.ChangeMode(folder, name, mode), path, "change the mode of");
         }
@@ -185,7 +189,7 @@ internal sealed class LayerWriter : IDisposable
             if (attribute.Split('.') is ["trusted", ..] or ["user", "overlay", ..]) continue;
             var set = FileCalls.SetAttribute(folder, name, attribute, value);
 
-            // As containerd: the kernel allows user attributes on files and directories only.
+            // Tolerate EPERM as containerd does: the kernel allows user.* attributes only on files and directories.
             var isTolerated = _isRootless || set == -FileCalls.ErrNotSupported
                 || set == -ErrNotPermitted && attribute.StartsWith("user.", StringComparison.Ordinal)
                     && entry.Kind is not (LayerEntryKind.File or LayerEntryKind.Folder);
@@ -201,8 +205,10 @@ internal sealed class LayerWriter : IDisposable
         if (!_isRootless) Check(result, path, "change the owner of");
     }
 
-    /// <summary>Hides what a lower layer has: a device 0:0 stands for one name, an attribute for all that a folder
-    /// had.</summary>
+    /// <summary>
+    /// Converts a whiteout entry to overlayfs format: a 0:0 character device, or an opaque attribute for a whole
+    /// directory.
+    /// </summary>
     private void Hide(string folder, string name)
     {
         if (name == OpaqueName)
@@ -213,14 +219,14 @@ internal sealed class LayerWriter : IDisposable
 
         var hidden = name[WhiteoutPrefix.Length..];
 
-        // Names that begin with .wh..wh. are notes of an old file system, aufs.
+        // Other names that start with .wh..wh. are aufs metadata.
         if (hidden.StartsWith(WhiteoutPrefix, StringComparison.Ordinal)) return;
-        if (hidden is "" or "." or "..") throw new InvalidDataException($"archive: {folder}/{name} hides nothing");
+        if (hidden is "" or "." or "..") throw new InvalidDataException($"archive: bad whiteout {folder}/{name}");
         var parent = Open(folder);
         var made = FileCalls.MakeNode((int)parent.DangerousGetHandle(), hidden, FileCalls.CharacterDevice, 0, 0);
-        if (made != -FileCalls.ErrExists) Check(made, $"{folder}/{hidden}", "hide");
+        if (made != -FileCalls.ErrExists) Check(made, $"{folder}/{hidden}", "create a whiteout for");
 
-        // This layer has the name anew; if it is a folder, nothing of the old one may shine through.
+        // This layer recreates the name. If it is a directory, make it opaque to hide the lower content.
         else if (IsFolder(parent, hidden)) MakeOpaque(folder.Length == 0 ? hidden : $"{folder}/{hidden}");
     }
 
@@ -229,11 +235,12 @@ internal sealed class LayerWriter : IDisposable
         var parent = Open(folder);
         var attribute = _isRootless ? "user.overlay.opaque" : "trusted.overlay.opaque";
         Check(FileCalls.SetAttribute((int)parent.DangerousGetHandle(), ".", attribute, "y"u8.ToArray()),
-            folder, "hide the lower content of");
+            folder, "set the opaque attribute on");
     }
 
-    /// <summary>Opens a folder and makes what is missing of it. The last one stays open, as archives go folder by
-    /// folder.</summary>
+    /// <summary>
+    /// Opens a directory, creating missing parents. The last one is cached, since archives group entries by directory.
+    /// </summary>
     private SafeFileHandle Open(string folder)
     {
         if (folder.Length == 0) return _root;
@@ -244,7 +251,7 @@ internal sealed class LayerWriter : IDisposable
         {
             var (above, name) = Split(folder);
             var parent = Open(above);
-            Check(FileCalls.MakeFolder((int)parent.DangerousGetHandle(), name, 0x1ed /* 0755 */), folder, "make");
+            Check(FileCalls.MakeFolder((int)parent.DangerousGetHandle(), name, 0x1ed /* 0755 */), folder, "create");
             _undescribed.Add(folder);
             opened = FileCalls.OpenInRoot(Root, folder, flags);
         }
@@ -264,8 +271,9 @@ internal sealed class LayerWriter : IDisposable
         return true;
     }
 
-    /// <summary>The path without <c>.</c>, <c>..</c> and empty parts; <c>..</c> at the root stays there, as in a
-    /// kernel.</summary>
+    /// <summary>
+    /// Removes <c>.</c>, <c>..</c> and empty components. As in the kernel, <c>..</c> at the root is the root.
+    /// </summary>
     private static string Clean(string path)
     {
         var parts = new List<string>();

@@ -2,19 +2,19 @@ using System.Globalization;
 
 namespace ControlPlane.Agent.Layers;
 
-/// <summary>A part of a sparse file that has data.</summary>
+/// <summary>A data segment of a sparse file.</summary>
 internal readonly record struct SparseSegment(long Offset, long Length);
 
-/// <summary>Validates the map of a sparse file, whichever of GNU tar's four formats it came in.</summary>
+/// <summary>Validates the map of a sparse file in any of GNU tar's four formats.</summary>
 internal static class SparseMap
 {
     /// <summary>Bounds the memory of one map.</summary>
     public const int SegmentsMax = 1 << 20;
 
-    /// <param name="numbers">Offset and length of each segment, in turn.</param>
+    /// <param name="numbers">Alternating offsets and lengths of the segments.</param>
     /// <param name="dataBytes">The size of the entry's content, which is the segments' data.</param>
-    /// <param name="sizeBytes">The size of the file with its holes.</param>
-    /// <exception cref="InvalidDataException">The segments overlap, or disagree with the sizes.</exception>
+    /// <param name="sizeBytes">The file size, including holes.</param>
+    /// <exception cref="InvalidDataException">The segments overlap or do not match the sizes.</exception>
     public static List<SparseSegment> Of(string name, IEnumerable<long> numbers, long dataBytes, long sizeBytes)
     {
         var segments = new List<SparseSegment>();
@@ -38,5 +38,5 @@ internal static class SparseMap
         long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
             ? number : throw Damaged(name);
 
-    public static InvalidDataException Damaged(string name) => new($"archive: the sparse map of {name} is damaged");
+    public static InvalidDataException Damaged(string name) => new($"archive: the sparse map of {name} is invalid");
 }

@@ -4,17 +4,19 @@ using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Layers;
 
-/// <summary>Looks into the folder of a layer as a container would: no link in it leads outside.</summary>
+/// <summary>Reads from an unpacked layer. Symlinks are resolved inside the layer's directory.</summary>
 internal static class UnpackedLayer
 {
     private const int TextSizeMaxBytes = 1 << 20;
     private const int TypeMask = 0xf000;
     private const int RegularFile = 0x8000;
 
-    /// <summary>The text of a file such as <c>etc/passwd</c>; null when this layer has no such file.</summary>
+    /// <summary>
+    /// Returns the content of a file such as <c>etc/passwd</c>, or null if the layer has no such file.
+    /// </summary>
     public static string? ReadText(string layer, string path)
     {
-        // Non-blocking: a pipe of that name would let its reader wait for ever.
+        // O_NONBLOCK, because opening a FIFO would block forever.
         using var file = Open(layer, path, Native.OpenReadOnly | FileCalls.NonBlocking);
         if (file is null || FileCalls.OwnerOf((int)file.DangerousGetHandle()) is not var (_, _, mode)
             || (mode & TypeMask) != RegularFile)
@@ -32,7 +34,9 @@ internal static class UnpackedLayer
         return Encoding.UTF8.GetString(bytes, 0, count);
     }
 
-    /// <summary>Owner, group and permissions of a folder; null when this layer does not have it.</summary>
+    /// <summary>
+    /// Returns the owner, group and permissions of a directory, or null if the layer does not have it.
+    /// </summary>
     public static (long User, long Group, int Mode)? OwnerOf(string layer, string folder)
     {
         using var opened = Open(layer, folder, FileCalls.PathOnly | FileCalls.IsFolder);

@@ -1,9 +1,9 @@
 namespace ControlPlane.Agent.Linux;
 
 /// <summary>The resource settings of one container's cgroup, in the units of cgroup v1 and CRI.</summary>
-/// <param name="MemoryBytes">0: unlimited.</param>
-/// <param name="CpuQuotaMicroseconds">CPU time in each <see cref="PeriodMicroseconds"/>. 0: unlimited.</param>
-/// <param name="CpuShares">The weight among containers that compete for CPU; 1024 for a request of one CPU.</param>
+/// <param name="MemoryBytes">The memory limit, or 0 for none.</param>
+/// <param name="CpuQuotaMicroseconds">The CPU time per <see cref="PeriodMicroseconds"/>, or 0 for no limit.</param>
+/// <param name="CpuShares">The relative weight under CPU contention: 1024 per requested CPU.</param>
 internal sealed record CgroupLimits(long MemoryBytes, long CpuQuotaMicroseconds, long CpuShares)
 {
     /// <summary>The CFS period, as in Kubernetes.</summary>
@@ -17,10 +17,10 @@ internal sealed record CgroupLimits(long MemoryBytes, long CpuQuotaMicroseconds,
 
     public bool HasLimit => MemoryBytes > 0 || CpuQuotaMicroseconds > 0;
 
-    /// <summary>Converts a container's resources. 0 means that one is not set.</summary>
+    /// <summary>Converts a container's resources. Pass 0 for an unset value.</summary>
     public static CgroupLimits Of(long memoryLimitBytes, long cpuLimitMilli, long cpuRequestMilli)
     {
-        // More than the machine has is no limit, and the kernel rejects very large numbers.
+        // Cap at the host's CPU count: a higher quota has no effect, and the kernel rejects very large ones.
         var quota = Math.Min(cpuLimitMilli, Environment.ProcessorCount * 1000L) * PeriodMicroseconds / 1000;
         return new(memoryLimitBytes, cpuLimitMilli == 0 ? 0 : Math.Max(QuotaMinMicroseconds, quota),
             Math.Clamp(Math.Min(cpuRequestMilli, int.MaxValue) * 1024 / 1000, SharesMin, SharesMax));

@@ -2,8 +2,10 @@ using System.Globalization;
 
 namespace ControlPlane.Agent.Linux;
 
-/// <summary>The cgroup of one container run, on cgroup v1 or v2. It limits the processes, and finds them when the
-/// container ends.</summary>
+/// <summary>
+/// The cgroup (v1 or v2) of one container run. It enforces limits and tracks the processes to kill when the container
+/// exits.
+/// </summary>
 internal sealed class ControlGroup
 {
     /// <summary>The mount point of the cgroup hierarchies.</summary>
@@ -11,12 +13,12 @@ internal sealed class ControlGroup
 
     private const string Parent = "controlplane";
 
-    // A process in uninterruptible sleep may take longer. Its cgroup then stays behind, empty.
+    // A process in uninterruptible sleep can take longer to die. Its empty cgroup is then left behind.
     private const int KillRoundsMax = 400, KillPauseMilliseconds = 5;
 
     private static readonly string[] Controllers = ["pids", "cpu", "memory"];
 
-    // A quarter of the machine's processes and threads, so that a fork loop leaves capacity for the others.
+    // A quarter of the host's PID limit, so that a fork bomb leaves capacity for other containers.
     private static readonly Lazy<long> PidsMax = new(() => ((string[])["pid_max", "threads-max"])
         .Min(name => long.Parse(File.ReadAllText($"/proc/sys/kernel/{name}"), CultureInfo.InvariantCulture)) / 4);
 
@@ -24,16 +26,18 @@ internal sealed class ControlGroup
     private readonly string _name;
     private readonly bool _isV2;
 
-    /// <param name="name">Unique on the machine.</param>
-    /// <param name="root"><see cref="Machine"/>, or another directory in a test.</param>
+    /// <param name="name">Must be unique on the host.</param>
+    /// <param name="root"><see cref="Machine"/>, or another directory in tests.</param>
     public ControlGroup(string name, string root = Machine)
     {
         (_root, _name) = (root, name);
         _isV2 = File.Exists(Path.Combine(root, "cgroup.controllers"));
     }
 
-    /// <summary>The cgroup v1 hierarchies in which programs look for their limits, by their mount options, such as
-    /// <c>cpu,cpuacct</c>. Empty on cgroup v2.</summary>
+    /// <summary>
+    /// The cgroup v1 hierarchies from which applications read their limits, as mount options such as
+    /// <c>cpu,cpuacct</c>. Empty on cgroup v2.
+    /// </summary>
     public static IReadOnlyList<string> V1Hierarchies { get; } = !File.Exists("/proc/self/cgroup") ? [] :
     [
         .. File.ReadLines("/proc/self/cgroup").Select(line => line.Split(':')[1]).Where(
@@ -44,11 +48,10 @@ internal sealed class ControlGroup
 
     private IEnumerable<string> Directories => Controllers.Select(DirectoryOf).Distinct().Where(Directory.Exists);
 
-    /// <summary>Creates the cgroup. Controllers that the machine lacks are skipped, unless a limit needs them.
-    /// </summary>
-    /// <returns>The files by which a single-threaded process joins: it writes 0 to each.</returns>
-    /// <exception cref="IOException">The kernel lacks a controller, or rejects a value.</exception>
-    /// <exception cref="UnauthorizedAccessException">This process may not create cgroups.</exception>
+    /// <summary>Creates the cgroup. Skips controllers that the host lacks, unless a limit needs them.</summary>
+    /// <returns>The files that a single-threaded process writes 0 to in order to join.</returns>
+    /// <exception cref="IOException">The kernel lacks a controller or rejects a value.</exception>
+    /// <exception cref="UnauthorizedAccessException">This process is not permitted to create cgroups.</exception>
     public IReadOnlyList<string> Create(CgroupLimits limits)
     {
         var available = _isV2 ? [.. Controllers.Intersect(Words(Path.Combine(_root, "cgroup.controllers")))]
@@ -60,7 +63,7 @@ internal sealed class ControlGroup
             Enable(_root, available);
             Enable(Path.Combine(_root, Parent), available);
 
-            // As with a kubelet, the OOM killer takes the whole container and not one of its workers.
+            // As with the kubelet, an OOM kill terminates the whole container, not just one process.
             WriteIfPresent("memory", "memory.oom.group", "1");
         }
 
@@ -71,12 +74,12 @@ internal sealed class ControlGroup
     }
 
     /// <summary>Changes the limits of a running container.</summary>
-    /// <exception cref="IOException">It uses more memory than the new limit, or the kernel rejects a value.</exception>
+    /// <exception cref="IOException">Its memory usage exceeds the new limit, or the kernel rejects a value.</exception>
     public void Update(CgroupLimits limits)
     {
         if (limits.MemoryBytes > 0)
         {
-            // cgroup v2 would accept the limit, and kill the container.
+            // cgroup v2 would accept the limit and OOM-kill the container.
             var usage = Words(Path.Combine(DirectoryOf("memory"), "memory.current")).FirstOrDefault();
             if (long.TryParse(usage, CultureInfo.InvariantCulture, out var bytes) && bytes > limits.MemoryBytes)
             {
@@ -89,9 +92,8 @@ internal sealed class ControlGroup
         SetCpu(limits);
     }
 
-    /// <summary>The files by which a process joins the cgroup of another, see <see cref="Create"/>.</summary>
-    /// <param name="groups">The lines of the other's <c>/proc/PID/cgroup</c>, such as
-    /// <c>4:memory:/controlplane/x</c>.</param>
+    /// <summary>Returns the files for joining another process's cgroup. See <see cref="Create"/>.</summary>
+    /// <param name="groups">The lines of its <c>/proc/PID/cgroup</c>, such as <c>4:memory:/controlplane/x</c>.</param>
     public static IReadOnlyList<string> JoinFilesOf(IEnumerable<string> groups) =>
         [.. groups.Select(line => line.Split(':', 3))
             .Where(parts => parts.Length == 3 && parts[2].StartsWith($"/{Parent}/", StringComparison.Ordinal))
@@ -99,7 +101,7 @@ internal sealed class ControlGroup
                 Machine, parts[1].Split(',')[0], parts[2][1..], JoinFile(isV2: parts[1].Length == 0)))
             .Where(File.Exists)];
 
-    /// <summary>Whether the kernel killed a process because the cgroup had reached its memory limit.</summary>
+    /// <summary>Returns whether the OOM killer has killed a process in this cgroup.</summary>
     public bool RanOutOfMemory()
     {
         var file = Path.Combine(DirectoryOf("memory"), _isV2 ? "memory.events" : "memory.oom_control");
@@ -107,7 +109,7 @@ internal sealed class ControlGroup
             line => line.Split(' ') is ["oom_kill", var count] && count != "0");
     }
 
-    /// <summary>Kills all processes in the cgroup. Blocks until they have exited, for two seconds at most.</summary>
+    /// <summary>Kills all processes in the cgroup and blocks until they have exited, for at most two seconds.</summary>
     public void Kill()
     {
         for (var round = 0; round < KillRoundsMax && Members() is { Count: > 0 } members; round++)
@@ -126,7 +128,7 @@ internal sealed class ControlGroup
     // cgroup v1's "tasks" moves the calling thread without the global lock of "cgroup.procs", which takes milliseconds.
     private static string JoinFile(bool isV2) => isV2 ? "cgroup.procs" : "tasks";
 
-    // The root's file belongs to systemd, which enables the controllers itself for a unit with Delegate=yes.
+    // systemd owns the root's file, and enables the controllers itself for a unit with Delegate=yes.
     private static void Enable(string directory, string[] controllers)
     {
         var file = Path.Combine(directory, "cgroup.subtree_control");
@@ -150,7 +152,7 @@ internal sealed class ControlGroup
 
     private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
 
-    // A process of another PID namespace is listed as 0, which kill(2) takes for the caller's process group.
+    // A process in another PID namespace is listed as 0, which kill(2) treats as the caller's process group.
     private List<int> Members() =>
     [
         .. Directories.Take(1).SelectMany(directory => Words(Path.Combine(directory, "cgroup.procs")))
@@ -180,7 +182,7 @@ internal sealed class ControlGroup
             return;
         }
 
-        // This one limits memory and swap together, and may never be below the other.
+        // memsw limits memory plus swap and must never be below the memory limit, so lift it first.
         WriteIfPresent("memory", "memory.memsw.limit_in_bytes", "-1");
         Write("memory", "memory.limit_in_bytes", Text(bytes));
         WriteIfPresent("memory", "memory.memsw.limit_in_bytes", Text(bytes));

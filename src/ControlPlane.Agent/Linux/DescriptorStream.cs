@@ -3,19 +3,19 @@ using System.Runtime.InteropServices;
 
 namespace ControlPlane.Agent.Linux;
 
-/// <summary>One end of a pipe, or the agent's side of a terminal, used without a thread that waits.</summary>
-/// <remarks>.NET's sockets wait for any descriptor that the kernel can wait for.</remarks>
+/// <summary>Asynchronous I/O on a pipe or a PTY master, without blocking a thread.</summary>
+/// <remarks>Wraps the descriptor in a socket, since .NET sockets can poll any descriptor that epoll supports.</remarks>
 internal sealed class DescriptorStream : IDisposable
 {
     private readonly Socket _socket;
 
-    /// <param name="descriptor">Closed with the stream.</param>
+    /// <param name="descriptor">The stream takes ownership of it.</param>
     public DescriptorStream(int descriptor) => _socket = new(new SafeSocketHandle(descriptor, ownsHandle: true));
 
-    /// <exception cref="ObjectDisposedException">It is closed.</exception>
+    /// <exception cref="ObjectDisposedException">The stream is closed.</exception>
     public SafeHandle Handle => _socket.SafeHandle;
 
-    /// <summary>The number of bytes read; 0 when the other side has closed.</summary>
+    /// <summary>Returns the number of bytes read, or 0 if the other end is closed.</summary>
     public async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken)
     {
         try
@@ -24,12 +24,12 @@ internal sealed class DescriptorStream : IDisposable
         }
         catch (Exception exception) when (exception is SocketException or ObjectDisposedException)
         {
-            // A terminal whose last program has ended answers with an error.
+            // A PTY master returns EIO once the last process on the other side has exited.
             return 0;
         }
     }
 
-    /// <returns>False: there is no reader any more.</returns>
+    /// <returns>False if the other end is closed.</returns>
     public async ValueTask<bool> WriteAsync(ReadOnlyMemory<byte> bytes, CancellationToken cancellationToken)
     {
         try
@@ -45,7 +45,7 @@ internal sealed class DescriptorStream : IDisposable
 
     public void Dispose() => _socket.Dispose();
 
-    /// <summary>Makes a pipe. Children do not inherit it.</summary>
+    /// <summary>Creates a close-on-exec pipe.</summary>
     /// <exception cref="IOException">The agent has too many open files.</exception>
     public static unsafe (int Reader, int Writer) Pipe()
     {

@@ -3,14 +3,16 @@ namespace ControlPlane.Agent.Linux;
 /// <summary>Measures directories that containers are writing to, as <c>du -x</c> does.</summary>
 internal static class DiskUsage
 {
-    // One descriptor is open for each level. Deeper files are not counted.
+    // Each level holds one open descriptor. Deeper files are not counted.
     private const int DepthMax = 256;
 
-    /// <summary>The allocated bytes below a directory; 0 if it does not exist. Symlinks are not followed, and mounts
-    /// below it are skipped.</summary>
+    /// <summary>
+    /// Returns the allocated bytes below a directory, or 0 if it does not exist. Does not follow symlinks or cross
+    /// mount points.
+    /// </summary>
     public static long Of(string directory) => Sum(FileCalls.Open(directory, FileCalls.IsFolder), depth: 0);
 
-    /// <param name="directory">Closed by this call. Negative: it was removed meanwhile.</param>
+    /// <param name="directory">Closed by this call. Negative if the directory was removed concurrently.</param>
     private static long Sum(int directory, int depth)
     {
         if (directory < 0) return 0;

@@ -3,8 +3,10 @@ using System.Text;
 
 namespace ControlPlane.Agent.Linux;
 
-/// <summary>Calls on files relative to an open folder. Names are Latin-1, one character a byte, so that each name a
-/// kernel can hold passes unchanged.</summary>
+/// <summary>
+/// File system calls relative to a directory descriptor. Names are Latin-1, one character per byte, so that any name
+/// the kernel allows is preserved exactly.
+/// </summary>
 internal static unsafe partial class FileCalls
 {
     public const int PathOnly = 0x200000;
@@ -30,13 +32,15 @@ internal static unsafe partial class FileCalls
     /// <summary>The flag <c>O_DIRECTORY</c>.</summary>
     public static int IsFolder => Native.IsArm64 ? 0x4000 : 0x10000;
 
-    /// <summary>The flag <c>O_NOFOLLOW</c>. With the other processor's number, links are followed without an
-    /// error.</summary>
+    /// <summary>
+    /// The flag <c>O_NOFOLLOW</c>. Using the other architecture's value would silently follow symlinks.
+    /// </summary>
     public static int NoFollow => Native.IsArm64 ? 0x8000 : 0x20000;
 
-    /// <summary>Opens a path as if the folder were the root: links in it, absolute ones too, cannot lead
-    /// outside.</summary>
-    /// <returns>A descriptor, or minus the number of the error.</returns>
+    /// <summary>
+    /// Opens a path with <c>RESOLVE_IN_ROOT</c>: symlinks, including absolute ones, cannot escape the directory.
+    /// </summary>
+    /// <returns>A descriptor, or a negative errno.</returns>
     public static int OpenInRoot(int folder, string path, int flags)
     {
         const ulong resolveNoMagicLinks = 2, resolveInRoot = 0x10;
@@ -50,22 +54,24 @@ internal static unsafe partial class FileCalls
         }
     }
 
-    /// <summary>Opens a path of this machine.</summary>
-    /// <returns>A descriptor, or minus the number of the error.</returns>
+    /// <summary>Opens a host path.</summary>
+    /// <returns>A descriptor, or a negative errno.</returns>
     public static int Open(string path, int flags, int mode = 0) =>
         Result(OpenPath(path, flags | Native.OpenCloseOnExec, mode));
 
-    /// <summary>Owner, group and mode of an open file, or null when the kernel does not tell.</summary>
+    /// <summary>Returns the owner, group and mode of an open file, or null if <c>statx</c> fails.</summary>
     public static (long User, long Group, int Mode)? OwnerOf(int descriptor)
     {
-        // struct statx: the same on every architecture.
+        // struct statx has the same layout on every architecture.
         const int emptyPath = 0x1000, modeUserAndGroup = 0x1a, sizeBytes = 256;
         var status = stackalloc byte[sizeBytes];
         if (Statx(descriptor, [0], emptyPath, modeUserAndGroup, status) != 0) return null;
         return (*(uint*)(status + 20), *(uint*)(status + 24), *(ushort*)(status + 28));
     }
 
-    /// <summary>The status of a directory entry, without following a symlink. Null: it does not exist.</summary>
+    /// <summary>
+    /// Returns the status of a directory entry without following symlinks, or null if it does not exist.
+    /// </summary>
     public static FileStatus? StatusOf(int folder, string name)
     {
         const int typeModeLinksAndBlocks = 0x407, sizeBytes = 256, blockBytes = 512, mountRoot = 0x2000;
@@ -75,10 +81,14 @@ internal static unsafe partial class FileCalls
             (*(long*)(status + 8) & mountRoot) != 0);
     }
 
-    /// <summary>The same for an absolute path of this machine.</summary>
+    /// <summary>
+    /// Returns the status of an absolute host path without following symlinks, or null if it does not exist.
+    /// </summary>
     public static FileStatus? StatusOf(string path) => StatusOf(-1, NameOf(path));
 
-    /// <summary>An extended attribute of at most 64 bytes, without following a symlink. Null: it is not set.</summary>
+    /// <summary>
+    /// Returns an extended attribute of at most 64 bytes without following symlinks, or null if it is not set.
+    /// </summary>
     public static string? GetAttribute(string path, string attribute)
     {
         var value = new byte[64];
@@ -91,7 +101,7 @@ internal static unsafe partial class FileCalls
 
     public static int MakeFolder(int folder, string name, int mode) => Result(MakeFolderAt(folder, Name(name), mode));
 
-    /// <param name="type">Device or pipe, with the permissions.</param>
+    /// <param name="type">The file type (device or FIFO) and permissions.</param>
     public static int MakeNode(int folder, string name, int type, long major, long minor) => Result(MakeNodeAt(
         folder, Name(name), type,
         (ulong)((minor & 0xff) | (major & 0xfff) << 8 | (minor & ~0xffL) << 12 | (major & ~0xfffL) << 32)));
@@ -111,22 +121,24 @@ internal static unsafe partial class FileCalls
     public static int ChangeOwner(int folder, string name, long user, long group) =>
         Result(ChangeOwnerAt(folder, Name(name), (uint)user, (uint)group, AtNoFollow));
 
-    /// <summary>Follows links: not to be called for one.</summary>
+    /// <summary>Changes the mode. Follows symlinks, so do not call it on one.</summary>
     public static int ChangeMode(int folder, string name, int mode) =>
         Result(ChangeModeAt(folder, Name(name), (uint)mode, 0));
 
-    /// <param name="seconds">Since 1970.</param>
+    /// <param name="seconds">Seconds since the Unix epoch.</param>
     public static int ChangeTime(int folder, string name, long seconds, long nanoseconds)
     {
         var times = stackalloc long[4] { seconds, nanoseconds, seconds, nanoseconds };
         return Result(ChangeTimeAt(folder, Name(name), times, AtNoFollow));
     }
 
-    /// <summary>Sets an extended attribute of the file itself, not of a link's target.</summary>
+    /// <summary>Sets an extended attribute without following symlinks.</summary>
     public static int SetAttribute(int folder, string name, string attribute, byte[] value) =>
         Result(SetAttribute(Name($"/proc/self/fd/{folder}/{name}"), Name(attribute), value, (nuint)value.Length, 0));
 
-    /// <summary>Waits for the only lock of an open file. It ends with the descriptor.</summary>
+    /// <summary>
+    /// Acquires an exclusive <c>flock</c>, blocking if necessary. Closing the descriptor releases it.
+    /// </summary>
     public static int Lock(int descriptor)
     {
         const int exclusive = 2;
@@ -136,20 +148,20 @@ internal static unsafe partial class FileCalls
         return result;
     }
 
-    /// <summary>Writes to the disk what its file system holds back.</summary>
-    /// <param name="path">Any file on it.</param>
-    /// <exception cref="IOException">The disk failed.</exception>
+    /// <summary>Flushes a file system with <c>syncfs</c>.</summary>
+    /// <param name="path">Any file on that file system.</param>
+    /// <exception cref="IOException">The flush failed.</exception>
     public static void SyncDisk(string path)
     {
         var file = Open(path, Native.OpenReadOnly);
         var result = file < 0 ? file : Result(SyncFileSystem(file));
         if (file >= 0) _ = Native.Close(file);
-        if (result < 0) throw new IOException($"write {path} to its disk: {ErrorText(result)}");
+        if (result < 0) throw new IOException($"sync the file system of {path}: {ErrorText(result)}");
     }
 
     public static string ErrorText(int result) => Marshal.GetPInvokeErrorMessage(-result);
 
-    /// <summary>A file's name as .NET has it, in the form of this class: one character a byte.</summary>
+    /// <summary>Converts a .NET file name to this class's encoding: its UTF-8 bytes as Latin-1.</summary>
     public static string NameOf(string text) => Encoding.Latin1.GetString(Encoding.UTF8.GetBytes(text));
 
     private static byte[] Name(string text)

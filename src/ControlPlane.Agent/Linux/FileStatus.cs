@@ -1,8 +1,8 @@
 namespace ControlPlane.Agent.Linux;
 
-/// <summary>A part of the result of <c>statx</c>.</summary>
+/// <summary>A subset of the result of <c>statx</c>.</summary>
 /// <param name="Type">The <c>S_IFMT</c> bits of the mode.</param>
-/// <param name="AllocatedBytes">Disk usage. For a sparse file it is less than the length.</param>
+/// <param name="AllocatedBytes">The disk usage, which is less than the length for a sparse file.</param>
 internal readonly record struct FileStatus(int Type, long AllocatedBytes, uint LinkCount, bool IsMountPoint)
 {
     public const int DirectoryType = 0x4000, RegularType = 0x8000, SymlinkType = 0xa000, SocketType = 0xc000;

@@ -1,32 +1,35 @@
 namespace ControlPlane.Agent.Linux;
 
-/// <summary>Gives a volume to a group (<c>fsGroup</c>), and so all files that are made in it later. Links are not
-/// followed, even if a running container puts one in the place of a file. An agent without root changes nothing: its
-/// containers all have its own user.</summary>
+/// <summary>
+/// Applies <c>fsGroup</c> to a volume, including files created in it later. Never follows symlinks, even if a running
+/// container swaps one in. Does nothing without root, since all containers then run as the agent's user.
+/// </summary>
 internal static class FolderGroup
 {
     private const int TypeBits = 0xf000, Folder = 0x4000, PlainFile = 0x8000;
     private const int GroupReads = 0x20, GroupWrites = 0x10, GroupEnters = 0x8, GroupIsInherited = 0x400;
 
-    // One descriptor is open for each level. Deeper files stay as they are.
+    // Each level holds one open descriptor. Deeper files are left unchanged.
     private const int DepthMax = 256;
 
-    /// <summary>Lets the group read and write all files, unless the folder itself shows that this was done.</summary>
-    /// <exception cref="IOException">The disk refused.</exception>
+    /// <summary>
+    /// Grants the group read and write access, unless the root directory already matches (<c>OnRootMismatch</c>).
+    /// </summary>
+    /// <exception cref="IOException">The file system rejected the change.</exception>
     public static void GiveOnce(string folder, long group) => Give(
         FileCalls.Open(folder, FileCalls.PathOnly), group, GroupReads | GroupWrites, 0, skipsIfDone: true);
 
-    /// <summary>The same without the exception, for <c>fsGroupChangePolicy: Always</c>.</summary>
-    /// <exception cref="IOException">The disk refused.</exception>
+    /// <summary>Grants the group read and write access unconditionally (<c>fsGroupChangePolicy: Always</c>).</summary>
+    /// <exception cref="IOException">The file system rejected the change.</exception>
     public static void GiveAlways(string folder, long group) => Give(
         FileCalls.Open(folder, FileCalls.PathOnly), group, GroupReads | GroupWrites, 0, skipsIfDone: false);
 
-    /// <summary>Lets the group read all files.</summary>
-    /// <exception cref="IOException">The disk refused.</exception>
+    /// <summary>Grants the group read access.</summary>
+    /// <exception cref="IOException">The file system rejected the change.</exception>
     public static void GiveToRead(string folder, long group) =>
         Give(FileCalls.Open(folder, FileCalls.PathOnly), group, GroupReads, 0, skipsIfDone: false);
 
-    /// <param name="file">Is closed. Below 0: it was removed meanwhile.</param>
+    /// <param name="file">Closed by this call. Negative if the file was removed concurrently.</param>
     private static void Give(int file, long group, int rights, int depth, bool skipsIfDone)
     {
         if (file == -Native.ErrNoSuchFile) return;
@@ -37,7 +40,7 @@ internal static class FolderGroup
             if (FileCalls.OwnerOf(file) is not var (user, before, mode)
                 || (mode & TypeBits) is not (Folder or PlainFile)) return;
             var isFolder = (mode & TypeBits) == Folder;
-            // A program must not come to run as the new group.
+            // Clear setgid on files, so that an executable does not run as the new group.
             var wanted = isFolder ? mode | rights | GroupEnters | GroupIsInherited : mode & ~GroupIsInherited | rights;
             if (skipsIfDone && before == group && mode == wanted) return;
             foreach (var name in isFolder && depth < DepthMax ? FolderRemoval.NamesIn(file) : [])
@@ -46,11 +49,11 @@ internal static class FolderGroup
                 Give(inner, group, rights, depth + 1, skipsIfDone: false);
             }
 
-            // The folder last, so that a walk which a crash interrupts is made again.
+            // Change the directory last, so that a walk interrupted by a crash is repeated.
             var path = $"/proc/self/fd/{file}";
             if (Native.ChangeOwner(path, (uint)user, (uint)group) != 0)
             {
-                throw new IOException($"the disk of a volume does not let fsGroup {group} own files; leave it out");
+                throw new IOException($"cannot apply fsGroup {group} on this volume's file system; remove fsGroup");
             }
 
             File.SetUnixFileMode(path, (UnixFileMode)(wanted & ~TypeBits));

@@ -1,14 +1,16 @@
 namespace ControlPlane.Agent.Linux;
 
-/// <summary>Lets one thread of all processes at a time change a folder. The kernel ends it with the process.</summary>
+/// <summary>
+/// An exclusive lock on a directory, across threads and processes. The kernel releases it if the process exits.
+/// </summary>
 internal sealed class FolderLock : IDisposable
 {
     private readonly int _file;
 
     private FolderLock(int file) => _file = file;
 
-    /// <summary>Waits until the others are done; they hold it for moments.</summary>
-    /// <exception cref="IOException">The folder cannot be written to.</exception>
+    /// <summary>Blocks until the lock is acquired. It is only ever held briefly.</summary>
+    /// <exception cref="IOException">The directory is not writable.</exception>
     public static FolderLock Take(string folder)
     {
         var file = FileCalls.Open(

@@ -3,13 +3,14 @@ using System.Text;
 
 namespace ControlPlane.Agent.Linux;
 
-/// <summary>Removes folders that containers and images filled. Their names may hold any byte, and they may lie a
-/// thousand deep, which <see cref="Directory.Delete(string)"/> does not survive.</summary>
+/// <summary>
+/// Recursively deletes directories written by containers and images. They can contain non-UTF-8 names and nest a
+/// thousand levels deep, which <see cref="Directory.Delete(string)"/> cannot handle.
+/// </summary>
 internal static unsafe partial class FolderRemoval
 {
-    /// <summary>Removes a folder with all in it, or a file. Nothing happens when it is not there. Links are removed and
-    /// not followed.</summary>
-    /// <exception cref="IOException">Something could not be removed.</exception>
+    /// <summary>Deletes a file or a directory tree, if it exists. Does not follow symlinks.</summary>
+    /// <exception cref="IOException">An entry could not be deleted.</exception>
     public static void Delete(string path)
     {
         var full = Path.GetFullPath(path);
@@ -26,16 +27,16 @@ internal static unsafe partial class FolderRemoval
         }
     }
 
-    /// <summary>The same for a name in an open folder.</summary>
-    /// <param name="name">Latin-1, see <see cref="FileCalls"/>.</param>
+    /// <summary>Deletes an entry of an open directory, recursively.</summary>
+    /// <param name="name">Latin-1. See <see cref="FileCalls"/>.</param>
     public static void Delete(int parent, string name)
     {
         var removed = FileCalls.Remove(parent, name);
         if (removed is 0 or -Native.ErrNoSuchFile) return;
         if (removed != -FileCalls.ErrIsFolder) throw Refused(name, removed);
 
-        // A folder that is not empty moves up beside the first one: so no path grows long, and one folder is open at a
-        // time.
+        // Move non-empty subdirectories up next to the top one, so that paths stay short and only one directory is open
+        // at a time.
         var folders = new Stack<string>([name]);
         var prefix = $".removed-{Guid.NewGuid():n}-";
         var moved = 0;
@@ -70,15 +71,15 @@ internal static unsafe partial class FolderRemoval
         }
     }
 
-    /// <summary>The names in an open folder, in Latin-1.</summary>
+    /// <summary>Lists the names in an open directory, in Latin-1.</summary>
     public static List<string> NamesIn(int folder)
     {
-        // A descriptor of its own: closing the stream closes it.
+        // Use a separate descriptor, since closedir closes it.
         var stream = OpenStream(FileCalls.OpenAt(folder, ".", FileCalls.IsFolder));
-        if (stream == 0) throw new IOException($"list a folder: {Marshal.GetLastPInvokeErrorMessage()}");
+        if (stream == 0) throw new IOException($"list a directory: {Marshal.GetLastPInvokeErrorMessage()}");
         var names = new List<string>();
 
-        // struct dirent: number, offset, length, type, then the name.
+        // struct dirent: d_ino, d_off, d_reclen, d_type, then d_name.
         const int nameOffset = 19;
         while (ReadEntry(stream) is var entry and not 0)
         {

@@ -9,8 +9,10 @@ internal static class MountTable
 
     public static bool IsMountPoint(string path) => FileCalls.StatusOf(path) is { IsMountPoint: true };
 
-    /// <summary>The <c>nosuid</c>, <c>nodev</c> and <c>noexec</c> flags of the mount that holds a path. A remount
-    /// clears those that it does not repeat, and fails for that in a user namespace.</summary>
+    /// <summary>
+    /// Returns the <c>nosuid</c>, <c>nodev</c> and <c>noexec</c> flags of the mount that contains a path. A remount
+    /// must repeat them: otherwise it clears them, which fails in a user namespace.
+    /// </summary>
     public static unsafe long RestrictionsOf(string path)
     {
         const int fieldCount = 16, flagsField = 9, restrictions = 2 | 4 | 8;
@@ -18,15 +20,15 @@ internal static class MountTable
         return Native.FileSystemStatus(path, status) == 0 ? status[flagsField] & restrictions : 0;
     }
 
-    /// <summary>Whether mounts made below an existing path propagate between mount namespaces.</summary>
+    /// <summary>Returns whether an existing path is on a shared mount.</summary>
     public static bool IsShared(string path)
     {
         var real = RealPath(path);
         return Read().Where(mount => Contains(mount.Path, real)).OrderBy(mount => mount.Path.Length).Last().IsShared;
     }
 
-    /// <summary>Makes a directory a shared mount, unless it is on one already.</summary>
-    /// <exception cref="IOException">The agent may not mount.</exception>
+    /// <summary>Makes a directory a shared mount, unless it is already on one.</summary>
+    /// <exception cref="IOException">The agent is not permitted to mount.</exception>
     public static void MakeShared(string directory)
     {
         if (IsShared(directory)) return;
@@ -47,7 +49,7 @@ internal static class MountTable
         }
     }
 
-    /// <summary>Whether a path is a directory or lies below it. Both are absolute and normalized.</summary>
+    /// <summary>Returns whether a path is at or below a directory. Both must be absolute and normalized.</summary>
     public static bool Contains(string directory, string path) =>
         path == directory || path.StartsWith(directory.TrimEnd('/') + "/", StringComparison.Ordinal);
 

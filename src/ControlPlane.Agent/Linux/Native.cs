@@ -2,8 +2,9 @@ using System.Runtime.InteropServices;
 
 namespace ControlPlane.Agent.Linux;
 
-/// <summary>The few calls of libc that .NET does not offer. Names and numbers are those of Linux on every 64-bit
-/// architecture.</summary>
+/// <summary>
+/// The libc functions that .NET does not expose. The constants are the same on all 64-bit Linux architectures.
+/// </summary>
 internal static partial class Native
 {
     public const int SigKill = 9;
@@ -16,7 +17,7 @@ internal static partial class Native
     public const short SpawnSetSignalDefault = 0x04;
     public const short SpawnSetSignalMask = 0x08;
 
-    /// <summary>POSIX_SPAWN_SETSID: a session of its own, hence a process group of its own.</summary>
+    /// <summary>POSIX_SPAWN_SETSID: creates a new session and process group.</summary>
     public const short SpawnSetSession = 0x80;
 
     public const int OpenReadOnly = 0;
@@ -40,7 +41,7 @@ internal static partial class Native
     /// <summary>The same number on every architecture since Linux 5.3.</summary>
     private const long SyscallPidfdOpen = 434;
 
-    /// <summary>Whether the numbers of arm64 hold, where they differ from those of x86-64.</summary>
+    /// <summary>Whether to use the arm64 constants where they differ from those of x86-64.</summary>
     public static bool IsArm64 => RuntimeInformation.ProcessArchitecture == Architecture.Arm64;
 
     [LibraryImport("libc", EntryPoint = "kill", SetLastError = true)]
@@ -154,10 +155,12 @@ internal static partial class Native
     [LibraryImport("libc", EntryPoint = "syscall", SetLastError = true)]
     private static partial long Syscall(long number, long first, long second, long third = 0);
 
-    /// <summary>A descriptor that becomes readable when the process ends, or -1 where the kernel has none.</summary>
+    /// <summary>
+    /// Returns a pidfd, which becomes readable when the process exits, or -1 if the kernel does not support it.
+    /// </summary>
     public static int PidfdOpen(int pid) => (int)Syscall(SyscallPidfdOpen, pid, 0);
 
-    /// <summary>A copy of a descriptor of another process, or -1.</summary>
+    /// <summary>Duplicates another process's descriptor with <c>pidfd_getfd</c>. Returns -1 on failure.</summary>
     public static int CopyDescriptor(int pid, int descriptor)
     {
         const long pidfdGetfd = 438;

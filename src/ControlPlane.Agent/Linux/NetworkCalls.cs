@@ -2,34 +2,39 @@ using System.Runtime.InteropServices;
 
 namespace ControlPlane.Agent.Linux;
 
-/// <summary>Calls for network namespaces, and for the sockets by which the kernel is told of links, routes and
-/// rules.</summary>
+/// <summary>System calls for network namespaces and netlink sockets.</summary>
 internal static unsafe partial class NetworkCalls
 {
     public const int NewNetwork = 0x40000000;
 
     private const long BindMount = 4096;
 
-    /// <summary>Gives the calling thread a new and empty network. The thread must end afterwards: .NET would give its
-    /// other threads' work to it.</summary>
-    /// <returns>0, or minus the number of the error, as all calls here.</returns>
+    /// <summary>
+    /// Moves the calling thread into a new network namespace. The thread must exit afterward, so that .NET runs no
+    /// other work on it.
+    /// </summary>
+    /// <returns>0 or a negative errno, like the other methods of this class.</returns>
     public static int LeaveNetwork() => Result(Native.Unshare(NewNetwork));
 
-    /// <summary>Moves the calling thread into another network; it must end afterwards.</summary>
+    /// <summary>Moves the calling thread into an existing network namespace. The thread must exit afterward.</summary>
     public static int EnterNetwork(int descriptor) => Result(EnterNamespace(descriptor, NewNetwork));
 
-    /// <summary>Whether an open file is a network, and not the empty file that a mount had covered.</summary>
+    /// <summary>
+    /// Returns whether a descriptor refers to a network namespace rather than the empty file under its bind mount.
+    /// </summary>
     public static bool IsNetwork(int descriptor)
     {
         const ulong kindOfNamespace = 0xb703;
         return Control(descriptor, kindOfNamespace) == NewNetwork;
     }
 
-    /// <summary>Lets a file stand for the calling thread's network, which then lives without any process.</summary>
+    /// <summary>
+    /// Bind-mounts the calling thread's network namespace on a file, which keeps it alive without any process.
+    /// </summary>
     public static int KeepNetwork(string file) =>
         Result(Native.Mount("/proc/thread-self/ns/net", file, null, BindMount, null));
 
-    /// <summary>Takes back <see cref="KeepNetwork"/>. The network ends with its last process.</summary>
+    /// <summary>Undoes <see cref="KeepNetwork"/>. The namespace is destroyed when its last process exits.</summary>
     public static int DropNetwork(string file) => Result(Native.Unmount(file, Native.UnmountDetach));
 
     public static int OpenNetlink(int protocol)
@@ -38,8 +43,7 @@ internal static unsafe partial class NetworkCalls
         return Result(OpenSocket(netlink, rawCloseOnExec, protocol));
     }
 
-    /// <summary>Makes room for that many bytes on their way, in both directions. Root may exceed the machine's limit.
-    /// </summary>
+    /// <summary>Sets the send and receive buffer sizes. Root can exceed the system limit.</summary>
     public static void SetBuffers(int socket, int sizeBytes)
     {
         const int socketLevel = 1, sendForced = 32, receiveForced = 33;
@@ -57,7 +61,7 @@ internal static unsafe partial class NetworkCalls
         fixed (byte* start = buffer) return Result((int)ReceiveBytes(socket, start, (nuint)buffer.Length, 0));
     }
 
-    /// <summary>The number of a link in the calling thread's network, or 0.</summary>
+    /// <summary>Returns the index of a link in the calling thread's network namespace, or 0.</summary>
     [LibraryImport("libc", EntryPoint = "if_nametoindex", StringMarshalling = StringMarshalling.Utf8)]
     public static partial int FindLink(string name);
 

@@ -3,21 +3,23 @@ using System.Runtime.InteropServices;
 
 namespace ControlPlane.Agent.Linux;
 
-/// <summary>A new terminal for one program. The agent has the side of the person, the program the other.</summary>
+/// <summary>Creates and resizes PTYs. The agent holds the master side and the child process the slave side.</summary>
 internal static unsafe partial class PseudoTerminal
 {
     private const int ReadAndWrite = 2;
     private const int NotMine = 0x100;
 
-    // The same on x86-64 and arm64.
+    // These ioctl numbers are the same on x86-64 and arm64.
     private const nuint Unlock = 0x40045431, NumberOf = 0x80045430, OpenOther = 0x5441, SetSize = 0x5414;
 
-    /// <summary>Opens a terminal.</summary>
-    /// <param name="root">The folder whose <c>/dev/pts</c> gets it: <c>/</c>, or the root of a container. Links in it
-    /// cannot lead outside.</param>
-    /// <returns>Both sides as descriptors, which the caller closes, and the name of the program's side in its
-    /// root.</returns>
-    /// <exception cref="IOException">There is no such folder, or no terminal is free.</exception>
+    /// <summary>Opens a PTY.</summary>
+    /// <param name="root">
+    /// The root whose <c>/dev/pts</c> to use: <c>/</c> or a container's root. Symlinks cannot escape it.
+    /// </param>
+    /// <returns>
+    /// The master and slave descriptors, which the caller closes, and the slave's path within the root.
+    /// </returns>
+    /// <exception cref="IOException">The root does not exist, or no PTY is available.</exception>
     public static (int Person, int Program, string Name) Open(string root)
     {
         var folder = Checked(FileCalls.Open(root, FileCalls.PathOnly), $"open {root}");
@@ -40,7 +42,7 @@ internal static unsafe partial class PseudoTerminal
         throw new IOException($"open a terminal: {reason}");
     }
 
-    /// <summary>Sets the size of the window; programs in it are told.</summary>
+    /// <summary>Sets the window size, which sends SIGWINCH to the foreground processes.</summary>
     public static void Resize(DescriptorStream person, int columns, int rows)
     {
         var size = stackalloc ushort[4];

@@ -5,10 +5,10 @@ namespace ControlPlane.Agent.Linux;
 /// <summary>Signal names and numbers of Linux on x86-64 and arm64.</summary>
 internal static class Signals
 {
-    // As the C library counts them: it reserves the kernel's first two.
+    // As numbered by libc, which reserves the kernel's first two real-time signals.
     private const int RealTimeMin = 34, RealTimeMax = 64;
 
-    // In the order of their numbers, from 1.
+    // Ordered by signal number, starting at 1.
     private static readonly string[] Names =
     [
         "HUP", "INT", "QUIT", "ILL", "TRAP", "ABRT", "BUS", "FPE", "KILL", "USR1", "SEGV", "USR2", "PIPE", "ALRM",
@@ -17,7 +17,7 @@ internal static class Signals
     ];
 
     /// <summary>Parses <c>SIGQUIT</c>, <c>quit</c>, <c>3</c>, <c>SIGRTMIN+3</c> or <c>RTMAX-1</c>.</summary>
-    /// <returns>Null: it is no signal.</returns>
+    /// <returns>The signal number, or null if the string is not a signal.</returns>
     public static int? Parse(string? text)
     {
         var name = (text ?? "").ToUpperInvariant() switch { ['S', 'I', 'G', .. var rest] => rest, var whole => whole };

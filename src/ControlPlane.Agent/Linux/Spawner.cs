@@ -3,14 +3,15 @@ using System.Text;
 
 namespace ControlPlane.Agent.Linux;
 
-/// <summary>One child to start.</summary>
-/// <param name="Arguments">With the program first; its path has a slash.</param>
-/// <param name="Environment">All of it: nothing of the agent's own is inherited.</param>
-/// <param name="ErrorPath">Standard error, appended.</param>
-/// <param name="Input">A descriptor to read from; null: <c>/dev/null</c>.</param>
-/// <param name="Output">A descriptor to write to, also as descriptor 3; null: the file
-/// <paramref name="OutputPath"/>.</param>
-/// <param name="OutputPath">Standard output, appended.</param>
+/// <summary>The parameters for spawning a child process.</summary>
+/// <param name="Arguments">The argv. The first element is the executable's path and must contain a slash.</param>
+/// <param name="Environment">The complete environment. Nothing is inherited from the agent.</param>
+/// <param name="ErrorPath">The file to append stderr to.</param>
+/// <param name="Input">The stdin descriptor, or null for <c>/dev/null</c>.</param>
+/// <param name="Output">
+/// The descriptor for stdout and descriptor 3, or null to use <paramref name="OutputPath"/>.
+/// </param>
+/// <param name="OutputPath">The file to append stdout to.</param>
 internal sealed record SpawnRequest(
     IReadOnlyList<string> Arguments,
     IReadOnlyList<KeyValuePair<string, string>> Environment,
@@ -20,9 +21,11 @@ internal sealed record SpawnRequest(
     int? Output = null,
     string? OutputPath = null);
 
-/// <summary>Starts a process in a session of its own with posix_spawn: no shell, no inherited descriptors (.NET opens
-/// all with close-on-exec), standard input from <c>/dev/null</c>, default signal dispositions (the runtime ignores
-/// SIGPIPE; a child must not).</summary>
+/// <summary>
+/// Starts a process in a new session with <c>posix_spawn</c>. It uses no shell, inherits no descriptors (.NET opens
+/// them all close-on-exec), reads stdin from <c>/dev/null</c>, and gets default signal dispositions (the .NET runtime
+/// ignores SIGPIPE, and a child must not).
+/// </summary>
 internal static unsafe class Spawner
 {
     // Both types are opaque and differ between C libraries; 336 bytes is the largest known.
@@ -30,11 +33,11 @@ internal static unsafe class Spawner
 
     private const int SignalMax = 64;
 
-    // Above those that a child is given, so that a copy never overwrites one that is still to be copied.
+    // Higher than any descriptor passed to a child, so that dup2 never overwrites one that is still needed.
     private const int FreeDescriptor = 64;
 
-    /// <summary>The child's pid.</summary>
-    /// <exception cref="SpawnException">The kernel refused.</exception>
+    /// <summary>Starts the process and returns its PID.</summary>
+    /// <exception cref="SpawnException">The spawn failed.</exception>
     public static int Start(SpawnRequest request)
     {
         var fileActions = stackalloc byte[OpaqueSizeBytes];
@@ -66,14 +69,14 @@ internal static unsafe class Spawner
         }
     }
 
-    /// <summary>Starts a program with exactly these open descriptors: the first becomes 0, the next 1, and so
-    /// on.</summary>
-    /// <param name="variables">Null: none.</param>
-    /// <param name="workingDirectory">Null: that of the agent.</param>
-    /// <param name="terminal">The path of a terminal that becomes the program's own and all that it has open; null: it
-    /// has none.</param>
-    /// <returns>The child's pid.</returns>
-    /// <exception cref="SpawnException">The kernel refused.</exception>
+    /// <summary>Starts a process with exactly the given descriptors, numbered from 0.</summary>
+    /// <param name="variables">The environment, or null for an empty one.</param>
+    /// <param name="workingDirectory">The working directory, or null for the agent's.</param>
+    /// <param name="terminal">
+    /// The path of a PTY to use as the controlling terminal and standard streams, or null.
+    /// </param>
+    /// <returns>The child's PID.</returns>
+    /// <exception cref="SpawnException">The spawn failed.</exception>
     public static int Start(string program, IReadOnlyList<string> arguments, ReadOnlySpan<int> descriptors,
         IReadOnlyList<KeyValuePair<string, string>>? variables = null, string? workingDirectory = null,
         string? terminal = null)
@@ -89,12 +92,12 @@ internal static unsafe class Spawner
                 var copy = Native.FileControl(descriptors[target], duplicateCloseOnExec, FreeDescriptor);
                 if (copy < 0) throw new SpawnException(Marshal.GetLastPInvokeError(), $"duplicate descriptor {target}");
                 copies.Add(copy);
-                Check(Native.FileActionsAddDuplicate(fileActions, copy, target), $"give descriptor {target}");
+                Check(Native.FileActionsAddDuplicate(fileActions, copy, target), $"pass descriptor {target}");
             }
 
             if (terminal is not null)
             {
-                // The first terminal that a new session opens is its own.
+                // The first terminal that a session leader opens becomes its controlling terminal.
                 const int readAndWrite = 2;
                 Check(Native.FileActionsAddOpen(fileActions, 0, terminal, readAndWrite, 0), "open the terminal");
                 Check(Native.FileActionsAddDuplicate(fileActions, 0, 1), "duplicate the terminal");
@@ -127,7 +130,7 @@ internal static unsafe class Spawner
             Check(Native.AttributesSetSignalMask(attributes, signals), "set the signal mask");
             for (var signal = 1; signal <= SignalMax; signal++)
             {
-                // Fails for the two signals the C library keeps for itself; they have default dispositions anyway.
+                // Fails for the two signals that libc reserves, which have default dispositions anyway.
                 _ = Native.SignalSetAdd(signals, signal);
             }
 
@@ -154,7 +157,7 @@ internal static unsafe class Spawner
         if (error != 0) throw new SpawnException(error, $"{what}: {Marshal.GetPInvokeErrorMessage(error)}");
     }
 
-    /// <summary>A null-terminated array of null-terminated UTF-8 strings, as exec wants it.</summary>
+    /// <summary>A null-terminated array of null-terminated UTF-8 strings, for <c>execve</c>.</summary>
     private sealed class StringVector : IDisposable
     {
         private readonly byte** _pointers;
@@ -182,7 +185,7 @@ internal static unsafe class Spawner
     }
 }
 
-/// <param name="error">The number of the C library's error.</param>
+/// <param name="error">The errno.</param>
 internal sealed class SpawnException(int error, string message) : Exception(message)
 {
     public int Error => error;

@@ -5,8 +5,6 @@ namespace ControlPlane.Agent.Logs;
 /// <summary>A container's log file and its index (<see cref="LogTimeline"/>).</summary>
 internal sealed class FileLogSource : LogSource
 {
-    // The index is read again when it is asked for a byte behind what was read; a growing log asks often, so not the
-    // whole file each time.
     private readonly SafeFileHandle _log;
     private readonly string _indexPath;
     private readonly string _floorPath;
@@ -24,7 +22,7 @@ internal sealed class FileLogSource : LogSource
 
     public override long Length => RandomAccess.GetLength(_log);
 
-    /// <summary>Null when there is no such log.</summary>
+    /// <summary>Opens a log. Returns null if it does not exist.</summary>
     public static FileLogSource? Open(string stem)
     {
         try

@@ -3,37 +3,40 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Logs;
 
-/// <summary>Follows the logs of running containers: notes when they grew (<see cref="LogTimeline"/>) and keeps them
-/// within a bound. A log is bounded by making a hole at its head: the file's length and every offset stay, the disk
-/// space goes. So a log is written on without the agent and without being opened anew, nothing is lost in between, and
-/// readers' offsets stay true.</summary>
+/// <summary>
+/// Polls the logs of running containers to record timestamps (<see cref="LogTimeline"/>) and limit their size. Old
+/// output is dropped by punching a hole at the start of the file, which frees disk space but preserves all offsets. The
+/// writer never has to reopen the log or depend on the agent, no output is lost, and readers' offsets stay valid.
+/// </summary>
 internal sealed class LogKeeper
 {
-    /// <summary>Bytes are dropped in pieces of this size; <c>.floor</c> counts the pieces by its own length, which a
-    /// crash cannot tear.</summary>
+    /// <summary>
+    /// The granularity at which output is dropped. The length of the <c>.floor</c> file is the number of dropped
+    /// chunks, which a crash cannot tear.
+    /// </summary>
     public const int DropSizeBytes = 1 << 20;
 
     private readonly ConcurrentDictionary<string, Kept> _logs = new();
     private readonly TimeProvider _time;
     private readonly long _sizeMaxBytes;
 
-    /// <param name="sizeMaxBytes">What a log may hold, give or take <see cref="DropSizeBytes"/>.</param>
+    /// <param name="sizeMaxBytes">The maximum log size, accurate to <see cref="DropSizeBytes"/>.</param>
     public LogKeeper(TimeProvider time, long sizeMaxBytes)
     {
         _time = time;
         _sizeMaxBytes = sizeMaxBytes;
     }
 
-    /// <summary>Begins to follow a log.</summary>
+    /// <summary>Starts tracking a log.</summary>
     public void Add(string stem) => _logs[stem] = new(stem);
 
-    /// <summary>Notes the last bytes and ends.</summary>
+    /// <summary>Indexes the remaining bytes of a log and stops tracking it.</summary>
     public void Remove(string stem)
     {
         if (_logs.TryRemove(stem, out var kept)) Look(kept);
     }
 
-    /// <summary>Looks at every log once.</summary>
+    /// <summary>Polls every log once.</summary>
     public void LookAtAll()
     {
         foreach (var kept in _logs.Values) Look(kept);
@@ -73,7 +76,7 @@ internal sealed class LogKeeper
         var wanted = (kept.Length - _sizeMaxBytes + DropSizeBytes - 1) / DropSizeBytes;
         if (wanted <= dropped) return;
 
-        // The floor first: a reader must not take the zeros of a hole for a log.
+        // Raise the floor first, so that a reader never returns the zeros of the hole as output.
         using (var floor = new FileStream(
             floorPath, FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete))
         {
@@ -91,10 +94,10 @@ internal sealed class LogKeeper
     {
         public string Stem => stem;
 
-        /// <summary>The length last noted; -1 before the index was read.</summary>
+        /// <summary>The last indexed length, or -1 until the index has been read.</summary>
         public long Length { get; set; } = -1;
 
-        /// <summary>The file system makes no holes; the log grows on rather than be damaged.</summary>
+        /// <summary>True if the file system cannot punch holes. The log then grows without limit.</summary>
         public bool CannotBeBounded { get; set; }
     }
 }

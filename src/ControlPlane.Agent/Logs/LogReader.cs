@@ -5,25 +5,24 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Agent.Logs;
 
-/// <summary>The wanted part of a log, and its form. The members mean what the query parameters of <c>pods/log</c>
-/// mean.</summary>
-/// <param name="TailLines">At most so many lines from the end; null: all.</param>
-/// <param name="Since">Lines that came at or after; null: all.</param>
-/// <param name="LimitBytes">Stop after so many bytes of answer; null: no limit.</param>
-/// <param name="Timestamps">Begin each line with its time.</param>
+/// <summary>Selects and formats part of a log. The members match the query parameters of <c>pods/log</c>.</summary>
+/// <param name="TailLines">The maximum number of lines from the end, or null for all.</param>
+/// <param name="Since">The earliest timestamp to include, or null for all.</param>
+/// <param name="LimitBytes">The maximum response size, or null for no limit.</param>
+/// <param name="Timestamps">Whether to prefix each line with its timestamp.</param>
 internal sealed record LineSelection(
     long? TailLines = null, DateTimeOffset? Since = null, long? LimitBytes = null, bool Timestamps = false)
 {
     public static readonly LineSelection Everything = new();
 }
 
-/// <summary>Reads a log by lines, from the first wanted one to the end, and on as it grows.</summary>
+/// <summary>Reads the selected lines of a log, and optionally follows it as it grows.</summary>
 internal static class LogReader
 {
     private const int ChunkSizeBytes = 32 * 1024;
 
-    /// <summary>The offset of the first wanted line.</summary>
-    /// <param name="now">The time of lines that are not in the index yet.</param>
+    /// <summary>Returns the offset of the first selected line.</summary>
+    /// <param name="now">The timestamp for lines that are not indexed yet.</param>
     public static long Start(LogSource source, LineSelection query, DateTimeOffset now)
     {
         var start = FirstLine(source);
@@ -32,10 +31,13 @@ internal static class LogReader
         return start;
     }
 
-    /// <summary>The bytes of the answer, in chunks that are valid until the next is asked for.</summary>
-    /// <param name="hasEnded">Whether no more bytes will come. Asked before the end is looked for, so that bytes
-    /// written just before are not missed.</param>
-    /// <param name="waitForMore">Completes when it is worth looking again; null: stop at the present end.</param>
+    /// <summary>Streams the selected output. Each chunk is valid until the next is requested.</summary>
+    /// <param name="hasEnded">
+    /// Returns whether the log is complete. Called before each read, so that the final bytes are not missed.
+    /// </param>
+    /// <param name="waitForMore">
+    /// Completes when more output may be available. If null, reading stops at the current end.
+    /// </param>
     public static async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(
         LogSource source,
         LineSelection query,
@@ -88,8 +90,9 @@ internal static class LogReader
         }
     }
 
-    /// <summary>The last line that is not blank, for a message to people: without control characters, and not longer
-    /// than one reads.</summary>
+    /// <summary>
+    /// Returns the last non-blank line, truncated and without control characters, for use in a message.
+    /// </summary>
     public static string LastLine(LogSource source)
     {
         const int lengthMax = 300;
@@ -101,7 +104,7 @@ internal static class LogReader
         return line.Length <= lengthMax ? line : line[..lengthMax] + "…";
     }
 
-    // The floor is where bytes were dropped, seldom the start of a line.
+    // The floor, below which output was dropped, is rarely at the start of a line.
     private static long FirstLine(LogSource source) => source.Floor == 0 ? 0 : NextLine(source, source.Floor);
 
     private static long NextLine(LogSource source, long from)
@@ -117,9 +120,7 @@ internal static class LogReader
         }
     }
 
-    // Times do not fall from line to line, so the first line that is new enough begins the answer. The index is as
-    // coarse as its records: stepping from record to record would be quicker, reading lines is simple and logs are
-    // bounded.
+    // Timestamps never decrease, so binary search for the first byte that is recent enough.
     private static long FirstAtOrAfter(LogSource source, long start, DateTimeOffset since, DateTimeOffset now)
     {
         var (low, high) = (start, source.Length);
@@ -130,7 +131,7 @@ internal static class LogReader
             else low = middle + 1;
         }
 
-        // A line begins before its first new byte only when the record boundary cuts it; then it came, in part, before.
+        // If an index record boundary splits a line, the line started earlier. Skip it.
         if (low == start || low >= source.Length) return low;
         Span<byte> before = stackalloc byte[1];
         return source.Read(low - 1, before) == 1 && before[0] == (byte)'\n' ? low : NextLine(source, low);
@@ -143,7 +144,7 @@ internal static class LogReader
         var buffer = ArrayPool<byte>.Shared.Rent(ChunkSizeBytes);
         try
         {
-            // The newline that ends the last line does not begin another.
+            // The trailing newline does not start another line.
             long seen = 0;
             for (var upper = end; upper > floor;)
             {

@@ -1,20 +1,21 @@
 namespace ControlPlane.Agent.Logs;
 
-/// <summary>The bytes of one container run and the times they came at.</summary>
+/// <summary>The output of one container run, with timestamps.</summary>
 internal abstract class LogSource : IDisposable
 {
-    /// <summary>The first offset that is still kept; bytes before it were dropped to bound the log.</summary>
+    /// <summary>The first retained offset. Earlier bytes were dropped to limit the log's size.</summary>
     public abstract long Floor { get; }
 
-    /// <summary>The offset after the last byte so far.</summary>
+    /// <summary>The current end offset.</summary>
     public abstract long Length { get; }
 
     /// <summary>Reads from an offset.</summary>
-    /// <returns>How many bytes; 0 at the end so far.</returns>
+    /// <returns>The number of bytes read, or 0 at the current end.</returns>
     public abstract int Read(long offset, Span<byte> buffer);
 
-    /// <summary>When the byte at an offset came, as exact as the index is; null when it is too new to be in the
-    /// index.</summary>
+    /// <summary>
+    /// Returns when the byte at an offset was written, at the index's resolution, or null if it is not indexed yet.
+    /// </summary>
     public abstract DateTimeOffset? TimeOf(long offset);
 
     public void Dispose()

@@ -2,15 +2,17 @@ using System.Buffers.Binary;
 
 namespace ControlPlane.Agent.Logs;
 
-/// <summary>Which bytes of a log came when. A container writes its log itself, so that it goes on without the agent;
-/// the agent only notes how far the file has grown, a few times a second. The file is a row of 16-byte records,
-/// little-endian:
+/// <summary>
+/// The index that maps log offsets to timestamps. Logs are written without the agent's involvement, so the agent only
+/// samples each file's length a few times per second. The index is a sequence of 16-byte little-endian records:
 /// <code>
-/// 8  milliseconds since 1970, UTC
+/// 8  milliseconds since the Unix epoch
 /// 8  the length of the log at that time
 /// </code>
-/// A byte came at the time of the first record whose length lies behind it. Both columns never fall. Worked example,
-/// "hi\n" seen at 2026-01-02T03:04:05Z: <c>88 8c a9 7c 9b 01 00 00  03 00 00 00 00 00 00 00</c>.</summary>
+/// A byte's timestamp is that of the first record whose length exceeds its offset. Neither field ever decreases. For
+/// example, "hi\n" observed at 2026-01-02T03:04:05Z is
+/// <c>88 8c a9 7c 9b 01 00 00  03 00 00 00 00 00 00 00</c>.
+/// </summary>
 internal static class LogTimeline
 {
     public const int RecordSizeBytes = 16;
@@ -22,8 +24,10 @@ internal static class LogTimeline
         BinaryPrimitives.WriteInt64LittleEndian(record[8..], length);
     }
 
-    /// <summary>When the byte at an offset came; null when no record lies behind it. A record cut short by a crash is
-    /// left out.</summary>
+    /// <summary>
+    /// Returns the timestamp of the byte at an offset, or null if no record covers it. Ignores a record truncated by a
+    /// crash.
+    /// </summary>
     public static DateTimeOffset? TimeOf(ReadOnlySpan<byte> records, long offset)
     {
         var (low, high) = (0, records.Length / RecordSizeBytes);
@@ -40,7 +44,7 @@ internal static class LogTimeline
                 BinaryPrimitives.ReadInt64LittleEndian(records[(low * RecordSizeBytes)..]));
     }
 
-    /// <summary>The length the last whole record tells, 0 when there is none.</summary>
+    /// <summary>Returns the length in the last complete record, or 0 if there is none.</summary>
     public static long LastLength(ReadOnlySpan<byte> records)
     {
         var count = records.Length / RecordSizeBytes;

@@ -5,11 +5,10 @@ using ControlPlane.Api.Kinds.Services;
 
 namespace ControlPlane.Agent.Names;
 
-/// <summary>The names of services and of the pods behind them, as Kubernetes' specification of DNS has them.
-/// Immutable.</summary>
+/// <summary>The DNS records of Services and their endpoints, per the Kubernetes DNS specification. Immutable.</summary>
 internal sealed class ClusterNames
 {
-    /// <summary>The record that negative responses carry.</summary>
+    /// <summary>The SOA record for negative responses.</summary>
     public static readonly (string Zone, NameRecord Soa) Authority =
         (ClusterNetwork.Domain, NameRecord.StartOfAuthority(ClusterNetwork.Domain));
 
@@ -43,11 +42,11 @@ internal sealed class ClusterNames
         }
     }
 
-    /// <summary>Whether a name lies in the cluster's domain, so that no other server knows it.</summary>
+    /// <summary>Returns whether a name is in the cluster domain, for which this server is authoritative.</summary>
     public static bool IsInside(string name) =>
         name == ClusterNetwork.Domain || name.EndsWith($".{ClusterNetwork.Domain}", StringComparison.Ordinal);
 
-    /// <summary>The records of all types for a name in lower case. Null: there is no such name.</summary>
+    /// <summary>Returns all records of a lowercase name, or null if the name does not exist.</summary>
     public IReadOnlyCollection<NameRecord>? Find(string name)
     {
         if (_records.TryGetValue(name, out var records)) return records;
@@ -60,7 +59,7 @@ internal sealed class ClusterNames
             ? [NameRecord.Address(address)] : null;
     }
 
-    // A headless service has the addresses of its ready pods, and each of these has a name below the service's.
+    // A headless Service resolves to its ready pods, and each pod gets a name under the Service's.
     private void AddPods(string service, EndpointSlice slice)
     {
         foreach (var endpoint in slice.Endpoints.Where(endpoint => endpoint.Conditions?.Ready != false))
@@ -90,8 +89,9 @@ internal sealed class ClusterNames
 
     private void Add(string name, NameRecord record) => Declare(name).Add(record);
 
-    /// <summary>Makes a name and those above it exist. NXDOMAIN for one of them would deny all names below it (RFC
-    /// 8020).</summary>
+    /// <summary>
+    /// Creates a name and its ancestors. NXDOMAIN for an ancestor would deny all names below it (RFC 8020).
+    /// </summary>
     private HashSet<NameRecord> Declare(string name)
     {
         if (_records.TryGetValue(name, out var records)) return records;

@@ -2,20 +2,22 @@ using System.Buffers.Binary;
 
 namespace ControlPlane.Agent.Names;
 
-/// <summary>The answer section of an upstream server's response, with its names decompressed so that the records can
-/// go into another message.</summary>
+/// <summary>
+/// The answer section of an upstream response, with names decompressed so that the records can be copied into another
+/// message.
+/// </summary>
 internal sealed record DnsResponse(NameOutcome Outcome, bool IsTruncated, List<NameRecord> Records)
 {
     private const int NameBytesMax = 255;
 
-    /// <returns>Null: the message is malformed, or no response to the query.</returns>
+    /// <returns>Null if the message is malformed or does not match the query.</returns>
     public static DnsResponse? Read(byte[] message, byte[] query)
     {
         if (message.Length < query.Length || !message.AsSpan().StartsWith(query.AsSpan(0, 2))) return null;
         var response = new DnsResponse((NameOutcome)(message[3] & 15), (message[2] & 2) != 0, []);
         if (response.IsTruncated) return response;
 
-        // The query has nothing but its header and question, which the response repeats.
+        // The query consists of only a header and a question, which the response repeats.
         var at = query.Length;
         for (int count = BinaryPrimitives.ReadUInt16BigEndian(message.AsSpan(6)); count > 0; count--)
         {
@@ -41,7 +43,7 @@ internal sealed record DnsResponse(NameOutcome Outcome, bool IsTruncated, List<N
                 if (!TryReadName(message, ref at, data) || at > end) return null;
             }
 
-            // The CNAME that follows a DNAME says the same, and its owner is the name that was asked for.
+            // Drop a DNAME: the CNAME that follows is equivalent, and its owner is the queried name.
             if (type != RecordType.Dname) response.Records.Add(new(type, [.. data, .. message[at..end]]));
             at = end;
         }
@@ -57,7 +59,7 @@ internal sealed record DnsResponse(NameOutcome Outcome, bool IsTruncated, List<N
             int length = message[next];
             if (length >= 0xc0)
             {
-                // Pointers lead backwards, and labels count against the limit, so every loop ends.
+                // Pointers must point backward and labels count against the limit, so this loop terminates.
                 if (next + 1 == message.Length) return false;
                 var target = (length & 0x3f) << 8 | message[next + 1];
                 if (target >= next) return false;

@@ -2,10 +2,10 @@ using System.Buffers.Binary;
 
 namespace ControlPlane.Agent.Names;
 
-/// <summary>DNS messages on TCP: each follows its length.</summary>
+/// <summary>Reads and writes length-prefixed DNS messages over TCP.</summary>
 internal static class NameFrames
 {
-    /// <exception cref="EndOfStreamException">The other side has closed the connection.</exception>
+    /// <exception cref="EndOfStreamException">The peer closed the connection.</exception>
     public static async Task<byte[]> ReadAsync(Stream stream, CancellationToken cancellationToken)
     {
         var length = new byte[sizeof(ushort)];

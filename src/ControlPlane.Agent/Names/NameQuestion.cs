@@ -4,7 +4,7 @@ using System.Text;
 
 namespace ControlPlane.Agent.Names;
 
-/// <summary>The response codes of DNS that the agent gives.</summary>
+/// <summary>The DNS response codes (RCODEs) that the agent uses.</summary>
 internal enum NameOutcome
 {
     Found = 0,
@@ -17,8 +17,8 @@ internal enum NameOutcome
 }
 
 /// <summary>A DNS query (RFC 1035, section 4).</summary>
-/// <param name="Name">In lower case, without a dot at its end.</param>
-/// <param name="Head">Header and question as they came. The response begins with them.</param>
+/// <param name="Name">The lowercase name, without a trailing dot.</param>
+/// <param name="Head">The header and question as received. The response starts with them.</param>
 internal sealed record NameQuestion(string Name, RecordType Type, byte[] Head)
 {
     public const int HeaderBytes = 12;
@@ -31,22 +31,24 @@ internal sealed record NameQuestion(string Name, RecordType Type, byte[] Head)
     private const int OffersRecursion = 0x80;
     private const byte InternetClass = 1, AnyClass = 255;
 
-    // What every client accepts in one datagram.
+    // The UDP message size that every client accepts.
     private const int PlainSizeMaxBytes = 512;
 
-    // Pods come and go; a client that remembers an address for long talks to a pod that has ended.
+    // Keep the TTL short: pods are ephemeral, so cached addresses soon become stale.
     private const byte TimeToLiveSeconds = 5;
 
-    /// <summary>The response code for a query that is not served. Null: it is.</summary>
+    /// <summary>The response code for an unsupported query, or null if the query is served.</summary>
     public NameOutcome? Rejection { get; init; }
 
-    /// <summary>The UDP payload size in the query's OPT record (RFC 6891). Null: it has none.</summary>
+    /// <summary>The UDP payload size in the query's OPT record (RFC 6891), or null if it has none.</summary>
     public int? EdnsSizeBytes { get; init; }
 
     /// <summary>The largest response that the client accepts over UDP.</summary>
     public int DatagramSizeBytes => Math.Clamp(EdnsSizeBytes ?? 0, PlainSizeMaxBytes, DatagramSizeMaxBytes);
 
-    /// <returns>Null: the bytes are too short for a header, or are a response. They get none.</returns>
+    /// <returns>
+    /// Null if the message is shorter than a header or is itself a response. Such messages are dropped.
+    /// </returns>
     public static NameQuestion? Read(ReadOnlySpan<byte> message)
     {
         if (message.Length < HeaderBytes || (message[2] & IsAnswer) != 0) return null;
@@ -69,16 +71,18 @@ internal sealed record NameQuestion(string Name, RecordType Type, byte[] Head)
         return (message[2] & Operation) == 0 ? question : question with { Rejection = NameOutcome.NotImplemented };
     }
 
-    /// <summary>A recursive query with a random ID.</summary>
+    /// <summary>Builds a recursive query with a random ID.</summary>
     public static byte[] NewQuery(string name, RecordType type) =>
     [
         .. RandomNumberGenerator.GetBytes(2), WantsRecursion, 0, 0, 1, 0, 0, 0, 0, 0, 0,
         .. NameRecord.Encode(name), (byte)((int)type >> 8), (byte)type, 0, InternetClass,
     ];
 
-    /// <summary>Writes the response.</summary>
-    /// <param name="records">Those after an alias belong to the name that it points to.</param>
-    /// <param name="sizeMaxBytes">A longer response is truncated and says so; the client then retries by TCP.</param>
+    /// <summary>Builds the response.</summary>
+    /// <param name="records">The answer records. Those after a CNAME belong to its target.</param>
+    /// <param name="sizeMaxBytes">
+    /// A longer response is truncated and has the TC bit set, so the client retries over TCP.
+    /// </param>
     /// <param name="authority">The zone's SOA record, for a negative response (RFC 2308).</param>
     public byte[] Answer(NameOutcome outcome, IEnumerable<NameRecord> records, int sizeMaxBytes,
         (string Zone, NameRecord Soa)? authority = null)
@@ -100,7 +104,7 @@ internal sealed record NameQuestion(string Name, RecordType Type, byte[] Head)
             return (flags & IsTruncated) == 0;
         }
 
-        // A pointer to the name in the question.
+        // A compression pointer to the name in the question.
         byte[] name = [0xc0, HeaderBytes];
         var count = 0;
         foreach (var record in records)

@@ -4,7 +4,7 @@ using System.Text;
 
 namespace ControlPlane.Agent.Names;
 
-/// <summary>The types of DNS records and queries that the agent knows by name.</summary>
+/// <summary>The DNS record and query types that the agent handles specially.</summary>
 internal enum RecordType
 {
     A = 1,
@@ -23,9 +23,9 @@ internal enum RecordType
     Any = 255,
 }
 
-/// <summary>One DNS record without its name.</summary>
-/// <param name="Data">As it stands in a message (RFC 1035, section 3.3).</param>
-/// <param name="Target">The name that it points to. Null: it is an address.</param>
+/// <summary>A DNS resource record without its owner name.</summary>
+/// <param name="Data">The RDATA in wire format (RFC 1035, section 3.3).</param>
+/// <param name="Target">The name that the record points to, or null if it has none.</param>
 internal sealed record NameRecord(RecordType Type, byte[] Data, string? Target = null)
 {
     public static NameRecord Address(IPAddress address) => new(
@@ -36,7 +36,7 @@ internal sealed record NameRecord(RecordType Type, byte[] Data, string? Target =
 
     public static NameRecord Pointer(string target) => new(RecordType.Ptr, Encode(target), target);
 
-    /// <summary>A port at a name. All such records have the same priority and weight (RFC 2782).</summary>
+    /// <summary>Creates an SRV record. All have the same priority and weight (RFC 2782).</summary>
     public static NameRecord Port(int port, string target) =>
         new(RecordType.Srv, [0, 0, 0, 1, (byte)(port >> 8), (byte)port, .. Encode(target)], target);
 
@@ -44,8 +44,10 @@ internal sealed record NameRecord(RecordType Type, byte[] Data, string? Target =
     public static NameRecord Text(string text) =>
         new(RecordType.Txt, [(byte)text.Length, .. Encoding.ASCII.GetBytes(text)]);
 
-    /// <summary>The start of a zone, with the names that CoreDNS uses. The numbers are serial, refresh, retry, expire,
-    /// and the seconds for which a negative response may be cached.</summary>
+    /// <summary>
+    /// Creates an SOA record with the names that CoreDNS uses. The numbers are serial, refresh, retry, expire and the
+    /// negative caching TTL.
+    /// </summary>
     public static NameRecord StartOfAuthority(string zone) => new(RecordType.Soa,
     [
         .. Encode($"ns.dns.{zone}"), .. Encode($"hostmaster.{zone}"),
@@ -61,7 +63,7 @@ internal sealed record NameRecord(RecordType Type, byte[] Data, string? Target =
         return hash.ToHashCode();
     }
 
-    /// <summary>A name as it stands in a message: each label after its length, then a zero.</summary>
+    /// <summary>Encodes a name in wire format: length-prefixed labels, then a zero byte.</summary>
     public static byte[] Encode(string name) =>
     [
         .. name.Split('.', StringSplitOptions.RemoveEmptyEntries)

@@ -3,22 +3,22 @@ using System.Net.Sockets;
 
 namespace ControlPlane.Agent.Names;
 
-/// <summary>Answers questions about names of the cluster, and passes all others on byte for byte.</summary>
-/// <param name="outside">The servers for other names, in the order in which they are asked.</param>
+/// <summary>Resolves names in the cluster domain and forwards all other queries unchanged.</summary>
+/// <param name="outside">Returns the upstream servers, in the order to try them.</param>
 internal sealed class NameResolver(Func<IEnumerable<IPEndPoint>> outside, TimeProvider time)
 {
     public const int Port = 53;
 
-    // Services of type ExternalName may point at each other in a circle.
+    // ExternalName Services can form a CNAME loop.
     private const int AliasesMax = 8;
 
-    // C libraries wait five seconds: time for two servers.
+    // libc resolvers wait five seconds, which leaves time to try two servers.
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
 
     private readonly TaskCompletionSource _known = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile ClusterNames? _names;
 
-    /// <summary>The servers that this machine asks.</summary>
+    /// <summary>Returns the host's name servers.</summary>
     public static IEnumerable<IPEndPoint> ServersOfMachine() => ResolverFile.OfMachine().Servers
         .Where(server => IPAddress.IsValid(server)).Select(server => new IPEndPoint(IPAddress.Parse(server), Port));
 
@@ -28,7 +28,7 @@ internal sealed class NameResolver(Func<IEnumerable<IPEndPoint>> outside, TimePr
         _known.TrySetResult();
     }
 
-    /// <returns>Null: the message is no question, and gets no answer.</returns>
+    /// <returns>The response, or null if the message is not a query and should be dropped.</returns>
     public async Task<byte[]?> AnswerAsync(byte[] message, bool isTcp, CancellationToken cancellationToken)
     {
         if (NameQuestion.Read(message) is not { } question) return null;
@@ -36,7 +36,7 @@ internal sealed class NameResolver(Func<IEnumerable<IPEndPoint>> outside, TimePr
         if (question.Rejection is { } rejection) return question.Answer(rejection, [], sizeMaxBytes);
         var isInside = ClusterNames.IsInside(question.Name);
 
-        // The first pod of a machine may ask before the agent has listed the services.
+        // The first pod on a node can send a query before the agent has listed the Services.
         if (isInside && _names is null) await Task.WhenAny(_known.Task, Task.Delay(Patience, time, cancellationToken));
         var names = _names;
         if (names is not null && (isInside || names.Find(question.Name) is not null))
@@ -55,7 +55,7 @@ internal sealed class NameResolver(Func<IEnumerable<IPEndPoint>> outside, TimePr
     private async Task<byte[]> AnswerFromAsync(
         ClusterNames names, NameQuestion question, int sizeMaxBytes, CancellationToken cancellationToken)
     {
-        // Stub resolvers do not follow an alias themselves.
+        // Stub resolvers do not follow CNAMEs themselves.
         var (records, aliases) = (names.Find(question.Name), new List<NameRecord>());
         while (question.Type is not (RecordType.Cname or RecordType.Any) && aliases.Count < AliasesMax
             && records?.FirstOrDefault() is { Type: RecordType.Cname, Target: { } target } alias)
@@ -71,14 +71,14 @@ internal sealed class NameResolver(Func<IEnumerable<IPEndPoint>> outside, TimePr
             records = names.Find(target);
         }
 
-        // Shuffled, since most clients take the first address.
+        // Shuffle, since most clients use the first address.
         var found = (records ?? []).Where(record => record.Type == question.Type || question.Type == RecordType.Any)
             .Shuffle().ToList();
         return question.Answer(records is null ? NameOutcome.NoSuchName : NameOutcome.Found, [.. aliases, .. found],
             sizeMaxBytes, found.Count == 0 && ClusterNames.IsInside(question.Name) ? ClusterNames.Authority : null);
     }
 
-    /// <returns>Null: no upstream server gave a usable response.</returns>
+    /// <returns>Null if no upstream server returned a usable response.</returns>
     private async Task<DnsResponse?> LookUpAsync(string name, RecordType type, CancellationToken cancellationToken)
     {
         var query = NameQuestion.NewQuery(name, type);
@@ -98,7 +98,7 @@ internal sealed class NameResolver(Func<IEnumerable<IPEndPoint>> outside, TimePr
         return null;
     }
 
-    /// <returns>Null: the server did not answer.</returns>
+    /// <returns>Null if the server did not respond.</returns>
     private async Task<byte[]?> PassOnAsync(
         IPEndPoint server, byte[] message, bool isTcp, CancellationToken cancellationToken)
     {

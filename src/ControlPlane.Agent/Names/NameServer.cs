@@ -4,11 +4,14 @@ using ControlPlane.Agent.Sockets;
 
 namespace ControlPlane.Agent.Names;
 
-/// <summary>Serves DNS on a port of loopback, by UDP and TCP. A rule of the kernel leads port 53 there, so that a name
-/// server of the machine keeps its own.</summary>
+/// <summary>
+/// Serves DNS over UDP and TCP on a loopback port. An nftables rule redirects port 53 to it, so it does not conflict
+/// with a DNS server on the host.
+/// </summary>
 internal sealed class NameServer : IAsyncDisposable
 {
-    // Questions and connections that wait, each with a socket. A question that needs no wait takes no seat for long.
+    // Limits concurrent queries and connections, since each can hold a socket. Local queries release their slot
+    // quickly.
     private const int SeatCount = 512;
 
     private static readonly TimeSpan ConnectionTimeMax = TimeSpan.FromSeconds(10);
@@ -20,7 +23,9 @@ internal sealed class NameServer : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _serving;
 
-    /// <param name="udpPort">The port to take if it is free; 0: any. The same holds for TCP.</param>
+    /// <param name="udpPort">
+    /// The preferred port, or 0 for any. Another is used if it is taken, and likewise for TCP.
+    /// </param>
     public NameServer(NameResolver resolver, int udpPort, int tcpPort, TimeProvider time)
     {
         _resolver = resolver;
@@ -65,7 +70,7 @@ internal sealed class NameServer : IAsyncDisposable
     {
         var buffer = new byte[NameQuestion.DatagramSizeMaxBytes];
         var came = await _datagrams.ReceiveFromAsync(buffer, Udp, _stopping.Token);
-        // A client without an answer asks again.
+        // Drop the query if the limit is reached. The client retries.
         _seats.TryServe(async () =>
         {
             var answer = await _resolver.AnswerAsync(buffer[..came.ReceivedBytes], isTcp: false, _stopping.Token);
@@ -77,7 +82,7 @@ internal sealed class NameServer : IAsyncDisposable
     {
         var client = await _connections.AcceptAsync(_stopping.Token);
 
-        // Idle connections leave half of the seats to datagrams.
+        // Reserve half of the slots for UDP, so that idle connections cannot starve it.
         if (_seats.FreeCount <= SeatCount / 2 || !_seats.TryServe(() => ConverseAsync(client))) client.Dispose();
     }
 

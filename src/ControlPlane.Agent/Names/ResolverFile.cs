@@ -9,13 +9,13 @@ namespace ControlPlane.Agent.Names;
 internal sealed record ResolverFile(
     ImmutableArray<string> Servers, ImmutableArray<string> Searches, ImmutableArray<string> Options)
 {
-    /// <summary>The machine's own file, as it is now.</summary>
+    /// <summary>Reads the host's current file.</summary>
     public static ResolverFile OfMachine() => Read("/etc/resolv.conf");
 
-    /// <summary>The same for a network that does not have the machine's loopback.</summary>
+    /// <summary>Reads the host's settings for a network namespace that cannot reach the host's loopback.</summary>
     public static ResolverFile OfMachineWithoutLoopback()
     {
-        // On machines whose own file names a server on loopback only, this one names the servers behind that.
+        // If the host's file lists only a loopback stub (systemd-resolved), this one lists the upstream servers.
         const string behindLoopback = "/run/systemd/resolve/resolv.conf";
         var own = OfMachine();
         var isReachable = own.Servers.Any(server => !server.StartsWith("127.", StringComparison.Ordinal));
@@ -31,8 +31,8 @@ internal sealed record ResolverFile(
         return new(After("nameserver"), [.. After("search"), .. After("domain")], After("options"));
     }
 
-    /// <summary>The file of a pod on a machine that has this one, by <c>dnsPolicy</c> and <c>dnsConfig</c>.</summary>
-    /// <param name="agent">The address of the agent's name server. Null: the pod cannot reach one.</param>
+    /// <summary>Derives a pod's file from this host file, according to <c>dnsPolicy</c> and <c>dnsConfig</c>.</summary>
+    /// <param name="agent">The address of the agent's DNS server, or null if the pod cannot reach one.</param>
     public ResolverFile For(Pod pod, IPAddress? agent)
     {
         const string domain = ClusterNetwork.Domain;

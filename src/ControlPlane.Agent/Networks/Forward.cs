@@ -4,31 +4,43 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>New connections to one port go to pods, by chance to one of several.</summary>
-/// <param name="Address">The address that clients use. Null: each address of this machine.</param>
-/// <param name="Protocol">The number in a packet.</param>
-/// <param name="Targets">Empty: connections are rejected, unless <see cref="DropsPackets"/>.</param>
+/// <summary>A DNAT rule that sends each new connection to a port to a randomly chosen pod.</summary>
+/// <param name="Address">The destination address, or null for any local address.</param>
+/// <param name="Protocol">The IP protocol number.</param>
+/// <param name="Targets">
+/// The backends. If empty, connections are rejected, unless <see cref="DropsPackets"/> is set.
+/// </param>
 internal sealed record Forward(IPAddress? Address, byte Protocol, int Port, ImmutableArray<IPEndPoint> Targets)
 {
     public const byte Tcp = 6, Udp = 17, Sctp = 132;
 
-    /// <summary>Clients go to targets by the last byte of their address, and not by chance: <c>sessionAffinity</c>.
+    /// <summary>
+    /// Whether to pick the target by the last byte of the client's address instead of randomly
+    /// (<c>sessionAffinity</c>).
     /// </summary>
     public bool IsSticky { get; init; }
 
-    /// <summary>Without targets, drops packets: a traffic policy <c>Local</c> whose pods are all on other
-    /// nodes.</summary>
+    /// <summary>
+    /// Whether to drop packets if there are no targets, as for a <c>Local</c> traffic policy whose pods are all on
+    /// other nodes.
+    /// </summary>
     public bool DropsPackets { get; init; }
 
-    /// <summary>Its <see cref="Address"/>, if any, is one that the host has already.</summary>
+    /// <summary>
+    /// Whether this is a <c>hostPort</c> rule. Its <see cref="Address"/>, if any, already belongs to the host.
+    /// </summary>
     public bool IsHostPort { get; init; }
 
-    /// <summary>Terminating pods that get no new clients, and keep the UDP flows they have.</summary>
+    /// <summary>Terminating pods, which get no new clients but keep their existing UDP flows.</summary>
     public ImmutableArray<IPEndPoint> Draining { get; init; } = [];
 
-    /// <summary>The target of the clients whose address ends with this byte. There must be a target.</summary>
-    /// <remarks>Rendezvous hashing (Thaler and Ravishankar, 1998): all nodes agree without a memory, and a client moves
-    /// only when its target goes, or to a target that is new.</remarks>
+    /// <summary>
+    /// Returns the target for clients whose address ends in the given byte. There must be at least one target.
+    /// </summary>
+    /// <remarks>
+    /// Uses rendezvous hashing (Thaler and Ravishankar, 1998): all nodes agree without shared state, and a client moves
+    /// only if its target is removed or to a newly added one.
+    /// </remarks>
     public IPEndPoint TargetFor(byte client) => Targets.MaxBy(target =>
     {
         // The finalizer of SplitMix64.
@@ -38,7 +50,7 @@ internal sealed record Forward(IPAddress? Address, byte Protocol, int Port, Immu
         return mixed ^ mixed >> 31;
     })!;
 
-    /// <summary>The number of a protocol in Kubernetes' words; null means TCP.</summary>
+    /// <summary>Converts a Kubernetes protocol name to its IP protocol number. Null means TCP.</summary>
     public static byte ProtocolOf(string? name) => name switch
     {
         "UDP" => Udp,
@@ -46,7 +58,7 @@ internal sealed record Forward(IPAddress? Address, byte Protocol, int Port, Immu
         _ => Tcp,
     };
 
-    /// <summary>The ports of the machine that lead to a pod: <c>hostPort</c>.</summary>
+    /// <summary>Returns the rules for a pod's <c>hostPort</c> entries.</summary>
     public static IEnumerable<Forward> ToPod(Pod pod, IPAddress address) =>
         pod.Spec.InitContainers.Concat(pod.Spec.Containers).SelectMany(container => container.Ports)
             .Where(port => port.HostPort is > 0)

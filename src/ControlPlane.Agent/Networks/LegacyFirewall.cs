@@ -4,8 +4,9 @@ using System.Text;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>Reads the table <c>filter</c> of iptables-legacy. The agent does not write it: that table can only be
-/// replaced as a whole, which would race with Docker. The layouts are those of <c>linux/netfilter_ipv4/ip_tables.h</c>.
+/// <summary>
+/// Reads the <c>filter</c> table of iptables-legacy. The agent never writes it: the table can only be replaced as a
+/// whole, which would race with Docker. The layouts are from <c>linux/netfilter_ipv4/ip_tables.h</c>.
 /// </summary>
 internal static class LegacyFirewall
 {
@@ -22,12 +23,12 @@ internal static class LegacyFirewall
     private const int SourceAt = 0, DestinationAt = 4, TargetOffsetAt = 88, NextOffsetAt = 90, VerdictAt = 32;
     private const int Drop = -1, Accept = -2;
 
-    /// <summary>The openings whose chain drops by policy, and that no rule provides.</summary>
+    /// <summary>Returns the allow rules that are absent from chains whose policy is DROP.</summary>
     public static List<FirewallOpening> Missing(IEnumerable<FirewallOpening> openings)
     {
         try
         {
-            // A question about a table that is not in use would make the kernel set it up.
+            // Querying a table that is not in use would make the kernel create it.
             if (!File.Exists(TableNames) || !File.ReadLines(TableNames).Contains(Table)) return [];
             using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
             var info = Question(InfoBytes);
@@ -40,7 +41,7 @@ internal static class LegacyFirewall
         }
         catch (Exception refusal) when (refusal is SocketException or IOException or UnauthorizedAccessException)
         {
-            // The agent may not look, or the table changed between the two questions. It looks again later.
+            // Not permitted, or the table changed between the two calls. The check is repeated later.
             return [];
         }
     }
@@ -55,7 +56,7 @@ internal static class LegacyFirewall
         if (VerdictOf(policy) != Drop) return false;
         for (var at = 0; at < entries.Length; at += BitConverter.ToUInt16(entries, at + NextOffsetAt))
         {
-            // Chains of users follow the built-in ones; "ufw allow" puts its rules there.
+            // User-defined chains follow the built-in ones. "ufw allow" puts its rules there.
             var isOnTheWay = at >= Offset(FirstRulesAt, hook) && at < policy || at > Offset(PoliciesAt, Output);
             var address = new IPAddress(entries.AsSpan(at + (opening.IsFromPods ? SourceAt : DestinationAt), 4));
             if (isOnTheWay && address.Equals(opening.Pods.BaseAddress) && VerdictOf(at) == Accept) return false;

@@ -4,9 +4,11 @@ using ControlPlane.Api.Kinds.Nodes;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>Lets the packets of pods through a firewall whose policy is to drop them, as Docker and ufw set up (ADR
-/// 57). A packet must pass every table, so a rule in the agent's own would not help.</summary>
-/// <remarks>Acts in the network of the calling thread.</remarks>
+/// <summary>
+/// Allows pod traffic through a host firewall whose policy is DROP, as set up by Docker and ufw (ADR 57). A packet must
+/// be accepted by every table, so a rule in the agent's own table would not help.
+/// </summary>
+/// <remarks>Operates in the calling thread's network namespace.</remarks>
 internal sealed class MachineFirewall
 {
     private const string Table = "filter";
@@ -15,10 +17,10 @@ internal sealed class MachineFirewall
     private bool _isOpen;
     private bool _isClosed;
 
-    /// <summary>Sentences that say which commands an administrator must type. Null: none.</summary>
+    /// <summary>A warning with the commands that an administrator must run, or null if none are needed.</summary>
     public string? Limit { get; private set; }
 
-    /// <summary>The cluster's pod ranges. A change takes effect with the next <see cref="Open"/>.</summary>
+    /// <summary>The cluster's pod CIDRs. Changes take effect at the next <see cref="Open"/>.</summary>
     public IReadOnlyList<IPNetwork> ClusterPods { get; set; } = [IPNetwork.Parse(ClusterNetwork.Pods)];
 
     private IEnumerable<FirewallOpening> Openings => ClusterPods.SelectMany(pods => (FirewallOpening[])
@@ -27,8 +29,8 @@ internal sealed class MachineFirewall
         new("INPUT", IsFromPods: true, pods),
     ]);
 
-    /// <summary>Adds the rules that are needed and missing. A chain whose policy accepts gets none.</summary>
-    /// <param name="isAgain">False: only the first call does anything.</param>
+    /// <summary>Adds any missing allow rules. Chains whose policy is ACCEPT get none.</summary>
+    /// <param name="isAgain">If false, only the first call has an effect.</param>
     public void Open(bool isAgain)
     {
         lock (_lock)
@@ -38,13 +40,15 @@ internal sealed class MachineFirewall
             var commands = AddMissing().Select(opening => opening.Command("iptables"))
                 .Concat(LegacyFirewall.Missing(Openings).Select(one => one.Command("iptables-legacy")))
                 .ToList();
-            Limit = commands.Count == 0 ? null : "The firewall of this machine drops the packets of pods, and the "
-                + $"agent cannot change it. Type as root: {string.Join("; ", commands)}";
+            Limit = commands.Count == 0 ? null : "The host firewall drops pod traffic, and the "
+                + $"agent cannot change it. Run as root: {string.Join("; ", commands)}";
         }
     }
 
-    /// <summary>Takes the rules back, unless another agent of this machine needs them, and adds none any more. The
-    /// agent has removed its own table before.</summary>
+    /// <summary>
+    /// Removes the rules, unless another agent on this host needs them, and stops adding any. Remove the agent's own
+    /// table first.
+    /// </summary>
     public void Close()
     {
         lock (_lock)
@@ -64,13 +68,13 @@ internal sealed class MachineFirewall
             }
             catch (NetlinkException)
             {
-                // The kernel has no nf_tables, or another agent has removed the rules meanwhile.
+                // The kernel lacks nf_tables, or another agent removed the rules concurrently.
                 return;
             }
         }
     }
 
-    /// <returns>Those that the kernel refused.</returns>
+    /// <returns>The rules that could not be added.</returns>
     private List<FirewallOpening> AddMissing()
     {
         List<FirewallOpening> missing = [];
@@ -81,8 +85,8 @@ internal sealed class MachineFirewall
                 RuleQueries.DropsByPolicy(socket, Table, opening.Chain) && !HandlesOf(socket, opening).Any())];
             if (missing.Count == 0) return [];
 
-            // At the end, so that an administrator's own rules decide first. iptables must be able to read each
-            // expression: after one that it cannot, it refuses the whole table, and Docker's calls fail.
+            // Append, so that the administrator's rules take precedence. Use only expressions that iptables can parse:
+            // otherwise it rejects the whole table, which breaks Docker.
             var batch = RuleBatch.Changing(socket, Table);
             foreach (var opening in missing)
             {
@@ -105,7 +109,7 @@ internal sealed class MachineFirewall
         }
     }
 
-    // The comment lies elsewhere in a rule that iptables-restore has written again, so all its bytes are searched.
+    // Search the whole rule, since iptables-restore stores the comment in a different attribute.
     private static IEnumerable<ulong> HandlesOf(NetlinkSocket socket, FirewallOpening opening) =>
         RuleQueries.Rules(socket, Table, opening.Chain)
             .Where(rule => rule.Bytes.AsSpan().IndexOf(Encoding.UTF8.GetBytes(opening.Comment)) >= 0)

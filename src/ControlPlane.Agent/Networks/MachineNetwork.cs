@@ -10,12 +10,14 @@ using ControlPlane.Api.Kinds.Services;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>Connects pods with each other and with the world, as far as this machine can. What it cannot, an event of
-/// the pod says.</summary>
-/// <param name="data">The agent's folder. The addresses of the node are kept there, for pods that start while the API
-/// is away.</param>
+/// <summary>
+/// Sets up pod networking on this host, as far as the host supports it. Missing features are reported as pod events.
+/// </summary>
+/// <param name="data">
+/// The agent's data directory. The node's pod CIDR is saved there, so that pods can start while the API is unavailable.
+/// </param>
 /// <param name="machine">The address at which other nodes reach this one.</param>
-/// <param name="name">The name of this node.</param>
+/// <param name="name">The node name.</param>
 internal sealed class MachineNetwork(
     string data, IPAddress machine, string name, IPodJournal journal, TimeProvider time) : IAsyncDisposable
 {
@@ -37,27 +39,27 @@ internal sealed class MachineNetwork(
 
     private readonly TaskCompletionSource _used = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>Completes when the first pod has a network.</summary>
+    /// <summary>Completes when the first pod uses cluster networking.</summary>
     public Task WhenUsed => _used.Task;
 
-    /// <summary>The addresses for this node's pods. Null: the API has given none.</summary>
+    /// <summary>The node's pod CIDR, or null if none is assigned.</summary>
     public IPNetwork? Range => _range;
 
     public ClusterRanges Cluster => _cluster;
 
-    /// <summary>Sentences about what this machine lacks for networks. Null: nothing so far.</summary>
+    /// <summary>A description of the networking features that this host lacks, or null if none are known.</summary>
     public string? Limit =>
         $"{_limit ?? _rules.Limit} {_firewall.Limit}".Trim() is { Length: > 0 } limit ? limit : null;
 
-    /// <summary>Lets pods through a firewall that was turned on, or loaded anew, since the last look.</summary>
+    /// <summary>Restores the allow rules if the host firewall was enabled or reloaded since the last check.</summary>
     public void LookAtFirewall() => _firewall.Open(isAgain: true);
 
-    /// <summary>Gives services their names, and lets packets to them go on to their pods.</summary>
-    /// <exception cref="NetlinkException">The kernel refused; the rules are as they were.</exception>
+    /// <summary>Updates the DNS records and DNAT rules for Services.</summary>
+    /// <exception cref="NetlinkException">The update failed and the rules are unchanged.</exception>
     public void SetServices(IReadOnlyList<Service> services, IReadOnlyList<EndpointSlice> slices,
         Action<Service, Exception>? onFailure = null)
     {
-        // First the rules: a connection that begins before them never reaches its service.
+        // Rules before DNS: a connection opened before its rule exists never reaches the Service.
         if (_range is { } range)
         {
             _rules.Set("services", range, ServiceForwards.Of(services, slices, name, onFailure));
@@ -67,16 +69,16 @@ internal sealed class MachineNetwork(
         _cache.Save(services, slices);
     }
 
-    /// <summary>Lets packets reach the pods of other machines.</summary>
-    /// <exception cref="NetlinkException">The kernel refused.</exception>
+    /// <summary>Updates the routes to pods on other nodes.</summary>
+    /// <exception cref="NetlinkException">The update failed.</exception>
     public void SetNodes(IReadOnlyList<Node> nodes)
     {
         _cache.Save(nodes);
         if (_range is { } range) _tunnel.Set(range, NodeTunnel.PeersOf(nodes, machine, range, _cluster));
     }
 
-    /// <summary>The API has told the cluster's address ranges.</summary>
-    /// <exception cref="NetlinkException">The kernel refused.</exception>
+    /// <summary>Applies the cluster's address ranges, as read from the API.</summary>
+    /// <exception cref="NetlinkException">The update failed.</exception>
     public void SetCluster(ClusterRanges cluster)
     {
         lock (_starting)
@@ -88,7 +90,7 @@ internal sealed class MachineNetwork(
         }
     }
 
-    /// <summary>The API has told the node of this machine.</summary>
+    /// <summary>Records the pod CIDR from this host's Node object.</summary>
     public void Learn(Node node)
     {
         if (Parse(node.Spec.PodCIDR) is not { } range || range == _range) return;
@@ -96,12 +98,14 @@ internal sealed class MachineNetwork(
         _range = range;
     }
 
-    /// <summary>The network of a pod, which is made when there is none.</summary>
-    /// <param name="container">The one that is started; events name it.</param>
-    /// <param name="folder">Of the pod, for the network only.</param>
-    /// <param name="isFirst">The pod has started nothing yet: then events say what is missing.</param>
-    /// <returns>Null: the pod uses the machine's network, because it wants that or because there is no other.</returns>
-    /// <exception cref="IOException">There is no free address, or the kernel refused.</exception>
+    /// <summary>Returns a pod's network, creating it if necessary.</summary>
+    /// <param name="container">The container being started, for events.</param>
+    /// <param name="folder">The pod's network directory.</param>
+    /// <param name="isFirst">
+    /// Whether this is the pod's first start, in which case missing features are reported as events.
+    /// </param>
+    /// <returns>Null if the pod uses the host's network, by request or as a fallback.</returns>
+    /// <exception cref="IOException">No address is free, or the setup failed.</exception>
     public PodNetwork? Join(Pod pod, int container, string folder, bool isFirst)
     {
         if (pod.Spec.HostNetwork == true) return null;
@@ -111,13 +115,13 @@ internal sealed class MachineNetwork(
             return Connect(pod, container, network, PodNetworks.LinkOf(folder), isFirst);
         }
 
-        _limit = $"Pods share this machine's ports: a second pod on port 80 will fail. {Reason(_networks.Missing)}";
+        _limit = $"Pods share the host's network, so their ports can conflict. {Reason(_networks.Missing)}";
         if (isFirst) journal.Tell(pod, container, "Warning", "NetworkMissing", _limit);
         return null;
     }
 
-    /// <summary>Gives services, names and host ports to a pod that has an address of <see cref="Range"/>.</summary>
-    /// <param name="link">The link of this machine that leads to the pod.</param>
+    /// <summary>Sets up Services, DNS and host ports for a pod with an address in <see cref="Range"/>.</summary>
+    /// <param name="link">The host interface that leads to the pod.</param>
     /// <param name="isFirst">See <see cref="Join"/>.</param>
     public PodNetwork Connect(Pod pod, int container, PodNetwork network, string link, bool isFirst)
     {
@@ -125,16 +129,18 @@ internal sealed class MachineNetwork(
         var refusal = Forward(pod, network, link, range);
         _firewall.Open(isAgain: false);
         _limit = refusal is null ? null
-            : $"Pods cannot reach other machines, and services and hostPorts do not lead to them: {refusal}";
+            : $"Pods cannot reach other hosts, and Services and hostPorts do not work: {refusal}";
         if (isFirst && Limit is { } limit) journal.Tell(pod, container, "Warning", "NetworkMissing", limit);
         _used.TrySetResult();
         return refusal is null ? network with { NameServer = range.BaseAddress } : network;
     }
 
-    /// <summary>The address at which a pod asks for names of the cluster. Null: it asks the machine's servers.
+    /// <summary>
+    /// Returns the address of the cluster DNS server for a pod, or null if it uses the host's resolvers.
     /// </summary>
-    /// <param name="network">The pod's own, or null.</param>
-    /// <exception cref="IOException">The pod has the machine's network, wants the names, and the kernel refused.
+    /// <param name="network">The pod's own network, or null.</param>
+    /// <exception cref="IOException">
+    /// The rules for a host-network pod that uses cluster DNS could not be added.
     /// </exception>
     public IPAddress? NameServerFor(Pod pod, PodNetwork? network)
     {
@@ -146,11 +152,13 @@ internal sealed class MachineNetwork(
         return range.BaseAddress;
     }
 
-    /// <summary>Whether a pod gets, or has had, a network of its own.</summary>
+    /// <summary>Returns whether a pod gets, or had, its own network namespace.</summary>
     public bool Connects(Pod pod) => pod.Spec.HostNetwork != true && _range is not null && _networks.Missing is null;
 
-    /// <summary>The machine as a pod sees it. A server on this machine's loopback answers at the first address of the
-    /// services, as in other clusters.</summary>
+    /// <summary>
+    /// Adjusts the host information for a pod's network. An API server on the host's loopback is exposed at the first
+    /// Service address, as in other clusters.
+    /// </summary>
     public HostFacts AsSeenFrom(PodNetwork network, HostFacts node)
     {
         node = node with { PodAddress = network.Address.ToString() };
@@ -165,13 +173,13 @@ internal sealed class MachineNetwork(
         }
         catch (NetlinkException)
         {
-            // An event has told that rules are missing.
+            // The missing rules have already been reported in an event.
             return node;
         }
     }
 
-    /// <summary>An agent that comes back finds the pod running, and the rules that the last one made.</summary>
-    /// <param name="network">Null: the pod runs its images in the machine's network.</param>
+    /// <summary>Adopts a running pod's network and existing rules after an agent restart.</summary>
+    /// <param name="network">Null if the pod's containers use the host's network.</param>
     public void Resume(Pod pod, PodNetwork? network)
     {
         if (_range is not { } range || network is null && !WantsNamesOnMachine(pod)) return;
@@ -182,14 +190,14 @@ internal sealed class MachineNetwork(
         _used.TrySetResult();
     }
 
-    /// <summary>Nothing of the pod runs any more: its address goes back.</summary>
+    /// <summary>Tears down the network of a terminated pod and releases its address.</summary>
     public void Leave(Pod pod, string folder)
     {
         PodNetworks.Remove(folder);
         _rules.Remove(pod.Metadata.Uid);
     }
 
-    /// <summary>Removes rules and tunnel, when no pod is left that needs them.</summary>
+    /// <summary>Removes the rules and the tunnel. Call when no pod needs them.</summary>
     public void Clear()
     {
         _rules.Clear();
@@ -203,9 +211,10 @@ internal sealed class MachineNetwork(
         if (_nameServer is not null) await _nameServer.DisposeAsync();
     }
 
-    /// <summary>Begins with what the last agent knew, so that pods have DNS, services and routes before any server has
-    /// responded. Only the first call does anything; it precedes <see cref="WhenUsed"/>, and so all live
-    /// data.</summary>
+    /// <summary>
+    /// Loads the cached state, so that pods have DNS, Services and routes before any server responds. Runs only once,
+    /// before <see cref="WhenUsed"/> completes and thus before any live data arrives.
+    /// </summary>
     private void Restore(IPNetwork range)
     {
         lock (_starting)
@@ -218,7 +227,7 @@ internal sealed class MachineNetwork(
                 if (_cache is { Services: { } services, Slices: { } slices })
                 {
                     _names.Set(new(services, slices));
-                    // The watch reports a failing service once the API responds.
+                    // Ignore invalid Services here. They are logged once the API is available.
                     _rules.Recall("services", range, ServiceForwards.Of(services, slices, name, (_, _) => { }));
                 }
 
@@ -226,7 +235,7 @@ internal sealed class MachineNetwork(
             }
             catch (NetlinkException)
             {
-                // The same happens with live data, and is logged then.
+                // The same failure occurs with live data and is logged then.
             }
         }
     }
@@ -238,15 +247,15 @@ internal sealed class MachineNetwork(
         _rules.SetClusterPods(pods);
     }
 
-    /// <summary>Starts the name server, unless it runs.</summary>
-    /// <returns>The way to it from the first address of the range, which no pod gets.</returns>
+    /// <summary>Starts the DNS server if it is not running.</summary>
+    /// <returns>The DNAT rules that expose it at the pod CIDR's first address, which no pod gets.</returns>
     private ImmutableArray<Forward> ServeNames(IPNetwork range)
     {
         lock (_starting)
         {
             if (_nameServer is null)
             {
-                // The ports of the last agent, so that its rules serve while the API is away.
+                // Reuse the previous ports, so that the existing rules keep working while the API is unavailable.
                 var file = Path.Combine(data, "name-ports");
                 var last = File.Exists(file) ? File.ReadAllLines(file) : [];
                 int PortAt(int line) => ushort.TryParse(last.ElementAtOrDefault(line), out var port) ? port : 0;
@@ -262,7 +271,7 @@ internal sealed class MachineNetwork(
         }
     }
 
-    /// <returns>Null, or the reason why it is not possible.</returns>
+    /// <returns>The error message, or null on success.</returns>
     private string? Forward(Pod pod, PodNetwork network, string link, IPNetwork range)
     {
         try
@@ -270,7 +279,7 @@ internal sealed class MachineNetwork(
             Restore(range);
             TurnOnForwarding();
 
-            // First the rule that guards what listens on loopback, then the way there.
+            // Install the rule that protects loopback listeners before enabling route_localnet.
             _rules.Set("names", range, ServeNames(range));
             _rules.Set(pod.Metadata.Uid, range, [.. Networks.Forward.ToPod(pod, network.Address)]);
             if (_rules.Limit is null) PodNetworks.AllowLoopback(link);
@@ -291,12 +300,12 @@ internal sealed class MachineNetwork(
         pod.Spec is { HostNetwork: true, DnsPolicy: "ClusterFirstWithHostNet" };
 
     private static string Reason(string? missing) => missing is null
-        ? "The API gave this node no addresses for pods (spec.podCIDR)."
-        : $"This agent cannot give them networks of their own: {missing}.";
+        ? "This node has no spec.podCIDR."
+        : $"The agent cannot create network namespaces: {missing}.";
 
     private static IPNetwork? RangeIn(string file) => File.Exists(file) ? Parse(File.ReadAllText(file)) : null;
 
-    // Of a range with fewer addresses, or of IPv6, there is nothing to give out.
+    // Only IPv4 ranges with usable host addresses are supported.
     private static IPNetwork? Parse(string? text) =>
         IPNetwork.TryParse(text, out var range) && range.BaseAddress.AddressFamily == AddressFamily.InterNetwork
             && range.PrefixLength is >= 8 and <= 30 ? range : null;

@@ -2,12 +2,14 @@ using System.Buffers.Binary;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>Reads the attributes of a netlink reply. An attribute that is absent is empty.</summary>
+/// <summary>Reads the attributes of a netlink message. A missing attribute is returned as empty.</summary>
 internal static class NetlinkAttributes
 {
     private const int HeaderBytes = 4, TypeMask = 0x3fff;
 
-    /// <summary>A top-level attribute of a netfilter message, which begins with four fixed bytes.</summary>
+    /// <summary>
+    /// Returns a top-level attribute of a netfilter message, skipping its four-byte <c>nfgenmsg</c> header.
+    /// </summary>
     public static ReadOnlySpan<byte> OfNetfilter(byte[] message, int type) => Find(message.AsSpan(4), type);
 
     public static ReadOnlySpan<byte> Find(ReadOnlySpan<byte> attributes, int type)

@@ -3,8 +3,10 @@ using System.Text;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>The fixed part and the attributes of one message to the kernel. Numbers are in the machine's order unless
-/// the method says otherwise.</summary>
+/// <summary>
+/// Builds the payload of a netlink message: a fixed header and attributes. Numbers are in host byte order unless stated
+/// otherwise.
+/// </summary>
 internal sealed class NetlinkMessage
 {
     private const int Alignment = 4;
@@ -13,14 +15,14 @@ internal sealed class NetlinkMessage
 
     private readonly MemoryStream _bytes = new();
 
-    /// <param name="start">The fixed part, whose form belongs to the kind of message.</param>
+    /// <param name="start">The fixed header, whose layout depends on the message type.</param>
     public NetlinkMessage(params ReadOnlySpan<byte> start) => Write(start);
 
     public int Length => (int)_bytes.Length;
 
     public ReadOnlySpan<byte> Bytes => _bytes.GetBuffer().AsSpan(0, Length);
 
-    /// <summary>A fixed part within an attribute.</summary>
+    /// <summary>Appends raw bytes, such as a fixed header inside an attribute.</summary>
     public NetlinkMessage Fixed(params ReadOnlySpan<byte> bytes)
     {
         Write(bytes);
@@ -38,7 +40,7 @@ internal sealed class NetlinkMessage
 
     public NetlinkMessage Number(int type, int number) => Put(type, BitConverter.GetBytes(number));
 
-    /// <summary>A number with its highest byte first, as the packet filter wants it.</summary>
+    /// <summary>Appends a number in network byte order, as nftables requires.</summary>
     public NetlinkMessage BigEndian(int type, uint number)
     {
         Span<byte> bytes = stackalloc byte[sizeof(uint)];
@@ -46,7 +48,7 @@ internal sealed class NetlinkMessage
         return Put(type, bytes);
     }
 
-    /// <summary>An attribute that consists of others.</summary>
+    /// <summary>Appends a nested attribute.</summary>
     public NetlinkMessage Nest(int type, Action<NetlinkMessage> write)
     {
         var at = Length;

@@ -4,8 +4,9 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>Tells the kernel of links and routes, or of rules for packets. It acts in the network of the thread that
-/// opened it, whichever thread uses it. Not for two threads at once.</summary>
+/// <summary>
+/// A rtnetlink or nfnetlink socket. It stays in the network namespace of the thread that opened it. Not thread-safe.
+/// </summary>
 internal sealed class NetlinkSocket : IDisposable
 {
     private const int HeaderBytes = 16;
@@ -14,7 +15,7 @@ internal sealed class NetlinkSocket : IDisposable
     private const short IsRequest = 1, WantsAnswer = 4;
     private const int Answer = 2, EndOfList = 3;
 
-    // A thousand services are some megabytes of rules.
+    // The rules for a thousand Services take several megabytes.
     private const int BufferBytes = 8 << 20;
 
     private readonly int _socket;
@@ -27,19 +28,21 @@ internal sealed class NetlinkSocket : IDisposable
     private NetlinkSocket(int protocol)
     {
         _socket = NetworkCalls.OpenNetlink(protocol);
-        if (_socket < 0) throw new NetlinkException("open a socket to the kernel", _socket);
+        if (_socket < 0) throw new NetlinkException("open a netlink socket", _socket);
         NetworkCalls.SetBuffers(_socket, BufferBytes);
     }
 
-    /// <exception cref="NetlinkException">The kernel has no such socket.</exception>
+    /// <exception cref="NetlinkException">The rtnetlink socket cannot be opened.</exception>
     public static NetlinkSocket ForRoutes() => new(0);
 
-    /// <exception cref="NetlinkException">The kernel has no such socket.</exception>
+    /// <exception cref="NetlinkException">The nfnetlink socket cannot be opened.</exception>
     public static NetlinkSocket ForRules() => new(12);
 
     /// <summary>Adds a message to the batch.</summary>
-    /// <param name="purpose">For the error when it is refused: <c>add a route to 10.244.0.7</c>.</param>
-    /// <param name="isAnswered">False for the frame of a transaction, which gets no answer.</param>
+    /// <param name="purpose">The description for the error message, such as <c>add a route to 10.244.0.7</c>.</param>
+    /// <param name="isAnswered">
+    /// False for the begin and end markers of a transaction, which are not acknowledged.
+    /// </param>
     public void Add(string purpose, int type, int flags, NetlinkMessage message, bool isAnswered = true)
     {
         if (isAnswered) _lastAt = (int)_batch.Length;
@@ -53,9 +56,11 @@ internal sealed class NetlinkSocket : IDisposable
         _purposes.Add(purpose);
     }
 
-    /// <summary>Sends the batch. Messages about links and routes take effect one by one, rules all together.</summary>
-    /// <returns>The kernel's replies to questions, each without its header.</returns>
-    /// <exception cref="NetlinkException">The first refusal.</exception>
+    /// <summary>
+    /// Sends the batch. Link and route messages are applied one by one, nftables messages atomically.
+    /// </summary>
+    /// <returns>The replies to queries, without their netlink headers.</returns>
+    /// <exception cref="NetlinkException">The first error that the kernel reported.</exception>
     public List<byte[]> Send()
     {
         var batch = _batch.ToArray();
@@ -64,7 +69,7 @@ internal sealed class NetlinkSocket : IDisposable
         _batch.SetLength(0);
         _purposes.Clear();
 
-        // Refusals are answered anyway, and before.
+        // Request an ACK only for the last message. Errors are always reported, and arrive before it.
         batch[_lastAt + FlagsAt] |= (byte)WantsAnswer;
         var last = BinaryPrimitives.ReadUInt32LittleEndian(batch.AsSpan(_lastAt + SequenceAt));
         if (NetworkCalls.Send(_socket, batch) is < 0 and var refused) throw new NetlinkException(purposes[0], refused);
@@ -79,7 +84,7 @@ internal sealed class NetlinkSocket : IDisposable
                 var length = BinaryPrimitives.ReadInt32LittleEndian(rest);
                 var sequence = BinaryPrimitives.ReadUInt32LittleEndian(rest[SequenceAt..]);
 
-                // Answers to a batch that was refused earlier may still come.
+                // Skip late replies to an earlier batch that failed.
                 if (sequence >= first && BinaryPrimitives.ReadUInt16LittleEndian(rest[4..]) is Answer or EndOfList)
                 {
                     var error = BinaryPrimitives.ReadInt32LittleEndian(rest[HeaderBytes..]);
@@ -99,8 +104,8 @@ internal sealed class NetlinkSocket : IDisposable
     public void Dispose() => _ = Native.Close(_socket);
 }
 
-/// <summary>The kernel refused a change of the network.</summary>
-/// <param name="error">Minus the number of the error.</param>
+/// <summary>A netlink request failed.</summary>
+/// <param name="error">The negative errno.</param>
 internal sealed class NetlinkException(string purpose, int error)
     : IOException($"{purpose}: {Marshal.GetPInvokeErrorMessage(-error)}")
 {
@@ -108,6 +113,6 @@ internal sealed class NetlinkException(string purpose, int error)
 
     public bool IsAbsent => -error == Native.ErrNoSuchFile;
 
-    /// <summary>This machine will always refuse: the agent lacks a right, or the kernel a part.</summary>
+    /// <summary>Whether retrying is futile because the agent lacks a privilege or the kernel lacks a feature.</summary>
     public bool IsLasting => -error is 1 or Native.ErrAccess or 19 or 22 or 38 or 93 or FileCalls.ErrNotSupported or 97;
 }

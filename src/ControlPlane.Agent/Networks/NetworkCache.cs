@@ -7,8 +7,10 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>The last known Services, EndpointSlices, nodes and address ranges, in <c>&lt;data&gt;/network-cache</c>.
-/// An agent that starts while no server responds builds DNS, forwarding and routes from them.</summary>
+/// <summary>
+/// The last known Services, EndpointSlices, nodes and address ranges, stored in <c>&lt;data&gt;/network-cache</c>. An
+/// agent that starts while the API is unavailable builds DNS, DNAT rules and routes from them.
+/// </summary>
 internal sealed class NetworkCache(string data)
 {
     private readonly string _directory = Path.Combine(data, "network-cache");
@@ -33,7 +35,7 @@ internal sealed class NetworkCache(string data)
         }));
     }
 
-    // Without conditions, so that heartbeats cause no writes.
+    // Omit conditions, so that heartbeats cause no writes.
     public void Save(IEnumerable<Node> nodes) => Write(nodes.Select(node => new Node
     {
         Metadata = Trim(node.Metadata),

@@ -2,7 +2,7 @@ using System.Runtime.ExceptionServices;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>A thread that ends after its work, for work that moves it into another network.</summary>
+/// <summary>Runs code that changes the network namespace on a dedicated thread, which then exits.</summary>
 internal static class NetworkThread
 {
     private const int StackBytes = 1 << 18;

@@ -11,24 +11,26 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>Keeps the machine's rules, names and routes as the API has services and nodes. It begins with the first pod
-/// that has a network: an agent that runs none leaves the machine as it is.</summary>
+/// <summary>
+/// Keeps the host's nftables rules, DNS records and routes in sync with Services and nodes. It starts when the first
+/// pod uses cluster networking, so an agent without such pods leaves the host untouched.
+/// </summary>
 internal sealed class NetworkWatch(
     IResourceClient client, MachineNetwork network, TimeProvider time, Random chance, ILogger logger)
 {
-    // A rollout changes the pods behind a service one after the other.
+    // Debounces updates, since a rollout changes a Service's endpoints one by one.
     private static readonly TimeSpan GatherTime = TimeSpan.FromMilliseconds(50);
 
-    // Pods are cut off this long after a firewall was turned on. A look is a few questions to the kernel.
+    // Pods lose connectivity for up to this long after a firewall is enabled. A check costs a few netlink queries.
     private static readonly TimeSpan FirewallInterval = TimeSpan.FromSeconds(5);
 
     private static readonly TimeSpan RangesTimeout = TimeSpan.FromSeconds(5);
 
-    // The podCIDRs outside the cluster's ranges, as of the last time those were read.
+    // The pod CIDRs that were outside the cluster's ranges when those were last read.
     private HashSet<string?> _foreignRanges = [];
 
-    /// <summary>Reads the cluster's address ranges. Call before the first pod of the API starts.</summary>
-    /// <returns>False: no server responded, and the last known ranges stay.</returns>
+    /// <summary>Reads the cluster's address ranges. Call before starting pods received from the API.</summary>
+    /// <returns>False if the request failed, in which case the last known ranges stay in effect.</returns>
     public async Task<bool> ReadRangesAsync(CancellationToken cancellationToken)
     {
         using var timeout = new CancellationTokenSource(RangesTimeout, time);
@@ -42,7 +44,7 @@ internal sealed class NetworkWatch(
         }
         catch (ApiException absent) when (absent.Status.Code is 404 or 403)
         {
-            // The cluster has the default ranges. A server of an earlier release denies the request.
+            // The cluster uses the default ranges. Servers of older releases return 403.
             return true;
         }
         catch (Exception failure) when (failure is ApiException or HttpRequestException or IOException
@@ -57,7 +59,7 @@ internal sealed class NetworkWatch(
         }
     }
 
-    /// <summary>Runs until the token is cancelled.</summary>
+    /// <summary>Runs until canceled.</summary>
     public Task RunAsync(CancellationToken cancellationToken)
     {
         var services = Inform(Service.Resource, ListQuery.All);
@@ -66,7 +68,7 @@ internal sealed class NetworkWatch(
         Task SetServicesAsync()
         {
             network.SetServices(All<Service>(services), All<EndpointSlice>(slices),
-            (service, error) => logger.LogError(error, "service {Namespace}/{Name} gets no forwarding rules",
+            (service, error) => logger.LogError(error, "service {Namespace}/{Name} gets no DNAT rules",
                 service.Metadata.Namespace, service.Metadata.Name));
             return Task.CompletedTask;
         }
@@ -74,11 +76,11 @@ internal sealed class NetworkWatch(
         return Task.WhenAll(
             KeepFirewallOpenAsync(cancellationToken),
             FollowAsync([services, slices], SetServicesAsync, "services", cancellationToken),
-            FollowAsync([nodes], () => SetNodesAsync(All<Node>(nodes), cancellationToken), "pods of other nodes",
+            FollowAsync([nodes], () => SetNodesAsync(All<Node>(nodes), cancellationToken), "pods on other nodes",
                 cancellationToken));
     }
 
-    // A range that was added to the cluster matters only once a node has a part of it.
+    // A range added to the cluster matters only once a node's pod CIDR is allocated from it.
     private async Task SetNodesAsync(List<Node> nodes, CancellationToken cancellationToken)
     {
         var foreign = nodes.Select(node => node.Spec.PodCIDR)
@@ -101,7 +103,7 @@ internal sealed class NetworkWatch(
     private async Task FollowAsync(
         Informer[] informers, Func<Task> apply, string goal, CancellationToken cancellationToken)
     {
-        // One signal is enough: a look takes in everything.
+        // One pending signal suffices, since each sync reads the whole state.
         var changes = Channel.CreateBounded<bool>(
             new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
         foreach (var informer in informers) informer.OnChange(_ => changes.Writer.TryWrite(true));
@@ -121,7 +123,7 @@ internal sealed class NetworkWatch(
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            // The agent stops. Rules and routes stay, for pods that run on.
+            // Shutting down. Rules and routes stay in place for the pods that keep running.
         }
 
         await watching;
@@ -141,7 +143,7 @@ internal sealed class NetworkWatch(
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            // The agent stops.
+            // Shutting down.
         }
     }
 
@@ -153,7 +155,7 @@ internal sealed class NetworkWatch(
         }
         catch (NetlinkException refusal)
         {
-            logger.LogWarning("{Goal} cannot be reached from this machine: {Reason}", goal, refusal.Message);
+            logger.LogWarning("{Goal} cannot be reached from this node: {Reason}", goal, refusal.Message);
         }
         catch (Exception error)
         {

@@ -6,23 +6,26 @@ using ControlPlane.Api.Kinds.Nodes;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>Carries packets for pods of other machines inside UDP (VXLAN), so that the network between the machines
-/// needs no route to pods (ADR 50).</summary>
+/// <summary>
+/// Encapsulates traffic to pods on other nodes in VXLAN, so that the underlying network needs no routes to pods (ADR
+/// 50).
+/// </summary>
 /// <param name="machine">The address at which other nodes reach this one.</param>
 internal sealed class NodeTunnel(IPAddress machine)
 {
     private const string Link = "controlplane0";
     private const int Port = 4789, NetworkId = 244;
 
-    // Ethernet, IP, UDP and VXLAN around each packet.
+    // The encapsulation overhead: Ethernet, IP, UDP and VXLAN headers.
     private const int HeaderBytes = 50;
 
     private readonly Lock _lock = new();
     private Dictionary<IPNetwork, IPAddress> _peers = [];
     private bool _isClosed;
 
-    /// <summary>The largest packet that a pod may send: one that still fits all links to other machines when it goes
-    /// through the tunnel.</summary>
+    /// <summary>
+    /// Returns the pod MTU: the smallest MTU of the interfaces that have a gateway, minus the VXLAN overhead.
+    /// </summary>
     public static int PacketSizeMaxBytes()
     {
         const int usual = 1500;
@@ -33,9 +36,11 @@ internal sealed class NodeTunnel(IPAddress machine)
             .Where(size => size > 0).DefaultIfEmpty(usual).Min() - HeaderBytes;
     }
 
-    /// <summary>The ranges of pods on other machines, each with the address of its machine.</summary>
-    /// <remarks>Agents write their own nodes. So a range counts only when the servers could have given it out, and for
-    /// the oldest node that names it: a node cannot draw the packets of others.</remarks>
+    /// <summary>Maps the pod CIDRs of other nodes to their node addresses.</summary>
+    /// <remarks>
+    /// Agents can write their own Node objects. A CIDR therefore counts only if the servers could have allocated it,
+    /// and only for the oldest node that claims it, so that a node cannot hijack another's traffic.
+    /// </remarks>
     public static Dictionary<IPNetwork, IPAddress> PeersOf(
         IEnumerable<Node> nodes, IPAddress machine, IPNetwork own, ClusterRanges cluster)
     {
@@ -55,9 +60,9 @@ internal sealed class NodeTunnel(IPAddress machine)
         return peers;
     }
 
-    /// <summary>Sets the routes. A machine that is alone in its cluster gets no tunnel.</summary>
-    /// <param name="own">The pods of this node.</param>
-    /// <exception cref="NetlinkException">The kernel refused.</exception>
+    /// <summary>Updates the routes. A single-node cluster gets no tunnel.</summary>
+    /// <param name="own">This node's pod CIDR.</param>
+    /// <exception cref="NetlinkException">The update failed.</exception>
     public void Set(IPNetwork own, Dictionary<IPNetwork, IPAddress> peers)
     {
         lock (_lock)
@@ -73,11 +78,11 @@ internal sealed class NodeTunnel(IPAddress machine)
 
             var link = NetworkCalls.FindLink(Link);
 
-            // The machine may have had another address when an earlier agent made the link.
+            // The node's address may have changed since an earlier agent created the link.
             if (_peers.Count == 0) socket.SetLinkAddress(link, LinkAddressOf(machine));
             socket.SetUp(link);
 
-            // The sender of this machine's own packets, so that the answers come through the tunnel too.
+            // The source address for the host's own packets, so that replies also use the tunnel.
             socket.AddAddress(link, own.BaseAddress);
             foreach (var (range, address) in peers)
             {
@@ -92,7 +97,7 @@ internal sealed class NodeTunnel(IPAddress machine)
         }
     }
 
-    /// <summary>Removes the tunnel with its routes, and makes none any more.</summary>
+    /// <summary>Removes the tunnel and its routes. Later updates are ignored.</summary>
     public void Clear()
     {
         lock (_lock)
@@ -105,6 +110,6 @@ internal sealed class NodeTunnel(IPAddress machine)
         }
     }
 
-    // It follows from the machine's address, so nodes need not tell each other.
+    // The MAC address is derived from the node's IP address, so nodes need not exchange it.
     private static byte[] LinkAddressOf(IPAddress address) => [0x0a, 0x59, .. address.GetAddressBytes()];
 }

@@ -8,9 +8,11 @@ using ControlPlane.Api.Kinds.Nodes;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>The rules by which this machine hands on packets of pods and to pods: one table of the kernel's packet
-/// filter, replaced as a whole. A kernel without that filter gets <see cref="RelayedPorts"/>.</summary>
-/// <param name="data">The agent's folder. Each agent of a machine has a table of its own.</param>
+/// <summary>
+/// Manages the agent's nftables table, which holds the NAT and filter rules for pod traffic and is replaced atomically.
+/// Falls back to <see cref="RelayedPorts"/> on kernels without nf_tables.
+/// </summary>
+/// <param name="data">The agent's data directory. Each agent on a host has its own table.</param>
 internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDisposable
 {
     private const string ByAddress = "addresses", ByPort = "ports", ToThemselves = "themselves";
@@ -26,27 +28,27 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
     private IPNetwork? _written;
     private ImmutableArray<IPNetwork> _clusterPods = [IPNetwork.Parse(ClusterNetwork.Pods)];
 
-    // What this process has last written to the kernel. Null: nothing yet, so the table may be outdated or gone.
+    // The rules that this process last wrote. If null, the kernel's table may be stale or missing.
     private List<Forward>? _applied;
     private bool _canReject = true;
     private bool _isClosed;
     private bool _hasFilter;
     private RelayedPorts? _relays;
 
-    /// <summary>Sentences about what is missing because the kernel has refused the rules. Null: it has not.</summary>
+    /// <summary>A description of the limitations of the userspace fallback, or null if nftables works.</summary>
     public string? Limit => _relays is null ? null : ("This kernel has no nf_tables. Pods cannot reach addresses "
-        + "outside the cluster. The agent passes connections to services on itself, which is slower and pauses while "
+        + "outside the cluster. The agent proxies Service traffic in userspace, which is slower and pauses while "
         + $"it restarts. {_relays.Trouble}").TrimEnd();
 
-    /// <summary>The table of the agent that has this folder.</summary>
+    /// <summary>Returns the table name for an agent's data directory.</summary>
     public static string TableOf(string data) =>
         TablePrefix + Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(data)))[..8];
 
     public static bool IsTableOfAgent(string table) => table.StartsWith(TablePrefix, StringComparison.Ordinal);
 
-    /// <summary>Sets what one pod, or other owner, wants forwarded. The rules change only when that does.</summary>
-    /// <param name="range">The pods of this node.</param>
-    /// <exception cref="NetlinkException">The kernel refused; the rules are as they were.</exception>
+    /// <summary>Sets the DNAT rules of one owner, such as a pod. Rewrites the table only if they changed.</summary>
+    /// <param name="range">This node's pod CIDR.</param>
+    /// <exception cref="NetlinkException">The update failed and the table is unchanged.</exception>
     public void Set(string owner, IPNetwork range, ImmutableArray<Forward> forwards)
     {
         lock (_lock)
@@ -61,21 +63,23 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
         }
     }
 
-    /// <summary>Notes what an earlier agent of this folder has set. Its rules stay until the first <see cref="Set"/>:
-    /// they serve while the API is away.</summary>
+    /// <summary>
+    /// Registers rules that were installed before the agent restarted. The existing table stays until the first
+    /// <see cref="Set"/>, so it keeps working while the API is unavailable.
+    /// </summary>
     public void Recall(string owner, IPNetwork range, ImmutableArray<Forward> forwards)
     {
         lock (_lock)
         {
             if (!forwards.IsEmpty) _forwards[owner] = forwards;
             _written ??= range;
-            // Relays have ended with the agent that had them, and a table written since then lacks this owner.
+            // Userspace proxies died with the previous agent, and a table written since then lacks this owner's rules.
             if (File.Exists(_relayNote) || _applied is not null && !forwards.IsEmpty) Write(range);
         }
     }
 
-    /// <summary>Sets the ranges of all pods of the cluster. Traffic to them is not masqueraded.</summary>
-    /// <exception cref="NetlinkException">The kernel refused.</exception>
+    /// <summary>Sets the cluster's pod CIDRs. Traffic to them is not masqueraded.</summary>
+    /// <exception cref="NetlinkException">The update failed.</exception>
     public void SetClusterPods(ImmutableArray<IPNetwork> ranges)
     {
         lock (_lock)
@@ -85,8 +89,8 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
         }
     }
 
-    /// <summary>Forgets what an owner wanted.</summary>
-    /// <exception cref="NetlinkException">The kernel refused.</exception>
+    /// <summary>Removes an owner's rules.</summary>
+    /// <exception cref="NetlinkException">The update failed.</exception>
     public void Remove(string owner)
     {
         lock (_lock)
@@ -95,8 +99,8 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
         }
     }
 
-    /// <summary>Removes all rules, and sets none any more.</summary>
-    /// <exception cref="NetlinkException">The kernel refused.</exception>
+    /// <summary>Removes all rules. Later updates are ignored.</summary>
+    /// <exception cref="NetlinkException">The removal failed.</exception>
     public void Clear()
     {
         lock (_lock)
@@ -113,7 +117,7 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
 
     private void Write(IPNetwork range)
     {
-        // Of two with one port the first counts, as with programs.
+        // If two rules claim the same port, the first wins, as with bind(2).
         List<Forward> forwards = [.. _forwards.Values.SelectMany(own => own)
             .DistinctBy(forward => (forward.Address, forward.Protocol, forward.Port))];
         try
@@ -137,7 +141,7 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
         }
         catch (NetlinkException refusal) when (refusal.IsLasting)
         {
-            // The kernel has no ctnetlink. Stale flows then end when their clients pause.
+            // The kernel lacks ctnetlink. Stale flows then expire once their clients go idle.
         }
     }
 
@@ -149,7 +153,7 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
         }
         catch (NetlinkException refusal) when (refusal.IsAbsent && _canReject && forwards.Any(IsRejecting))
         {
-            // The kernel has no nft_reject module.
+            // The kernel lacks the nft_reject module.
             _canReject = false;
             WriteTable(range, forwards);
         }
@@ -166,7 +170,7 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
         AddForwards(batch, [.. forwards.Where(forward => !IsRejecting(forward))]);
         AddRejections(batch, [.. forwards.Where(IsRejecting)]);
 
-        // Pods may not reach what listens on this machine's loopback only.
+        // Pods must not reach sockets that listen only on the host's loopback.
         const int beforeAllOthers = -300;
         batch.AddChain("guard", "filter", PacketHook.Arrival, beforeAllOthers);
         batch.AddRule("guard", rule =>
@@ -176,7 +180,8 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
             rule.Drop();
         });
 
-        // A pod that reaches itself by a service must not get its own address as the sender's: it would answer itself.
+        // Masquerade hairpin traffic. A pod that reaches itself through a Service would otherwise reply to itself
+        // directly.
         const int forSources = 100;
         const int pair = RuleExpressions.AddressType << RuleExpressions.TypeBits | RuleExpressions.AddressType;
         var pairs = AddressesOf(range).Select(address => (byte[])[.. address, .. address]);
@@ -188,8 +193,8 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
             rule.Masquerade();
         });
 
-        // The answer must come back here, where the destination was changed. That of a pod of this node does anyway,
-        // and so the pod sees its client's address.
+        // Replies must return through this node, which did the DNAT. Replies from local pods do so anyway, so those
+        // pods see the client's address.
         batch.AddRule("senders", rule =>
         {
             rule.RequireForwarded();
@@ -198,7 +203,7 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
             rule.Masquerade();
         });
 
-        // A pod would send the answer to its own loopback.
+        // With a loopback source address, the pod would reply to its own loopback.
         batch.AddRule("senders", rule =>
         {
             rule.RequireForwarded();
@@ -206,7 +211,7 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
             rule.Masquerade();
         });
 
-        // Others know no way to a pod.
+        // Hosts outside the cluster have no route to pods.
         batch.AddRule("senders", rule =>
         {
             rule.RequireSource(range);
@@ -239,7 +244,7 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
         }
     }
 
-    // In filter chains, since kernels before 5.11 cannot reject before routing.
+    // Use filter chains, since kernels before 5.11 cannot reject in prerouting.
     private static void AddRejections(RuleBatch batch, IReadOnlyList<Forward> forwards)
     {
         if (forwards.Count == 0) return;
@@ -276,7 +281,9 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
         batch.AddMap(prefix + ByPort, port3, 8, [.. elements[false]]);
     }
 
-    /// <summary>Each rule takes its part of what the ones before it left over.</summary>
+    /// <summary>
+    /// Adds one rule per target. Each matches 1/n of the remaining connections, which spreads them evenly.
+    /// </summary>
     private static void AddTargets(RuleBatch batch, string chain, ImmutableArray<IPEndPoint> targets)
     {
         if (targets.IsEmpty) batch.AddRule(chain, rule => rule.Drop());
@@ -305,7 +312,7 @@ internal sealed class PacketRules(string data, TimeProvider time) : IAsyncDispos
 
     private static IEnumerable<byte[]> AddressesOf(IPNetwork range)
     {
-        // Larger ones do not come from our servers; their pods cannot reach themselves by a service.
+        // The servers never allocate larger ranges. Pods beyond this limit get no hairpin NAT.
         const int countMax = 1 << 12;
         var first = BinaryPrimitives.ReadUInt32BigEndian(range.BaseAddress.GetAddressBytes());
         for (var i = 0; i < Math.Min(countMax, 1L << 32 - range.PrefixLength); i++)

@@ -4,17 +4,17 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>The network that the containers of one pod share.</summary>
-/// <param name="File">Stands for the network as long as the pod has it: a process joins it by this file.</param>
+/// <summary>The network namespace that a pod's containers share.</summary>
+/// <param name="File">The bind-mounted namespace file, which processes use to join it.</param>
 internal sealed record PodNetwork(IPAddress Address, string File)
 {
-    /// <summary>The address at which the pod asks for names of the cluster. Null: there is none.</summary>
+    /// <summary>The address of the pod's cluster DNS server, or null if there is none.</summary>
     public IPAddress? NameServer { get; init; }
 
-    /// <summary>Opens a TCP connection from inside a network.</summary>
-    /// <param name="network">Null: the machine's.</param>
-    /// <exception cref="SocketException">Nothing listens there.</exception>
-    /// <exception cref="IOException">The pod has ended.</exception>
+    /// <summary>Opens a TCP connection from inside a network namespace.</summary>
+    /// <param name="network">Null for the host's namespace.</param>
+    /// <exception cref="SocketException">The connection failed.</exception>
+    /// <exception cref="IOException">The pod has terminated.</exception>
     public static async Task<Socket> ConnectAsync(
         PodNetwork? network, IPEndPoint target, CancellationToken cancellationToken)
     {
@@ -32,16 +32,17 @@ internal sealed record PodNetwork(IPAddress Address, string File)
         }
     }
 
-    /// <summary>A socket for TCP that acts as one of the pod's programs would: it reaches their ports on
-    /// loopback.</summary>
-    /// <exception cref="IOException">The pod has ended.</exception>
+    /// <summary>
+    /// Creates a TCP socket in the pod's namespace, from which the pod's loopback ports are reachable.
+    /// </summary>
+    /// <exception cref="IOException">The pod has terminated.</exception>
     public Socket OpenSocket() => NetworkThread.Run(() =>
     {
         var network = FileCalls.Open(File, Native.OpenReadOnly);
-        if (network < 0) throw new IOException($"the network of the pod is gone: {FileCalls.ErrorText(network)}");
+        if (network < 0) throw new IOException($"open the pod's network namespace: {FileCalls.ErrorText(network)}");
         var entered = NetworkCalls.EnterNetwork(network);
         _ = Native.Close(network);
-        if (entered < 0) throw new IOException($"enter the network of the pod: {FileCalls.ErrorText(entered)}");
+        if (entered < 0) throw new IOException($"join the pod's network namespace: {FileCalls.ErrorText(entered)}");
         return new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
     });
 }

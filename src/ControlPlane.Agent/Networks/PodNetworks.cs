@@ -6,19 +6,21 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>Gives each pod a network of its own: one address, and a pair of links to the machine, which routes. It
-/// needs no process, so it outlives containers and agents.
+/// <summary>
+/// Creates a network namespace for each pod, with one address and a veth pair to the host, which routes its traffic. No
+/// process holds the namespace, so it outlives containers and the agent.
 /// <code>
-/// &lt;folder&gt;/net       the network, by a mount
-/// &lt;folder&gt;/address   the pod's address; written last
-/// </code></summary>
-/// <remarks>Members for one folder are called one at a time.</remarks>
+/// &lt;directory&gt;/net       the bind-mounted namespace
+/// &lt;directory&gt;/address   the pod's address, written last
+/// </code>
+/// </summary>
+/// <remarks>Calls for the same directory must not run concurrently.</remarks>
 internal sealed class PodNetworks
 {
     private const string NetworkFile = "net";
     private const string AddressFile = "address";
 
-    /// <summary>The machine, as each pod sees it: an address that no packet carries.</summary>
+    /// <summary>The default gateway of every pod: a link-local address that never appears in a packet.</summary>
     private static readonly IPAddress Gateway = IPAddress.Parse("169.254.1.1");
 
     private static readonly byte[] GatewayLinkAddress = [0xee, 0xee, 0xee, 0xee, 0xee, 0xee];
@@ -27,10 +29,12 @@ internal sealed class PodNetworks
     private readonly Lazy<int> _packetSizeMaxBytes = new(NodeTunnel.PacketSizeMaxBytes);
     private uint _last;
 
-    /// <summary>Null: this machine can give pods networks. Else the reason.</summary>
+    /// <summary>The reason why this host cannot create pod networks, or null if it can.</summary>
     public string? Missing => _missing.Value;
 
-    /// <summary>The network that was made in a folder. Null: none, or the machine was started anew since.</summary>
+    /// <summary>
+    /// Returns the network in a directory, or null if there is none or the host has rebooted since its creation.
+    /// </summary>
     public static PodNetwork? Find(string folder)
     {
         var file = Path.Combine(folder, NetworkFile);
@@ -42,12 +46,15 @@ internal sealed class PodNetworks
         return isNetwork ? new(known, file) : null;
     }
 
-    /// <summary>Makes a network.</summary>
-    /// <param name="folder">The pod's own, absolute. An earlier network in it is removed, and its address is kept
-    /// if possible: after a reboot the cached endpoints of services still name it.</param>
-    /// <param name="range">The addresses of this node. The first and the last are left out. Those that the machine
-    /// knows a way to are taken, by whatever they were given.</param>
-    /// <exception cref="IOException">The kernel refused, or all addresses are taken.</exception>
+    /// <summary>Creates a pod network.</summary>
+    /// <param name="folder">
+    /// The absolute path of the pod's network directory. An existing network there is removed, but its address is
+    /// reused if possible, since cached endpoints still list it after a reboot.
+    /// </param>
+    /// <param name="range">
+    /// The node's pod CIDR. The first and last addresses are skipped, as is any that already has a host route.
+    /// </param>
+    /// <exception cref="IOException">The setup failed, or no address is free.</exception>
     public PodNetwork Make(string folder, IPNetwork range)
     {
         var former = AddressIn(folder);
@@ -75,7 +82,7 @@ internal sealed class PodNetworks
             var link = NetworkCalls.FindLink(LinkOf(folder));
             machine.SetUp(link);
 
-            // The sender of the machine's packets to the pod. A machine that is offline has no other address.
+            // The source address for traffic from the host to the pod. An offline host has no other.
             machine.AddAddress(link, range.BaseAddress);
             machine.Send();
             var address = TakeAddress(machine, link, range, former);
@@ -98,12 +105,12 @@ internal sealed class PodNetworks
         }
     }
 
-    /// <summary>Removes a network. Nothing happens when there is none.</summary>
+    /// <summary>Removes a pod network, if it exists.</summary>
     public static void Remove(string folder)
     {
         if (!Directory.Exists(folder)) return;
 
-        // The link goes at once; the rest of the network only with its last process.
+        // Delete the veth pair now. The namespace itself lasts until its last process exits.
         if (NetworkCalls.FindLink(LinkOf(folder)) != 0)
         {
             using var machine = NetlinkSocket.ForRoutes();
@@ -115,13 +122,13 @@ internal sealed class PodNetworks
         FolderRemoval.Delete(folder);
     }
 
-    /// <summary>Lets packets pass between a pod and this machine's loopback, where rules lead them there.</summary>
-    /// <exception cref="IOException">The kernel refused.</exception>
+    /// <summary>Enables <c>route_localnet</c>, so that NAT rules can connect a pod with the host's loopback.</summary>
+    /// <exception cref="IOException">The sysctl cannot be written.</exception>
     public static void AllowLoopback(string link) =>
         File.WriteAllText($"/proc/sys/net/ipv4/conf/{link}/route_localnet", "1");
 
-    /// <summary>The link by which this machine reaches a pod that another program has connected.</summary>
-    /// <exception cref="IOException">Only the default route leads there.</exception>
+    /// <summary>Returns the interface through which the host reaches a pod that a CNI plugin set up.</summary>
+    /// <exception cref="IOException">Only the default route matches the address.</exception>
     public static string LinkTo(IPAddress pod)
     {
         static uint Number(string hex) => Convert.ToUInt32(hex, 16);
@@ -130,10 +137,10 @@ internal sealed class PodNetworks
             .Select(fields => (Link: fields[0], Destination: Number(fields[1]), Mask: Number(fields[7])))
             .Where(route => route.Mask != 0 && (address & route.Mask) == route.Destination)
             .OrderByDescending(route => uint.PopCount(route.Mask)).Select(route => route.Link).FirstOrDefault()
-            ?? throw new IOException($"this machine has no route to the pod's address {pod}");
+            ?? throw new IOException($"this host has no route to the pod's address {pod}");
     }
 
-    /// <summary>The machine's end of a pod's pair of links. No other agent's pod has the same.</summary>
+    /// <summary>Returns the name of the host end of a pod's veth pair. It is unique across agents.</summary>
     public static string LinkOf(string folder) =>
         $"cp{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(folder)))[..12]}";
 
@@ -141,25 +148,27 @@ internal sealed class PodNetworks
         Path.Combine(folder, AddressFile) is var file && File.Exists(file)
             && IPAddress.TryParse(File.ReadAllText(file), out var address) ? address : null;
 
-    /// <summary>Gives the calling thread an empty network, and the network a file.</summary>
-    /// <returns>A socket in it.</returns>
+    /// <summary>Moves the calling thread into a new network namespace and pins it to a file.</summary>
+    /// <returns>A netlink socket in that namespace.</returns>
     private static NetlinkSocket MakeEmpty(string file)
     {
-        Require("make a network", NetworkCalls.LeaveNetwork());
-        Require($"keep a network by {file}", NetworkCalls.KeepNetwork(file));
+        Require("create a network namespace", NetworkCalls.LeaveNetwork());
+        Require($"bind-mount the network namespace on {file}", NetworkCalls.KeepNetwork(file));
         return NetlinkSocket.ForRoutes();
     }
 
-    /// <summary>Takes the next free address. The kernel refuses a second way to one address, and so no two agents of
-    /// this machine take the same.</summary>
-    /// <param name="former">Tried first.</param>
+    /// <summary>
+    /// Allocates the next free address by adding its host route. The kernel rejects duplicate routes, so agents on the
+    /// same host never get the same address.
+    /// </summary>
+    /// <param name="former">The address to try first.</param>
     private IPAddress TakeAddress(NetlinkSocket machine, int link, IPNetwork range, IPAddress? former)
     {
         var first = ToNumber(range.BaseAddress);
         var count = (uint)((1L << 32 - range.PrefixLength) - 2);
         for (var tried = 0u; tried <= count; tried++)
         {
-            // One after the other: an address that was just given back is still in the memory of others.
+            // Allocate round-robin, since peers may still have a recently released address cached.
             var address = tried == 0 && former is not null && range.Contains(former) ? former
                 : ToAddress(first + 1 + Interlocked.Increment(ref _last) % count);
             machine.AddRoute(address, link, isOnlyNew: true);
@@ -174,21 +183,23 @@ internal sealed class PodNetworks
             }
         }
 
-        throw new IOException($"all addresses of this node are taken (its spec.podCIDR is {range})");
+        throw new IOException($"no free address in this node's spec.podCIDR {range}");
     }
 
-    /// <summary>Makes a network with a pair of links. It ends with its thread.</summary>
+    /// <summary>
+    /// Tests for support by creating a temporary namespace with a veth pair. Returns the error, or null.
+    /// </summary>
     private static string? TryOut()
     {
-        // The trial would succeed in a user namespace, which has no rights over the host's network.
-        if (UserNamespace.IsRootless) return "it runs without root";
+        // The test would succeed in a user namespace, which has no privileges over the host's network.
+        if (UserNamespace.IsRootless) return "it is not running as root";
         try
         {
             return NetworkThread.Run<string?>(() =>
             {
-                Require("make a network", NetworkCalls.LeaveNetwork());
+                Require("create a network namespace", NetworkCalls.LeaveNetwork());
                 var network = FileCalls.Open("/proc/thread-self/ns/net", Native.OpenReadOnly);
-                Require("open a network", network);
+                Require("open a network namespace", network);
                 try
                 {
                     using var socket = NetlinkSocket.ForRoutes();

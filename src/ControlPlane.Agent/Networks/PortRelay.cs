@@ -5,15 +5,14 @@ using ControlPlane.Agent.Sockets;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>Does the work of one <see cref="Forward"/> without the kernel's rules: it listens, and copies TCP or UDP to
-/// a target and back.</summary>
+/// <summary>A userspace TCP or UDP proxy that implements one <see cref="Forward"/> without nftables.</summary>
 internal sealed class PortRelay : IAsyncDisposable
 {
-    // Each costs the agent one or two descriptors and a buffer. More clients are turned away.
+    // Each client costs one or two descriptors and a buffer. Further clients are rejected.
     private const int ClientsMax = 4096;
     private const int DatagramSizeMaxBytes = 65_535;
 
-    // A sender of datagrams keeps its target until both have been silent so long.
+    // A UDP client keeps its target until the flow has been idle for this long.
     private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(10);
 
     private readonly Socket _listener;
@@ -23,7 +22,7 @@ internal sealed class PortRelay : IAsyncDisposable
     private readonly Task _serving;
     private byte[]? _datagram;
 
-    /// <exception cref="SocketException">Another program has the port.</exception>
+    /// <exception cref="SocketException">The port is in use.</exception>
     public PortRelay(Forward forward, TimeProvider time)
     {
         (Forward, _seats) = (forward, new(ClientsMax, time, _stopping.Token));
@@ -31,7 +30,7 @@ internal sealed class PortRelay : IAsyncDisposable
         _listener = new(AddressFamily.InterNetwork, isTcp ? SocketType.Stream : SocketType.Dgram, default);
         try
         {
-            // Connections of the last agent may still be closing.
+            // SO_REUSEADDR: connections of the previous agent may still be closing.
             const int ofSocket = 1, reuseAddress = 2;
             if (isTcp) _listener.SetRawSocketOption(ofSocket, reuseAddress, BitConverter.GetBytes(1));
             _listener.Bind(new IPEndPoint(forward.Address ?? IPAddress.Any, forward.Port));
@@ -46,11 +45,13 @@ internal sealed class PortRelay : IAsyncDisposable
         _serving = Task.Run(() => _seats.RepeatAsync(isTcp ? TakeConnectionAsync : TakeDatagramAsync));
     }
 
-    /// <summary>May be replaced by one with other targets. Connections keep theirs; a UDP client moves when its target
-    /// is gone.</summary>
+    /// <summary>
+    /// The rule, which can be replaced to change the targets. Existing connections keep their target; a UDP client
+    /// moves if its target is removed.
+    /// </summary>
     public Forward Forward { get; set; }
 
-    /// <summary>Frees the port before it returns, and completes when all clients are gone.</summary>
+    /// <summary>Releases the port synchronously, then waits for all client connections to close.</summary>
     public async ValueTask DisposeAsync()
     {
         _stopping.Cancel();
@@ -80,7 +81,7 @@ internal sealed class PortRelay : IAsyncDisposable
                 await new NetworkStream(from).CopyToAsync(new NetworkStream(to), _stopping.Token);
                 to.Shutdown(SocketShutdown.Send);
             });
-            // Ends the other direction too.
+            // Abort the other direction too.
             if (!isWhole) to.Dispose();
         }
     }
@@ -92,7 +93,7 @@ internal sealed class PortRelay : IAsyncDisposable
         if (!_senders.TryGetValue(came.RemoteEndPoint, out var sender)
             || !Forward.Targets.Contains(sender.Target) && !Forward.Draining.Contains(sender.Target))
         {
-            // A flow that is replaced here ends by its own timeout.
+            // A flow that is replaced here expires through its idle timeout.
             if (ChooseTarget(came.RemoteEndPoint) is not { } target || _seats.FreeCount == 0) return;
             var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
             socket.Connect(target);
@@ -112,7 +113,8 @@ internal sealed class PortRelay : IAsyncDisposable
         {
             while (true)
             {
-                // Each question for a name comes from a new port: thousands may wait here, and hold no buffer.
+                // Peek first to avoid holding a buffer: each DNS query uses a new port, so thousands of flows can wait
+                // here.
                 await target.ReceiveAsync(new byte[1], SocketFlags.Peek, silence.Token);
                 var answer = new byte[Math.Max(1, target.Available)];
                 await _listener.SendToAsync(answer.AsMemory(0, target.Receive(answer)), sender, silence.Token);

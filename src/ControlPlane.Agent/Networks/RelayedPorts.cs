@@ -3,19 +3,21 @@ using System.Net.Sockets;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>Stands in for the rules on a kernel without nf_tables: the machine takes the addresses of services for its
-/// own, and the agent listens on each. One caller at a time.</summary>
+/// <summary>
+/// The userspace fallback for kernels without nf_tables: makes the Service addresses local to the host and runs a proxy
+/// on each. Not thread-safe.
+/// </summary>
 internal sealed class RelayedPorts(TimeProvider time) : IAsyncDisposable
 {
     private readonly Dictionary<(IPAddress? Address, byte Protocol, int Port), PortRelay> _relays = [];
     private HashSet<IPAddress> _routed = [];
     private Task _closing = Task.CompletedTask;
 
-    /// <summary>A sentence about a port that could not be taken. Null: all were.</summary>
+    /// <summary>A message about a port that could not be bound, or null if all were.</summary>
     public string? Trouble { get; private set; }
 
-    /// <summary>Serves exactly these, but for SCTP.</summary>
-    /// <exception cref="NetlinkException">The kernel refused the routes.</exception>
+    /// <summary>Proxies exactly these rules, except SCTP ones.</summary>
+    /// <exception cref="NetlinkException">The local routes could not be updated.</exception>
     public void Set(IReadOnlyList<Forward> forwards)
     {
         Route([.. forwards.Where(forward => !forward.IsHostPort)
@@ -40,7 +42,7 @@ internal sealed class RelayedPorts(TimeProvider time) : IAsyncDisposable
         Trouble = trouble;
     }
 
-    /// <summary>Gives the addresses back.</summary>
+    /// <summary>Removes the local routes.</summary>
     public void Clear() => Route([]);
 
     public async ValueTask DisposeAsync()

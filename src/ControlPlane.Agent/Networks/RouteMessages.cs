@@ -2,7 +2,7 @@ using System.Net;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>Messages about links, their addresses and neighbours, and routes.</summary>
+/// <summary>Builds rtnetlink messages for links, addresses, neighbors and routes.</summary>
 internal static class RouteMessages
 {
     private const int NewLink = 16, DeleteLink = 17, NewAddress = 20;
@@ -11,33 +11,32 @@ internal static class RouteMessages
     private const byte Ipv4 = 2, Permanent = 0x80;
     private const int AddressBits = 32;
 
-    /// <summary>Adds a pair of links: what enters one leaves the other. Both are down.</summary>
-    /// <param name="name">The end in this network.</param>
-    /// <param name="network">An open network for the other end, which there has the number 2 and the name
-    /// <c>eth0</c>.</param>
-    /// <param name="packetSizeMaxBytes">The MTU of both.</param>
+    /// <summary>Creates a veth pair, with both ends down.</summary>
+    /// <param name="name">The name of the end in this namespace.</param>
+    /// <param name="network">The descriptor of the peer's namespace, where it becomes <c>eth0</c> with index 2.</param>
+    /// <param name="packetSizeMaxBytes">The MTU of both ends.</param>
     public static void AddPair(this NetlinkSocket socket, string name, ReadOnlySpan<byte> address, int network,
         ReadOnlySpan<byte> otherAddress, int packetSizeMaxBytes)
     {
         var (own, other) = (address.ToArray(), otherAddress.ToArray());
-        socket.Add($"make link {name}", NewLink, Create | OnlyNew, new NetlinkMessage(Link(0))
+        socket.Add($"create veth link {name}", NewLink, Create | OnlyNew, new NetlinkMessage(Link(0))
             .Text(3, name).Put(1, own).Number(4, packetSizeMaxBytes)
             .Nest(18, kind => kind.Text(1, "veth").Nest(2, data => data.Nest(1, peer => peer.Fixed(Link(PodLink))
                 .Text(3, "eth0").Put(1, other).Number(4, packetSizeMaxBytes).Number(28, network)))));
     }
 
-    /// <summary>Adds a VXLAN link that learns nothing by itself. It is down.</summary>
+    /// <summary>Creates a VXLAN link, down and with learning disabled.</summary>
     public static void AddTunnel(
         this NetlinkSocket socket, string name, byte[] address, int networkId, int port, int packetSizeMaxBytes)
     {
         const int id = 1, learning = 7, udpPort = 15;
-        socket.Add($"make VXLAN link {name}", NewLink, Create | OnlyNew, new NetlinkMessage(Link(0))
+        socket.Add($"create VXLAN link {name}", NewLink, Create | OnlyNew, new NetlinkMessage(Link(0))
             .Text(3, name).Put(1, address).Number(4, packetSizeMaxBytes)
             .Nest(18, kind => kind.Text(1, "vxlan").Nest(2, data =>
                 data.Number(id, networkId).Put(learning, 0).Put(udpPort, (byte)(port >> 8), (byte)port))));
     }
 
-    /// <summary>Says to which machine a VXLAN link sends the packets for a link address.</summary>
+    /// <summary>Adds an FDB entry that maps a MAC address to a remote VXLAN endpoint.</summary>
     public static void AddTunnelEnd(this NetlinkSocket socket, int link, byte[] linkAddress, IPAddress machine)
     {
         const byte bridge = 7, ofLinkItself = 2;
@@ -46,14 +45,14 @@ internal static class RouteMessages
                 .Put(1, machine.GetAddressBytes()).Put(2, linkAddress));
     }
 
-    /// <summary>Adds a route to a range by its first address, which is a neighbour on the link.</summary>
+    /// <summary>Adds an onlink route to a CIDR, with the CIDR's first address as the gateway.</summary>
     public static void AddRangeRoute(this NetlinkSocket socket, IPNetwork range, int link) =>
         socket.Add($"add a route to {range}", NewRoute, Create | Replace, RangeRoute(range, link));
 
     public static void RemoveRangeRoute(this NetlinkSocket socket, IPNetwork range, int link) =>
         socket.Add($"remove the route to {range}", DeleteRoute, 0, RangeRoute(range, link));
 
-    /// <summary>Makes all addresses of a range the machine's own, or ends that.</summary>
+    /// <summary>Adds or removes a <c>local</c> route, which makes all addresses of a CIDR local to the host.</summary>
     public static void SetOwnRange(this NetlinkSocket socket, IPNetwork range, bool isOwn)
     {
         const byte localTable = 255, madeByAdministrator = 4, hostScope = 254, local = 2;
@@ -63,11 +62,11 @@ internal static class RouteMessages
                 .Put(1, range.BaseAddress.GetAddressBytes()).Number(4, LoopbackLink));
     }
 
-    /// <summary>Changes the address of a link. The kernel forgets the link's neighbours.</summary>
+    /// <summary>Changes a link's MAC address, which flushes its neighbor entries.</summary>
     public static void SetLinkAddress(this NetlinkSocket socket, int link, byte[] address) =>
         socket.Add($"set the address of link {link}", NewLink, 0, new NetlinkMessage(Link(link)).Put(1, address));
 
-    /// <summary>The number of a pod's own link, in its network.</summary>
+    /// <summary>The interface index of <c>eth0</c> in a pod's namespace.</summary>
     public const int PodLink = 2;
 
     public const int LoopbackLink = 1;
@@ -88,8 +87,8 @@ internal static class RouteMessages
             new NetlinkMessage([Ipv4, AddressBits, 0, 0, .. BitConverter.GetBytes(link)]).Put(2, bytes).Put(1, bytes));
     }
 
-    /// <summary>Adds a route to one address that is on a link itself.</summary>
-    /// <param name="isOnlyNew">Refuse it when there is one already.</param>
+    /// <summary>Adds a link-scope route to a single address.</summary>
+    /// <param name="isOnlyNew">Whether to fail if the route already exists.</param>
     public static void AddRoute(this NetlinkSocket socket, IPAddress to, int link, bool isOnlyNew = false)
     {
         const byte linkScope = 253;
@@ -101,11 +100,11 @@ internal static class RouteMessages
         socket.Add("add a default route", NewRoute, Create | Replace,
             new NetlinkMessage(Route(0, 0)).Put(5, gateway.GetAddressBytes()).Number(4, link));
 
-    /// <summary>Says once and for all which machine has an address, so that none is asked.</summary>
+    /// <summary>Adds a permanent neighbor entry, so that no ARP request is needed.</summary>
     public static void AddNeighbour(
         this NetlinkSocket socket, int link, IPAddress address, ReadOnlySpan<byte> linkAddress)
     {
-        socket.Add($"add neighbour {address}", NewNeighbour, Create | Replace,
+        socket.Add($"add neighbor {address}", NewNeighbour, Create | Replace,
             new NetlinkMessage([Ipv4, 0, 0, 0, .. BitConverter.GetBytes(link), Permanent, 0, 0, 0])
                 .Put(1, address.GetAddressBytes()).Put(2, linkAddress));
     }

@@ -3,7 +3,7 @@ using System.Text;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>Changes a table of rules for packets. All of it takes effect at once, or nothing does.</summary>
+/// <summary>An atomic nftables transaction on one table.</summary>
 internal sealed class RuleBatch
 {
     public const int Subsystem = 10;
@@ -14,7 +14,7 @@ internal sealed class RuleBatch
     private const int Create = 0x400, Append = 0x800;
     private const byte Ipv4 = 2;
 
-    // A message has at most 64 KiB.
+    // Keeps each message below the 64 KiB limit.
     private const int ElementsMax = 500;
 
     private readonly NetlinkSocket _socket;
@@ -28,36 +28,36 @@ internal sealed class RuleBatch
         Frame("begin a transaction", BatchBegin);
     }
 
-    /// <summary>Begins with the removal of the table, if there is one.</summary>
+    /// <summary>Starts a transaction that first deletes the table, if it exists.</summary>
     public static RuleBatch Replacing(NetlinkSocket socket, string table)
     {
         var batch = new RuleBatch(socket, table);
 
-        // So that there is one to remove.
+        // Add the table first, so that deleting it cannot fail.
         batch.AddTable();
         batch.Do("remove the table", DeleteTable, 0, Message(1, table));
         return batch;
     }
 
-    /// <summary>Leaves the table as it is but for what is added or removed. The batch must not stay empty.</summary>
+    /// <summary>Starts a transaction that modifies the existing table. It must not be committed empty.</summary>
     public static RuleBatch Changing(NetlinkSocket socket, string table) => new(socket, table);
 
-    /// <summary>The beginning of each message about rules.</summary>
+    /// <summary>Creates a message with the <c>nfgenmsg</c> header for IPv4.</summary>
     public static NetlinkMessage Message() => new([Ipv4, 0, 0, 0]);
 
-    /// <summary>Makes the table anew. Without this call it stays removed.</summary>
-    public void AddTable() => Do("make the table", NewTable, Create, Message(1, _table));
+    /// <summary>Recreates the table. Without this call, it stays deleted.</summary>
+    public void AddTable() => Do("create the table", NewTable, Create, Message(1, _table));
 
-    /// <summary>Adds a chain that other rules lead to.</summary>
-    public void AddChain(string name) => Do($"make chain {name}", NewChain, Create, Message(1, _table).Text(3, name));
+    /// <summary>Adds a regular chain, which is reached only from other rules.</summary>
+    public void AddChain(string name) => Do($"create chain {name}", NewChain, Create, Message(1, _table).Text(3, name));
 
-    /// <summary>Adds a chain that packets pass by themselves.</summary>
+    /// <summary>Adds a base chain, which is attached to a netfilter hook.</summary>
     public void AddChain(string name, string type, PacketHook hook, int priority) =>
-        Do($"make chain {name}", NewChain, Create, Message(1, _table).Text(3, name)
+        Do($"create chain {name}", NewChain, Create, Message(1, _table).Text(3, name)
             .Nest(4, place => place.BigEndian(1, (uint)hook).BigEndian(2, (uint)priority)).Text(7, type));
 
-    /// <param name="write">Adds the expressions; a packet must satisfy each to reach the next.</param>
-    /// <param name="comment">Shown by <c>iptables</c> and <c>nft</c>; ASCII, at most 127 characters.</param>
+    /// <param name="write">Adds the expressions. Evaluation stops at the first one that does not match.</param>
+    /// <param name="comment">Shown by <c>iptables</c> and <c>nft</c>. ASCII, at most 127 characters.</param>
     public void AddRule(string chain, Action<NetlinkMessage> write, string? comment = null)
     {
         var rule = Message(1, _table).Text(2, chain).Nest(4, write);
@@ -70,15 +70,15 @@ internal sealed class RuleBatch
     {
         Span<byte> number = stackalloc byte[sizeof(ulong)];
         BinaryPrimitives.WriteUInt64BigEndian(number, handle);
-        Do($"remove a rule of {chain}", DeleteRule, 0, Message(1, _table).Text(2, chain).Put(3, number));
+        Do($"remove a rule from {chain}", DeleteRule, 0, Message(1, _table).Text(2, chain).Put(3, number));
     }
 
-    /// <summary>Adds keys, each with a chain to go on in.</summary>
+    /// <summary>Adds a verdict map from keys to chains.</summary>
     /// <param name="keyType">See <see cref="RuleExpressions"/>.</param>
     public void AddMap(string name, int keyType, int keyBytes, IReadOnlyCollection<(byte[] Key, string Chain)> elements)
     {
         const uint isMap = 8, toVerdict = 0xffffff00, verdictBytes = 16;
-        Do($"make map {name}", NewSet, Create, Message(1, _table).Text(2, name).BigEndian(3, isMap)
+        Do($"create map {name}", NewSet, Create, Message(1, _table).Text(2, name).BigEndian(3, isMap)
             .BigEndian(4, (uint)keyType).BigEndian(5, (uint)keyBytes).BigEndian(6, toVerdict)
             .BigEndian(7, verdictBytes).BigEndian(10, (uint)++_setCount));
         AddElements(name, [.. elements.Select(element => (element.Key, (string?)element.Chain))]);
@@ -86,12 +86,12 @@ internal sealed class RuleBatch
 
     public void AddSet(string name, int keyType, int keyBytes, IReadOnlyCollection<byte[]> elements)
     {
-        Do($"make set {name}", NewSet, Create, Message(1, _table).Text(2, name).BigEndian(3, 0)
+        Do($"create set {name}", NewSet, Create, Message(1, _table).Text(2, name).BigEndian(3, 0)
             .BigEndian(4, (uint)keyType).BigEndian(5, (uint)keyBytes).BigEndian(10, (uint)++_setCount));
         AddElements(name, [.. elements.Select(element => (element, (string?)null))]);
     }
 
-    /// <exception cref="NetlinkException">The kernel refused; the table is as it was.</exception>
+    /// <exception cref="NetlinkException">The transaction failed and the table is unchanged.</exception>
     public void Commit()
     {
         Frame("end a transaction", BatchEnd);
@@ -102,7 +102,7 @@ internal sealed class RuleBatch
     {
         foreach (var part in elements.Chunk(ElementsMax))
         {
-            Do($"fill {set}", NewElements, Create, Message(1, _table).Text(2, set).Nest(3, list =>
+            Do($"add elements to {set}", NewElements, Create, Message(1, _table).Text(2, set).Nest(3, list =>
             {
                 foreach (var (key, chain) in part)
                 {
@@ -125,7 +125,7 @@ internal sealed class RuleBatch
     private static NetlinkMessage Message(int type, string name) => Message().Text(type, name);
 }
 
-/// <summary>The place on a packet's way through the machine.</summary>
+/// <summary>A netfilter hook.</summary>
 internal enum PacketHook
 {
     Arrival = 0,

@@ -2,8 +2,9 @@ using System.Net;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>The expressions of rules for packets. Values lie in registers: 1 holds 16 bytes, 8 to 11 are its
-/// quarters.</summary>
+/// <summary>
+/// Builds nftables expressions. Register 1 holds 16 bytes, and registers 8 to 11 alias its four 32-bit words.
+/// </summary>
 internal static class RuleExpressions
 {
     public const int AddressType = 7, ProtocolType = 12, PortType = 13;
@@ -14,7 +15,7 @@ internal static class RuleExpressions
     private const int NetworkHeader = 1, TransportHeader = 2;
     private const int SourceAt = 12, DestinationAt = 16, AddressBytes = 4;
 
-    /// <summary>Goes on in the chain that a map has for the packet's destination: address, protocol and port.</summary>
+    /// <summary>Looks up the destination address, protocol and port in a verdict map.</summary>
     public static void FollowDestination(this NetlinkMessage rule, string map)
     {
         rule.Load(FirstQuarter, NetworkHeader, DestinationAt, AddressBytes);
@@ -23,7 +24,7 @@ internal static class RuleExpressions
         rule.LookUp(map, FirstQuarter, 0);
     }
 
-    /// <summary>The same by protocol and port, for packets to an address of this machine.</summary>
+    /// <summary>Looks up the protocol and port in a verdict map, for packets to a local address.</summary>
     public static void FollowPort(this NetlinkMessage rule, string map)
     {
         const uint kindOfAddress = 3, byDestination = 2;
@@ -34,7 +35,7 @@ internal static class RuleExpressions
         rule.LookUp(map, FirstQuarter, 0);
     }
 
-    /// <summary>Only packets whose source and destination are in a set, as a pair.</summary>
+    /// <summary>Matches packets whose (source, destination) pair is in a set.</summary>
     public static void RequirePair(this NetlinkMessage rule, string set)
     {
         rule.Load(FirstQuarter, NetworkHeader, SourceAt, AddressBytes);
@@ -48,21 +49,21 @@ internal static class RuleExpressions
     public static void RequireDestination(this NetlinkMessage rule, IPNetwork network, bool isIn = true) =>
         rule.RequireAddress(DestinationAt, network, isIn);
 
-    /// <summary>Only packets whose sender's address has this last byte.</summary>
+    /// <summary>Matches packets whose source address ends in the given byte.</summary>
     public static void RequireSourceEnding(this NetlinkMessage rule, byte last)
     {
         rule.Load(Whole, NetworkHeader, SourceAt + AddressBytes - 1, 1);
         rule.Compare([last]);
     }
 
-    /// <summary>Only packets that did not come in by loopback.</summary>
+    /// <summary>Matches packets that did not arrive on the loopback interface.</summary>
     public static void RequireOtherLinkThanLoopback(this NetlinkMessage rule)
     {
         rule.LoadFact(Whole, Link);
         rule.Compare(BitConverter.GetBytes(RouteMessages.LoopbackLink), isEqual: false);
     }
 
-    /// <summary>Only packets whose destination a rule has changed.</summary>
+    /// <summary>Matches packets of connections that were DNATed.</summary>
     public static void RequireForwarded(this NetlinkMessage rule)
     {
         const uint status = 2;
@@ -72,7 +73,7 @@ internal static class RuleExpressions
         rule.Compare(new byte[AddressBytes], isEqual: false);
     }
 
-    /// <summary>Only packets that begin a connection.</summary>
+    /// <summary>Matches packets in conntrack state NEW.</summary>
     public static void RequireNewConnection(this NetlinkMessage rule)
     {
         const uint state = 0;
@@ -98,7 +99,7 @@ internal static class RuleExpressions
         rule.Add("reject", data => data.BigEndian(1, unreachable).Put(2, port));
     }
 
-    /// <summary>Only one packet in so many, by chance.</summary>
+    /// <summary>Randomly matches one in <c>oneIn</c> packets.</summary>
     public static void RequireChance(this NetlinkMessage rule, int oneIn)
     {
         const uint random = 1;
@@ -107,7 +108,7 @@ internal static class RuleExpressions
         rule.Compare(new byte[AddressBytes]);
     }
 
-    /// <summary>Sends the packet, and all others of its connection, elsewhere.</summary>
+    /// <summary>DNATs the connection to a target.</summary>
     public static void SendTo(this NetlinkMessage rule, IPEndPoint target)
     {
         const uint destination = 1, ipv4 = 2;
@@ -117,7 +118,7 @@ internal static class RuleExpressions
             .BigEndian(4, FirstQuarter).BigEndian(5, SecondQuarter).BigEndian(6, SecondQuarter));
     }
 
-    /// <summary>Gives the packet the address of the link by which it leaves.</summary>
+    /// <summary>SNATs the connection to the address of the outgoing interface.</summary>
     public static void Masquerade(this NetlinkMessage rule) => rule.Add("masq", _ => { });
 
     public static void Count(this NetlinkMessage rule) => rule.Add("counter", _ => { });
@@ -126,7 +127,7 @@ internal static class RuleExpressions
 
     public static void Accept(this NetlinkMessage rule) => rule.Decide(1);
 
-    /// <summary>The verdict to go on in a chain, as an element of a map.</summary>
+    /// <summary>Writes a <c>goto</c> verdict as the value of a map element.</summary>
     public static void GoTo(this NetlinkMessage element, string chain)
     {
         const uint goTo = unchecked((uint)-4);

@@ -3,18 +3,17 @@ using System.Text;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>Reads the kernel's rules for packets of IPv4. Each member throws <see cref="NetlinkException"/> when the
-/// kernel refuses.</summary>
+/// <summary>Queries the IPv4 nftables ruleset. All methods throw <see cref="NetlinkException"/> on failure.</summary>
 internal static class RuleQueries
 {
     private const int GetTable = 1, GetChain = 4, GetRule = 7;
     private const int All = 0x300;
 
-    /// <summary>The names of all tables.</summary>
+    /// <summary>Returns the names of all tables.</summary>
     public static List<string> Tables(NetlinkSocket socket) =>
         [.. Ask(socket, "list the tables", GetTable, All, RuleBatch.Message()).Select(table => TextOf(table, 1))];
 
-    /// <summary>Whether a chain drops the packets that no rule of it decides on. False when there is none.</summary>
+    /// <summary>Returns whether a chain's policy is DROP. Returns false if the chain does not exist.</summary>
     public static bool DropsByPolicy(NetlinkSocket socket, string table, string chain)
     {
         const int policy = 5;
@@ -29,7 +28,7 @@ internal static class RuleQueries
         }
     }
 
-    /// <summary>The rules of a chain, each with the number by which it can be removed.</summary>
+    /// <summary>Returns the rules of a chain, with the handles needed to remove them.</summary>
     public static List<(ulong Handle, byte[] Bytes)> Rules(NetlinkSocket socket, string table, string chain) =>
     [
         .. Ask(socket, $"list the rules of {chain}", GetRule, All, RuleBatch.Message().Text(1, table).Text(2, chain))

@@ -5,12 +5,16 @@ using ControlPlane.Api.Kinds.Services;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>Turns services into rules for packets: from the address and the port of each to the pods that are ready
-/// behind it, or else to those that are terminating and still serving. Pure.</summary>
+/// <summary>
+/// Translates Services into DNAT rules from each address and port to the ready endpoints, falling back to those that
+/// are terminating but still serving. Pure.
+/// </summary>
 internal static class ServiceForwards
 {
-    /// <param name="node">The name of this node: a traffic policy <c>Local</c> leads to its pods only.</param>
-    /// <param name="onFailure">Gets a service that throws, which is left out. Null: the exception propagates.</param>
+    /// <param name="node">This node's name. A <c>Local</c> traffic policy selects only its endpoints.</param>
+    /// <param name="onFailure">
+    /// Called for a Service whose translation throws, which is then skipped. If null, the exception propagates.
+    /// </param>
     public static ImmutableArray<Forward> Of(IEnumerable<Service> services, IEnumerable<EndpointSlice> slices,
         string node, Action<Service, Exception>? onFailure = null)
     {
@@ -36,7 +40,7 @@ internal static class ServiceForwards
     {
         var forwards = new List<Forward>();
 
-        // Headless services, and names of others, have no address.
+        // Headless and ExternalName Services have no cluster IP.
         if (!IPAddress.TryParse(service.Spec.ClusterIP, out var address) || !IsIpv4(address)) return forwards;
         foreach (var port in service.Spec.Ports)
         {
@@ -67,7 +71,7 @@ internal static class ServiceForwards
     private static bool IsDraining(SliceEndpoint endpoint) =>
         endpoint.Conditions is { Ready: false, Serving: not false, Terminating: true };
 
-    // In a fixed order, so that rules are replaced only when they change.
+    // Sorted, so that the rules are rewritten only if the targets change.
     private static ImmutableArray<IPEndPoint> TargetsOf(
         List<EndpointSlice> slices, ServicePort port, string? node, Func<SliceEndpoint, bool> isUsable) =>
     [

@@ -4,16 +4,21 @@ using System.Net.NetworkInformation;
 
 namespace ControlPlane.Agent.Networks;
 
-/// <summary>Deletes stale UDP flows from conntrack. The kernel chooses a flow's endpoint once, and UDP has no close, so
-/// a client that keeps sending would stay with a pod that is gone.</summary>
+/// <summary>
+/// Deletes stale UDP flows from conntrack. The kernel picks a flow's endpoint once and UDP has no close, so a client
+/// that keeps sending would stay pinned to a deleted pod.
+/// </summary>
 internal static class UdpFlows
 {
     private const int ConntrackGet = 1 << 8 | 1, ConntrackDelete = 1 << 8 | 2, Dump = 0x300;
     private const int OriginalTuple = 1, ReplyTuple = 2, Zone = 18;
     private const int Addresses = 1, Protocol = 2;
 
-    /// <summary>Call after the rules have changed, so that the next packet of a flow meets the new ones.</summary>
-    /// <exception cref="NetlinkException">The kernel has no ctnetlink.</exception>
+    /// <summary>
+    /// Deletes the flows that a rule change invalidated. Call after the change, so that their next packets match the
+    /// new rules.
+    /// </summary>
+    /// <exception cref="NetlinkException">The kernel lacks ctnetlink.</exception>
     public static void DeleteStale(IEnumerable<Forward> before, IEnumerable<Forward> after)
     {
         var (old, current) = (ByEntry(before), ByEntry(after));
@@ -24,7 +29,7 @@ internal static class UdpFlows
         var local = NetworkInterface.GetAllNetworkInterfaces()
             .SelectMany(link => link.GetIPProperties().UnicastAddresses).Select(own => own.Address).ToHashSet();
         using var socket = NetlinkSocket.ForRules();
-        socket.Add("list the tracked connections", ConntrackGet, Dump, RuleBatch.Message());
+        socket.Add("list conntrack entries", ConntrackGet, Dump, RuleBatch.Message());
         foreach (var flow in socket.Send())
         {
             if (EndpointOf(flow, OriginalTuple, isSource: false) is not { } destination
@@ -33,7 +38,7 @@ internal static class UdpFlows
             var isLocal = local.Contains(destination.Address) || IPAddress.IsLoopback(destination.Address);
             if (isLocal && !old.ContainsKey(entry) && !current.ContainsKey(entry)) entry.Address = null;
 
-            // Also stale: a flow that began before its forward existed, and so was not translated.
+            // A flow that started before its rule existed was never translated, so it is stale too.
             var isStale = changed.Contains(entry) && (current.TryGetValue(entry, out var valid)
                 ? !valid.Contains(backend) : !backend.Equals(destination));
             if (isStale) Delete(socket, flow);
@@ -46,7 +51,7 @@ internal static class UdpFlows
                 forward => (forward.Address, forward.Port),
                 forward => forward.Targets.Concat(forward.Draining).ToHashSet());
 
-    /// <returns>Null: the flow is not UDP over IPv4.</returns>
+    /// <returns>Null if the flow is not UDP over IPv4.</returns>
     private static IPEndPoint? EndpointOf(byte[] flow, int direction, bool isSource)
     {
         var tuple = NetlinkAttributes.OfNetfilter(flow, direction);
@@ -64,14 +69,14 @@ internal static class UdpFlows
         Invariant.That(tuple.Length > 0);
         var request = RuleBatch.Message().Nest(OriginalTuple, inner => inner.Fixed(tuple));
         if (NetlinkAttributes.OfNetfilter(flow, Zone) is { Length: > 0 } zone) request.Put(Zone, zone);
-        socket.Add("delete a tracked connection", ConntrackDelete, 0, request);
+        socket.Add("delete a conntrack entry", ConntrackDelete, 0, request);
         try
         {
             socket.Send();
         }
         catch (NetlinkException expired) when (expired.IsAbsent)
         {
-            // It timed out since the list was read.
+            // The flow expired after it was listed.
         }
     }
 }

@@ -8,15 +8,15 @@ using ControlPlane.Api.Kinds.Nodes;
 
 namespace ControlPlane.Agent.Nodes;
 
-/// <summary>Facts about this machine, from /proc, /etc and its network interfaces.</summary>
+/// <summary>Reads information about this host from /proc, /etc and its network interfaces.</summary>
 internal static class MachineFacts
 {
-    // Kubernetes' own default.
+    // The kubelet's default.
     private const int PodsMax = 110;
 
     private const string NvidiaGpus = "/proc/driver/nvidia/gpus";
 
-    /// <param name="data">The folder whose file system holds pods.</param>
+    /// <param name="data">The data directory, whose file system provides the ephemeral storage.</param>
     public static NodeCapacity Capacity(string data)
     {
         var resources = ImmutableSortedDictionary.CreateBuilder<string, string>(StringComparer.Ordinal);
@@ -33,17 +33,17 @@ internal static class MachineFacts
         return new(resources.ToImmutable());
     }
 
-    /// <summary>The number of GPUs for which the driver has a folder.</summary>
+    /// <summary>Counts the per-GPU directories that the NVIDIA driver creates.</summary>
     public static int GpuCount(string folder) =>
         Directory.Exists(folder) ? Directory.EnumerateDirectories(folder).Count() : 0;
 
-    /// <summary>The first address others could reach; loopback when there is none.</summary>
+    /// <summary>Returns the host's first routable IPv4 address, or loopback if there is none.</summary>
     public static string Address()
     {
         var addresses = NetworkInterface.GetAllNetworkInterfaces()
             .Where(network => network.OperationalStatus == OperationalStatus.Up
                 && network.NetworkInterfaceType != NetworkInterfaceType.Loopback
-                // The tunnel and the pods' links have an address of the node's podCIDR.
+                // Skip the tunnel and the veth links, whose address is from the node's podCIDR.
                 && network.Name is not ("controlplane0" or ['c', 'p', _, _, _, _, _, _, _, _, _, _, _, _]))
             .SelectMany(network => network.GetIPProperties().UnicastAddresses)
             .Select(address => address.Address)
@@ -67,7 +67,7 @@ internal static class MachineFacts
         Architecture = Architecture,
     };
 
-    /// <summary>In Kubernetes' words.</summary>
+    /// <summary>The CPU architecture, as Kubernetes names it.</summary>
     public static string Architecture => RuntimeInformation.OSArchitecture switch
     {
         System.Runtime.InteropServices.Architecture.X64 => "amd64",
@@ -75,7 +75,7 @@ internal static class MachineFacts
         var other => other.ToString().ToLowerInvariant(),
     };
 
-    /// <summary>A node's name from the machine's, as a DNS subdomain: Kubernetes takes no other.</summary>
+    /// <summary>Derives a node name from the hostname. Kubernetes requires a DNS subdomain.</summary>
     public static string NodeName()
     {
         var name = new string([.. Environment.MachineName.ToLowerInvariant()
@@ -118,7 +118,7 @@ internal static class MachineFacts
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
-            // Not on every machine, nor for everybody.
+            // The file is missing on some hosts, or readable only by root.
             return "";
         }
     }

@@ -11,9 +11,11 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Nodes;
 
-/// <summary>Keeps two living agents from speaking for one node: both would run every pod of it. A node's annotation
-/// names the agent it belongs to, by an id that the agent keeps in its data folder, so an agent that comes back after a
-/// crash is recognised.</summary>
+/// <summary>
+/// Prevents two live agents from managing the same node, which would run each of its pods twice. An annotation on the
+/// Node holds the owning agent's ID. The ID is stored in the data directory, so an agent keeps its node after a
+/// restart.
+/// </summary>
 internal sealed class Namesakes(IResourceClient client, TimeProvider time, ILogger logger)
 {
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(500);
@@ -23,10 +25,12 @@ internal sealed class Namesakes(IResourceClient client, TimeProvider time, ILogg
     private readonly SemaphoreSlim _judging = new(1, 1);
     private readonly HashSet<string> _dead = [];
 
-    /// <summary>Completes when no other agent lives that the node belongs to.</summary>
-    /// <exception cref="NodeNameTakenException">One does.</exception>
-    /// <remarks>Whether the other is alive shows by its lease, which moves or does not while we look: no two machines'
-    /// clocks are compared.</remarks>
+    /// <summary>Completes if no other live agent owns the node.</summary>
+    /// <exception cref="NodeNameTakenException">Another live agent owns it.</exception>
+    /// <remarks>
+    /// The other agent counts as alive if its Lease is renewed while this one polls it, so no clocks are compared
+    /// between hosts.
+    /// </remarks>
     public async Task RequireNoneAsync(Node node, string agentId, CancellationToken cancellationToken)
     {
         if (node.Metadata.Annotations?.GetValueOrDefault(Node.AgentAnnotation) is not { } other || other == agentId)
@@ -37,7 +41,7 @@ internal sealed class Namesakes(IResourceClient client, TimeProvider time, ILogg
         await _judging.WaitAsync(cancellationToken);
         try
         {
-            // An agent of ten thousand simulated nodes is judged once.
+            // Check each agent only once, even if it owned thousands of simulated nodes.
             if (_dead.Contains(other)) return;
             if (await IsAliveAsync(node.Metadata.Name, cancellationToken))
             {
@@ -60,7 +64,7 @@ internal sealed class Namesakes(IResourceClient client, TimeProvider time, ILogg
             : PatienceDefault;
         if (patience > PatienceMax) patience = PatienceMax;
         logger.LogInformation(
-            "node {Node} belongs to another agent; looking for up to {Seconds:0} s whether that one lives",
+            "node {Node} belongs to another agent; waiting up to {Seconds:0} s to see if that agent is alive",
             node, patience.TotalSeconds);
         for (var end = time.GetUtcNow() + patience; time.GetUtcNow() < end;)
         {
@@ -72,7 +76,7 @@ internal sealed class Namesakes(IResourceClient client, TimeProvider time, ILogg
         return false;
     }
 
-    // In a large cluster an agent renews its lease seldom, unless the leader has seen it touched (ADR 53).
+    // In a large cluster, an agent rarely renews its Lease unless the leader sees the Lease modified (ADR 53).
     private async Task TouchAsync(string node, CancellationToken cancellationToken)
     {
         var now = Timestamps.FormatMicro(time.GetUtcNow());
@@ -84,7 +88,7 @@ internal sealed class Namesakes(IResourceClient client, TimeProvider time, ILogg
         }
         catch (ApiException refusal) when (refusal.IsNotFound)
         {
-            // The leader asks for a deleted lease by itself.
+            // If the Lease was deleted, the leader requests a renewal anyway.
             return;
         }
     }
@@ -103,7 +107,7 @@ internal sealed class Namesakes(IResourceClient client, TimeProvider time, ILogg
     }
 }
 
-/// <summary>Another agent is alive under this node's name.</summary>
+/// <summary>Another live agent is using this node name.</summary>
 public sealed class NodeNameTakenException(string node)
-    : Exception($"node {node} is alive and belongs to another agent, on another machine or with another data folder. "
-        + "Give this agent a name of its own with --name, or stop the other one first.");
+    : Exception($"node {node} is in use by another agent, on another host or with another data directory. "
+        + "Give this agent a different name with --name, or stop the other agent first.");

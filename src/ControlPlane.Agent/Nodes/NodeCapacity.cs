@@ -3,15 +3,16 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Agent.Nodes;
 
-/// <summary>The resources of a node, by name, in Kubernetes' spelling of quantities.</summary>
+/// <summary>A node's resources by name, as Kubernetes quantity strings.</summary>
 public sealed record NodeCapacity(ImmutableSortedDictionary<string, string> Resources)
 {
-    /// <summary>The resources of a simulated node by default.</summary>
+    /// <summary>The default capacity of a simulated node.</summary>
     public static readonly NodeCapacity SimulatedDefault = Parse("cpu=32,memory=128Gi,pods=110");
 
-    /// <summary>Reads <c>cpu=32,memory=128Gi,pods=110</c>; what is not named is taken from the default of a simulated
-    /// node.</summary>
-    /// <exception cref="FormatException">The message says what would be right.</exception>
+    /// <summary>
+    /// Parses <c>cpu=32,memory=128Gi,pods=110</c>. Omitted resources get the defaults of a simulated node.
+    /// </summary>
+    /// <exception cref="FormatException">The string is invalid. The message shows the expected form.</exception>
     public static NodeCapacity Parse(string text)
     {
         var resources = ImmutableSortedDictionary.CreateBuilder<string, string>(StringComparer.Ordinal);

@@ -5,22 +5,22 @@ using ControlPlane.Api.Kinds.Nodes;
 
 namespace ControlPlane.Agent.Nodes;
 
-/// <summary>One node this agent speaks for.</summary>
-/// <param name="Labels">Besides the usual ones.</param>
+/// <summary>A node that this agent manages.</summary>
+/// <param name="Labels">Labels in addition to the well-known ones.</param>
 internal sealed record NodeIdentity(string Name, string Address, NodeCapacity Capacity, NodeSystemInfo SystemInfo,
     IReadOnlyDictionary<string, string> Labels)
 {
-    /// <summary>Given when the node is registered for the first time.</summary>
+    /// <summary>The taints to set when the node is first registered.</summary>
     public IReadOnlyList<Taint> Taints { get; init; } = [];
 
-    /// <summary>It runs nothing.</summary>
+    /// <summary>Whether the node is simulated and runs no real containers.</summary>
     public bool IsSimulated => Labels.ContainsKey(Node.SimulatedLabel);
 }
 
-/// <summary>Puts a node into the words of the API. Pure.</summary>
+/// <summary>Builds the Node object and its patches. Pure.</summary>
 internal static class NodeDocument
 {
-    /// <summary>The object to create.</summary>
+    /// <summary>Builds the object for registering a new node.</summary>
     /// <param name="agentId">See <see cref="Namesakes"/>.</param>
     public static JsonObject Create(NodeIdentity node, string agentId, NodePressure pressure, DateTimeOffset now)
     {
@@ -43,9 +43,10 @@ internal static class NodeDocument
         };
     }
 
-    /// <summary>A merge patch that makes a known node this agent's and gives it its labels; labels of others
-    /// stay.</summary>
-    /// <param name="resourceVersion">The patch is refused when the node has changed since.</param>
+    /// <summary>
+    /// Builds a merge patch that claims an existing node for this agent and sets its labels. Other labels are kept.
+    /// </summary>
+    /// <param name="resourceVersion">The precondition: the patch fails with a conflict if the node has changed.</param>
     public static JsonObject OwnershipPatch(NodeIdentity node, string agentId, long resourceVersion) => new()
     {
         ["metadata"] = new JsonObject
@@ -56,9 +57,8 @@ internal static class NodeDocument
         },
     };
 
-    /// <summary>A strategic merge patch for <c>nodes/status</c>.</summary>
-    /// <param name="readySince">When the conditions last changed, as far as the agent knows; null leaves the API's
-    /// transition times.</param>
+    /// <summary>Builds a strategic merge patch for <c>nodes/status</c>.</summary>
+    /// <param name="readySince">The conditions' <c>lastTransitionTime</c>, or null to leave it unchanged.</param>
     public static JsonObject StatusPatch(
         NodeIdentity node, NodePressure pressure, DateTimeOffset now, DateTimeOffset? readySince) => new()
         {
@@ -67,7 +67,7 @@ internal static class NodeDocument
 
     private static JsonObject Ownership(string agentId) => new() { [Node.AgentAnnotation] = agentId };
 
-    // Real nodes are preferred: a pod that lands on a simulated one is shown as running and does nothing.
+    // Prefer real nodes: a pod on a simulated one appears to run but does nothing.
     private static readonly Taint SimulatedTaint = new(Node.SimulatedLabel, "true", "PreferNoSchedule");
 
     private static JsonObject ToJson(Taint taint)
@@ -102,8 +102,8 @@ internal static class NodeDocument
         if (pressure.Limits is not { } limits) return status;
         var limited = Condition(
             "ContainersLimited", limits.Length > 0, "MachineLacksFeature", "NothingMissing", "", now, since);
-        limited["message"] = limits.Length > 0 ? limits : "no container has missed anything on this machine";
-        // Tools expect Ready to be the last.
+        limited["message"] = limits.Length > 0 ? limits : "no missing host features were detected";
+        // Tools expect Ready to be the last condition.
         status["conditions"]!.AsArray().Insert(0, limited);
         return status;
     }
@@ -152,11 +152,13 @@ internal static class NodeDocument
     };
 }
 
-/// <summary>Whether the machine runs short of something.</summary>
-/// <param name="Limits">Sentences about what it lacks for containers. Null: it runs none.</param>
+/// <summary>The node's pressure conditions.</summary>
+/// <param name="Limits">
+/// A description of the container features that the host lacks, or null if the node runs no containers.
+/// </param>
 internal readonly record struct NodePressure(bool Memory, bool Disk, string? Limits = null)
 {
-    // A kubelet's defaults: 100 MiB of memory, a tenth of the file system.
+    // The kubelet's default thresholds: 100 MiB of memory and 10% of the file system.
     private const long MemoryMinKibibytes = 100 * 1024;
 
     public static NodePressure Of(string data)

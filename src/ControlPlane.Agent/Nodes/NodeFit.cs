@@ -13,7 +13,7 @@ internal static class NodeFit
     private static readonly string[] StandardResources = ["pods", "cpu", "memory", "ephemeral-storage"];
 
     /// <param name="others">The pods that hold resources on the node.</param>
-    /// <returns>Null: the pod fits.</returns>
+    /// <returns>Null if the pod fits.</returns>
     public static PodRejection? Check(Pod pod, Node node, IReadOnlyCollection<Pod> others)
     {
         static PodRejection Predicate(string name, string why) => new(name, $"Predicate {name} failed: {why}");
@@ -30,7 +30,7 @@ internal static class NodeFit
         return rejection is null ? null : rejection with { Message = $"Pod was rejected: {rejection.Message}" };
     }
 
-    /// <summary>The part of <see cref="Check"/> that a resize repeats.</summary>
+    /// <summary>Runs the part of <see cref="Check"/> that also applies to a resize.</summary>
     public static PodRejection? CheckResources(Pod pod, Node node, IReadOnlyCollection<Pod> others)
     {
         // As in the kubelet, a resource that the node does not list is not checked.
@@ -44,7 +44,7 @@ internal static class NodeFit
                 continue;
             }
 
-            // Compared in thousandths, since pods may share a GPU.
+            // Keep milli-units for extended resources, since pods can share a GPU.
             decimal Amount(Quantity quantity) => name == "cpu" ? quantity.MilliValue
                 : name.Contains('/') ? quantity.MilliValue / 1000m : quantity.Value;
             var used = taken.Sum(other => Amount(other.GetValueOrDefault(name)));
@@ -75,7 +75,7 @@ internal static class NodeFit
                 .Any(Matches) != false;
     }
 
-    /// <param name="value">Null: the node has no such label.</param>
+    /// <param name="value">The label's value, or null if the node lacks the label.</param>
     private static bool Accepts(NodeSelectorRequirement requirement, string? value)
     {
         static long? Number(string? text) =>

@@ -14,16 +14,18 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Nodes;
 
-/// <summary>Keeps nodes known and alive in the API: registers them, renews their leases, repeats their status. One or
-/// ten thousand: a handful of workers share them, and renewals are spread evenly over the interval.</summary>
+/// <summary>
+/// Registers nodes, renews their Leases and reports their status. A fixed pool of workers serves any number of nodes,
+/// and renewals are spread evenly over the interval.
+/// </summary>
 internal sealed class NodeKeeper : IAsyncDisposable
 {
     public const string LeaseNamespace = "kube-node-lease";
 
-    // Enough to fill a server's write batches, few enough not to crowd out others.
+    // Enough to fill a server's write batches without starving other clients.
     private const int WorkersMax = 48;
 
-    // A status costs a server about as much as this many renewals.
+    // A status update costs a server about as much as this many Lease renewals.
     private const int RenewalsPerStatusMin = 10;
 
     private readonly IResourceClient _client;
@@ -41,8 +43,8 @@ internal sealed class NodeKeeper : IAsyncDisposable
     private Task[] _workers = [];
     private int _registeredCount;
 
-    /// <param name="pressure">Asked at every renewal.</param>
-    /// <param name="seen">Told a node as the API has it, when it is registered and now and then.</param>
+    /// <param name="pressure">Called at every renewal.</param>
+    /// <param name="seen">Called with the Node from the API at registration and periodically afterward.</param>
     public NodeKeeper(IResourceClient client, TimeProvider time, NodeKeeperOptions options,
         IReadOnlyList<NodeIdentity> nodes, Func<NodePressure> pressure, Action<Node> seen)
     {
@@ -56,11 +58,13 @@ internal sealed class NodeKeeper : IAsyncDisposable
         _namesakes = new(client, time, options.Logger);
     }
 
-    /// <summary>Completes when the first node is in the API: no other agent speaks for our nodes. Fails with
-    /// <see cref="NodeNameTakenException"/> when one does.</summary>
+    /// <summary>
+    /// Completes when the first node is registered, which shows that no other agent owns these nodes. Otherwise fails
+    /// with <see cref="NodeNameTakenException"/>.
+    /// </summary>
     public Task WhenAccepted => _accepted.Task;
 
-    /// <summary>Completes when every node is in the API. Fails as <see cref="WhenAccepted"/>.</summary>
+    /// <summary>Completes when all nodes are registered. Fails like <see cref="WhenAccepted"/>.</summary>
     public Task WhenRegistered => _registered.Task;
 
     public void Start()
@@ -70,8 +74,7 @@ internal sealed class NodeKeeper : IAsyncDisposable
             .Select(worker => Task.Run(() => KeepAsync(worker, workers, _stopping.Token))), RequestRangeAsync()];
     }
 
-    /// <summary>A server has said after what silence it calls a node lost: from now on leases are renewed four times
-    /// within it.</summary>
+    /// <summary>Sets the node grace period that a server announced. Leases are renewed four times per period.</summary>
     public void SetGracePeriod(TimeSpan gracePeriod)
     {
         var before = _pace;
@@ -80,7 +83,9 @@ internal sealed class NodeKeeper : IAsyncDisposable
         before.Changed.TrySetResult();
     }
 
-    /// <summary>The leader has taken a beat in the place of renewals (ADR 53). Any thread may call this.</summary>
+    /// <summary>
+    /// Records that the leader accepted a heartbeat in place of Lease renewals (ADR 53). Thread-safe.
+    /// </summary>
     public void Heed(BeatAnswer answer)
     {
         var refused = answer.Refused.ToHashSet();
@@ -106,7 +111,7 @@ internal sealed class NodeKeeper : IAsyncDisposable
         }
         catch (OperationCanceledException) when (_stopping.IsCancellationRequested)
         {
-            // The agent stops.
+            // Shutting down.
         }
     }
 
@@ -120,19 +125,19 @@ internal sealed class NodeKeeper : IAsyncDisposable
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            // The agent stops. Its nodes stay; when their leases run out, the control plane sees that they are gone.
+            // Shutting down. The Nodes remain, and the control plane notices when their Leases expire.
         }
         catch (NodeNameTakenException taken)
         {
-            // One refusal is enough: the other nodes' registration ends too.
+            // One taken name aborts the registration of all nodes.
             if (!_accepted.TrySetException(taken)) _options.Logger.LogError("{Reason}", taken.Message);
             _registered.TrySetException(taken);
             await _stopping.CancelAsync();
         }
     }
 
-    /// <summary>Renews round by round until the pace changes.</summary>
-    /// <param name="offset">0 … 1: workers stand apart by a fraction of a node's share.</param>
+    /// <summary>Renews Leases in rounds until the interval changes.</summary>
+    /// <param name="offset">From 0 to 1. Staggers the workers by that fraction of one node's time slot.</param>
     private async Task RenewAtPaceAsync(List<KeptNode> nodes, double offset, Pace pace,
         CancellationToken cancellationToken)
     {
@@ -142,20 +147,22 @@ internal sealed class NodeKeeper : IAsyncDisposable
             {
                 // Node k of n is due at k/n of the interval.
                 var due = round + (pace.Interval * ((index + offset) / nodes.Count));
-                // One timer serves many nodes that have nothing to do.
+                // Skip nodes that need no renewal without setting a timer for each.
                 if (index > 0 && due - _time.GetUtcNow() < pace.Interval / 4 && IsExcused(nodes[index], due)) continue;
                 if (!await WaitUntilAsync(due, pace, cancellationToken)) return;
                 if (!IsExcused(nodes[index], due)) await RenewAsync(nodes[index], cancellationToken);
             }
 
-            // After a long absence of the server the rounds that were missed are not made up for.
+            // After a long outage, do not catch up on missed rounds.
             var now = _time.GetUtcNow();
             if (now > round + (2 * pace.Interval)) round = now - pace.Interval;
         }
     }
 
-    /// <summary>Whether a beat stands for the renewal that is due. If answers stop, the next renewal comes within three
-    /// intervals of the last beat that was heard, and the grace has four.</summary>
+    /// <summary>
+    /// Returns whether an acknowledged heartbeat replaces the renewal that is due. If acknowledgments stop, the next
+    /// renewal comes within three intervals of the last acknowledged heartbeat, and the grace period is four.
+    /// </summary>
     private bool IsExcused(KeptNode kept, DateTimeOffset due)
     {
         if (kept.Heard is not { } heard) return false;
@@ -172,16 +179,16 @@ internal sealed class NodeKeeper : IAsyncDisposable
         }
         catch (Exception unreadable) when (unreadable is IOException or UnauthorizedAccessException)
         {
-            // The disk cannot be asked now. Renewals must go on all the same.
+            // The disk cannot be queried at the moment. That must not block renewals.
             return false;
         }
     }
 
-    // Nodes that registered together do not come back together.
+    // Add jitter, so that nodes that registered together do not renew together.
     private TimeSpan LeaseIntervalOf(KeptNode kept) => kept.Heard is not { } heard ? TimeSpan.Zero
         : Saturating.Seconds(heard.LeaseSeconds * (kept.Spread ??= 0.5 + _options.Chance.NextDouble()));
 
-    /// <returns>False when the pace has changed meanwhile.</returns>
+    /// <returns>False if the renewal interval changed during the wait.</returns>
     private async Task<bool> WaitUntilAsync(DateTimeOffset due, Pace pace, CancellationToken cancellationToken)
     {
         var wait = due - _time.GetUtcNow();
@@ -228,14 +235,14 @@ internal sealed class NodeKeeper : IAsyncDisposable
                     if (failures == 1)
                     {
                         _options.Logger.LogError(
-                            "the servers do not accept the token or certificate of node {Node}: start the agent with "
-                            + "this cluster's join token (--token-file) or kubeconfig; still trying",
+                            "the API server rejected the token or certificate of node {Node}: start the agent with "
+                            + "this cluster's join token (--token-file) or kubeconfig; retrying",
                             kept.Identity.Name);
                     }
                 }
                 else if (failures == 5)
                 {
-                    _options.Logger.LogWarning("node {Node} could not be registered yet: {Reason}; still trying",
+                    _options.Logger.LogWarning("cannot register node {Node}: {Reason}; retrying",
                         kept.Identity.Name, exception.Message);
                 }
 
@@ -262,8 +269,8 @@ internal sealed class NodeKeeper : IAsyncDisposable
             var known = await _client.GetAsync(KeyOf(kept), cancellationToken);
             await _namesakes.RequireNoneAsync(known.As<Node>(), _options.AgentId, cancellationToken);
 
-            // With the revision that was judged: of two agents that find a dead one's node at once, one is refused here
-            // and judges again.
+            // Use the checked resourceVersion as a precondition: if two agents claim a dead agent's node at once, one
+            // gets a conflict and checks again.
             var patch = NodeDocument.OwnershipPatch(kept.Identity, _options.AgentId, known.ResourceVersion);
             node = await _client.PatchAsync(KeyOf(kept), null, PatchKind.Merge, Bytes(patch), WriteQuery.Default,
                 cancellationToken);
@@ -274,7 +281,7 @@ internal sealed class NodeKeeper : IAsyncDisposable
         kept.RenewedAt = now;
         kept.LookedAt = now;
 
-        // A server may take the status of a new node at once, or want it separately.
+        // A server may accept the status on create, or require a separate status update.
         var registered = node.As<Node>();
         _seen(registered);
         if (!kept.Identity.IsSimulated && registered.Spec.PodCIDR is null) _withoutRange.TrySetResult(registered);
@@ -288,7 +295,7 @@ internal sealed class NodeKeeper : IAsyncDisposable
     {
         try
         {
-            // A process that was suspended has not failed in anything, and was silent all the same.
+            // A suspended process misses renewals without seeing any error.
             var wasSilent = kept.HasFailed || _time.GetUtcNow() - kept.RenewedAt >= _pace.GracePeriod;
             await RenewLeaseAsync(kept, cancellationToken);
             wasSilent = wasSilent || await IsCalledUnreadyAsync(kept, cancellationToken);
@@ -296,7 +303,7 @@ internal sealed class NodeKeeper : IAsyncDisposable
             if (wasSilent || HasOtherPressure(kept)
                 || (statusAge >= _options.StatusInterval && statusAge / RenewalsPerStatusMin >= LeaseIntervalOf(kept)))
             {
-                // After a silence the control plane may have called the node unknown: say at once that it is ready.
+                // After missed renewals the node may have been marked Unknown, so report Ready immediately.
                 await WriteStatusAsync(kept, isTransition: wasSilent, cancellationToken);
             }
 
@@ -305,19 +312,22 @@ internal sealed class NodeKeeper : IAsyncDisposable
         }
         catch (ApiException refusal) when (refusal.IsNotFound)
         {
-            // A user deleted the node, or the cluster is a new one.
+            // The Node was deleted, or the cluster was recreated.
             _options.Logger.LogWarning(
-                "node {Node} is no longer known to the API; registering it again", kept.Identity.Name);
+                "node {Node} no longer exists; registering it again", kept.Identity.Name);
             await RegisterAsync(kept, cancellationToken);
         }
         catch (Exception exception) when (IsPassing(exception, cancellationToken))
         {
-            // The next round is the retry: a lease outlives three missed renewals.
+            // Retry in the next round. A Lease survives three missed renewals.
             kept.HasFailed = true;
         }
     }
 
-    /// <summary>A server that was cut off takes a living node for lost. Only a look at the node shows it.</summary>
+    /// <summary>
+    /// Checks whether the node is marked not ready. A partitioned server can mark a live node, and only reading the
+    /// Node reveals that.
+    /// </summary>
     private async Task<bool> IsCalledUnreadyAsync(KeptNode kept, CancellationToken cancellationToken)
     {
         var now = _time.GetUtcNow();
@@ -376,7 +386,7 @@ internal sealed class NodeKeeper : IAsyncDisposable
                     ["name"] = kept.Identity.Name,
                     ["namespace"] = LeaseNamespace,
 
-                    // So that the lease goes when the node is deleted.
+                    // Lets the garbage collector delete the Lease with the Node.
                     ["ownerReferences"] = new JsonArray(new JsonObject
                     {
                         ["apiVersion"] = "v1",
@@ -399,7 +409,9 @@ internal sealed class NodeKeeper : IAsyncDisposable
         kept.LeaseSeconds = seconds;
     }
 
-    /// <summary>Whether trying again may help: the agent is neither refused nor being stopped.</summary>
+    /// <summary>
+    /// Returns whether the error is retryable, which it is unless the name is taken or the agent is stopping.
+    /// </summary>
     private static bool IsPassing(Exception exception, CancellationToken cancellationToken) => exception switch
     {
         NodeNameTakenException => false,
@@ -411,12 +423,12 @@ internal sealed class NodeKeeper : IAsyncDisposable
 
     private static byte[] Bytes(JsonObject document) => Encoding.UTF8.GetBytes(document.ToJsonString());
 
-    /// <summary>The interval at which leases are renewed, until it changes.</summary>
+    /// <summary>The current Lease renewal interval, with a signal for when it is replaced.</summary>
     private sealed class Pace(TimeSpan gracePeriod)
     {
         public TimeSpan GracePeriod => gracePeriod;
 
-        // Three renewals may be lost.
+        // Tolerates three missed renewals.
         public TimeSpan Interval => gracePeriod / 4;
 
         public TaskCompletionSource Changed { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -428,37 +440,41 @@ internal sealed class NodeKeeper : IAsyncDisposable
 
         public string Uid { get; set; } = "";
 
-        /// <summary>The duration its lease was written with; null: there is none.</summary>
+        /// <summary>The duration in the node's Lease, or null if the Lease does not exist.</summary>
         public int? LeaseSeconds { get; set; }
 
         public DateTimeOffset LeaseWrittenAt { get; set; }
 
-        /// <summary>The leader's last answer to a beat. Null: there was none, or it wants the lease renewed.</summary>
+        /// <summary>
+        /// The leader's last heartbeat response. Null if there was none or the leader requested a Lease renewal.
+        /// </summary>
         public BeatAnswer? Heard { get; set; }
 
-        /// <summary>Its factor on the mean time between renewals, 0.5 to 1.5. Null: not drawn yet.</summary>
+        /// <summary>The jitter factor for the renewal interval, from 0.5 to 1.5. Null until first used.</summary>
         public double? Spread { get; set; }
 
-        /// <summary>The last renewal did not reach the API.</summary>
+        /// <summary>Whether the last renewal failed.</summary>
         public bool HasFailed { get; set; }
 
         public DateTimeOffset StatusWrittenAt { get; set; }
 
-        /// <summary>As the API was last told.</summary>
+        /// <summary>The last reported pressure conditions.</summary>
         public NodePressure Pressure { get; set; }
 
-        /// <summary>The last look at what the API says of the node.</summary>
+        /// <summary>When the Node's readiness was last checked.</summary>
         public DateTimeOffset LookedAt { get; set; }
 
-        /// <summary>The last sign of life that reached the API.</summary>
+        /// <summary>The time of the last successful renewal or acknowledged heartbeat.</summary>
         public DateTimeOffset RenewedAt { get; set; }
     }
 }
 
-/// <param name="AgentId">What tells this agent from others with its name: see <see cref="Namesakes"/>.</param>
-/// <param name="GracePeriod">Silence after which a node counts as lost, until a server says otherwise.</param>
-/// <param name="StatusInterval">How often the status is repeated when nothing changes.</param>
-/// <param name="Logger">Takes progress and troubles.</param>
-/// <param name="Chance">Spreads retries.</param>
+/// <param name="AgentId">
+/// Distinguishes this agent from others with the same node name. See <see cref="Namesakes"/>.
+/// </param>
+/// <param name="GracePeriod">The node grace period to assume until a server announces one.</param>
+/// <param name="StatusInterval">The interval at which an unchanged status is reported again.</param>
+/// <param name="Logger">The agent's logger.</param>
+/// <param name="Chance">The source of jitter.</param>
 internal sealed record NodeKeeperOptions(string AgentId, TimeSpan GracePeriod, TimeSpan StatusInterval,
     ILogger Logger, Random Chance);

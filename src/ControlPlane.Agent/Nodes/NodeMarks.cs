@@ -3,13 +3,13 @@ using ControlPlane.Api.Kinds.Nodes;
 
 namespace ControlPlane.Agent.Nodes;
 
-/// <summary>Reads labels and taints of a node as the command line spells them.</summary>
+/// <summary>Parses node labels and taints from command-line syntax.</summary>
 public static class NodeMarks
 {
     private static readonly string[] Effects = ["NoSchedule", "PreferNoSchedule", "NoExecute"];
 
-    /// <summary>Reads <c>zone=a,disk=ssd</c>.</summary>
-    /// <exception cref="FormatException">Says which part is wrong, and what is right.</exception>
+    /// <summary>Parses <c>zone=a,disk=ssd</c>.</summary>
+    /// <exception cref="FormatException">An item is invalid. The message shows the expected form.</exception>
     public static ImmutableDictionary<string, string> ParseLabels(string text)
     {
         var labels = ImmutableDictionary.CreateBuilder<string, string>(StringComparer.Ordinal);
@@ -26,8 +26,8 @@ public static class NodeMarks
         return labels.ToImmutable();
     }
 
-    /// <summary>Reads <c>team=a:NoSchedule,gpu:NoExecute</c>.</summary>
-    /// <exception cref="FormatException">Says which part is wrong, and what is right.</exception>
+    /// <summary>Parses <c>team=a:NoSchedule,gpu:NoExecute</c>.</summary>
+    /// <exception cref="FormatException">An item is invalid. The message shows the expected form.</exception>
     public static IReadOnlyList<Taint> ParseTaints(string text) => [.. Parts(text).Select(ParseTaint)];
 
     private static Taint ParseTaint(string part)

@@ -9,13 +9,15 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Nodes;
 
-/// <summary>For a node that got no <c>spec.podCIDR</c> because the cluster's ranges are exhausted: records an event,
-/// and asks again until a range was freed or added.</summary>
+/// <summary>
+/// Handles a node that got no <c>spec.podCIDR</c> because the cluster's ranges are exhausted: records an event and
+/// retries until a range is freed or added.
+/// </summary>
 internal sealed class PodRangeRequester(IResourceClient client, TimeProvider time, ILogger logger)
 {
     public static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
 
-    /// <returns>The node with its range.</returns>
+    /// <returns>The node, once it has a pod CIDR.</returns>
     public async Task<Node> RequestAsync(Node node, CancellationToken cancellationToken)
     {
         var key = new ResourceKey(Node.Resource, null, node.Metadata.Name);
@@ -43,8 +45,8 @@ internal sealed class PodRangeRequester(IResourceClient client, TimeProvider tim
         }
     }
 
-    /// <summary>The server allocates on any write of the node, also on one that changes nothing.</summary>
-    /// <returns>Null: the write failed; the next round repeats it.</returns>
+    /// <summary>Sends an empty patch, since the server tries to allocate on any write to the node.</summary>
+    /// <returns>Null if the write failed. The next round retries it.</returns>
     private async Task<Node?> TouchAsync(ResourceKey key, CancellationToken cancellationToken)
     {
         try

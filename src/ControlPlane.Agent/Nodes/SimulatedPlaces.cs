@@ -3,14 +3,16 @@ using ControlPlane.Api.Kinds.Nodes;
 
 namespace ControlPlane.Agent.Nodes;
 
-/// <summary>The places of simulated nodes: three zones, and racks of twenty nodes in each.</summary>
+/// <summary>The topology labels of simulated nodes: three zones, with racks of twenty nodes.</summary>
 internal static class SimulatedPlaces
 {
     private const int ZoneCount = 3;
     private const int NodesPerRack = 20;
 
-    /// <param name="index">The node's number, from 0. Neighbours are in different zones, so that a small pool has all
-    /// three.</param>
+    /// <param name="index">
+    /// The node's zero-based index. Consecutive nodes are in different zones, so that even a small pool spans all
+    /// three.
+    /// </param>
     public static ImmutableDictionary<string, string> LabelsOf(int index)
     {
         var zone = $"zone-{(char)('a' + (index % ZoneCount))}";

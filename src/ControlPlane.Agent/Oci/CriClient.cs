@@ -8,13 +8,13 @@ using Grpc.Net.Client;
 
 namespace ControlPlane.Agent.Oci;
 
-/// <summary>Calls containerd by its socket. Every call throws <see cref="CriException"/> when it fails.</summary>
+/// <summary>A CRI client for containerd's Unix socket. Failed calls throw <see cref="CriException"/>.</summary>
 internal sealed class CriClient : IImageSource, IDisposable
 {
-    // A kubelet's. The first sandbox pulls an image.
+    // The kubelet's default. Creating the first sandbox includes an image pull.
     private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
 
-    // CRI reports no progress, so a stall can only be told by the total time. containerd resumes the next pull.
+    // CRI reports no progress, so only a total timeout can detect a stall. containerd resumes on the next pull.
     private static readonly TimeSpan PullTimeout = TimeSpan.FromMinutes(30);
 
     private readonly string _socket;
@@ -32,10 +32,10 @@ internal sealed class CriClient : IImageSource, IDisposable
         (Runtime, _images) = (new(_channel), new(_channel));
     }
 
-    /// <summary>The calls that <see cref="AskAsync"/> takes.</summary>
+    /// <summary>The gRPC client whose methods are passed to <see cref="AskAsync"/>.</summary>
     public RuntimeService.RuntimeServiceClient Runtime { get; }
 
-    /// <param name="isLong">The call takes as long as it takes.</param>
+    /// <param name="isLong">Whether to disable the request timeout.</param>
     public async Task<TAnswer> AskAsync<TQuestion, TAnswer>(Func<TQuestion, CallOptions, AsyncUnaryCall<TAnswer>> call,
         TQuestion question, CancellationToken cancellationToken, bool isLong = false)
     {
@@ -51,9 +51,9 @@ internal sealed class CriClient : IImageSource, IDisposable
             throw new CriException(failure.StatusCode, failure.StatusCode switch
             {
                 StatusCode.Unavailable or StatusCode.Cancelled =>
-                    $"containerd does not answer at {_socket}: start it, or name its socket by --runtime oci:PATH.",
+                    $"containerd is not responding at {_socket}: start it, or set --runtime oci:PATH.",
                 StatusCode.Unimplemented =>
-                    $"containerd at {_socket} serves no CRI: take \"cri\" out of disabled_plugins in its config.toml.",
+                    $"containerd at {_socket} has CRI disabled: remove \"cri\" from disabled_plugins in config.toml.",
                 _ => $"containerd: {failure.Status.Detail}",
             });
         }
@@ -61,7 +61,7 @@ internal sealed class CriClient : IImageSource, IDisposable
 
     public async Task<StoredImage?> FindAsync(ImageReference name, CancellationToken cancellationToken)
     {
-        var question = new ImageQuestion { Image = new() { Text = name.ToString() } };
+        var question = new ImageStatusRequest { Image = new() { Text = name.ToString() } };
         if ((await AskAsync(_images.ImageStatusAsync, question, cancellationToken)).Image is not { } image) return null;
         var user = image.User?.Value.ToString(CultureInfo.InvariantCulture) ?? image.UserName;
         return new(name.ToString(), image.Id, (long)image.SizeBytes, default, [], new() { User = user });
@@ -75,7 +75,7 @@ internal sealed class CriClient : IImageSource, IDisposable
             Image = new() { Text = name.ToString() },
             Login = login is null ? null : new()
             {
-                // containerd looks at the tokens only when there is no user.
+                // containerd ignores the tokens if a user name is set.
                 User = login.IdentityToken.Length + login.RegistryToken.Length > 0 ? "" : login.User,
                 Password = login.Password,
                 IdentityToken = login.IdentityToken,
@@ -114,9 +114,9 @@ internal sealed class CriClient : IImageSource, IDisposable
     }
 }
 
-/// <summary>containerd has refused a call, or did not answer.</summary>
+/// <summary>A CRI call failed or got no response.</summary>
 internal sealed class CriException(StatusCode code, string message) : IOException(message)
 {
-    /// <summary>The call may have been carried out.</summary>
+    /// <summary>Whether no response arrived, so the call may still have taken effect.</summary>
     public bool IsUnanswered => code is StatusCode.Unavailable or StatusCode.Cancelled;
 }

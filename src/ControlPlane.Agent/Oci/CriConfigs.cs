@@ -10,17 +10,21 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Oci;
 
-/// <summary>Says pods and containers in the words of CRI. Pure.</summary>
-/// <param name="data">The agent's folder, absolute.</param>
+/// <summary>Translates pods and containers into CRI configurations. Pure.</summary>
+/// <param name="data">The absolute path of the agent's data directory.</param>
 internal sealed class CriConfigs(string data)
 {
-    /// <summary>They mark what belongs to this agent: containerd may serve others too.</summary>
+    /// <summary>
+    /// The labels that identify this agent's sandboxes and containers, since containerd may have other clients.
+    /// </summary>
     public Dictionary<string, string> Labels { get; } = new() { ["controlplane.dev/agent"] = data };
 
-    /// <summary>The cgroup below which a runtime handler's sandboxes are created. runc's systemd driver needs a slice.
-    /// Empty: containerd's default.</summary>
+    /// <summary>
+    /// Returns the cgroup parent for a runtime handler's sandboxes: a slice for runc's systemd driver, otherwise empty
+    /// for containerd's default.
+    /// </summary>
     /// <param name="configuration">The JSON of containerd's CRI configuration.</param>
-    /// <param name="handler">Empty: the default one.</param>
+    /// <param name="handler">The runtime handler, or empty for the default.</param>
     public static string CgroupParentOf(string configuration, string handler)
     {
         var settings = JsonNode.Parse(configuration).At("containerd");
@@ -51,12 +55,12 @@ internal sealed class CriConfigs(string data)
         },
     };
 
-    /// <param name="target">The id of the container whose processes it sees. Null: none.</param>
-    /// <exception cref="ConfigurationMissingException">Its <c>securityContext</c> cannot be kept.</exception>
+    /// <param name="target">The ID of the container whose PID namespace to join, or null.</param>
+    /// <exception cref="ConfigurationMissingException">The <c>securityContext</c> cannot be satisfied.</exception>
     public RunConfig RunOf(Pod pod, Container container, int attempt, StoredImage image,
         Dictionary<string, string> environment, IEnumerable<BindMount> mounts, string? target, int oomScore)
     {
-        // containerd adds the image's variables, and its PATH must win over our default.
+        // Omit the default PATH: containerd adds the image's variables, and the image's PATH must win.
         var variables = environment.Where(pair => pair is not { Key: "PATH", Value: ContainerEnvironment.DefaultPath });
         var stem = new PodDirectory(data, pod.Metadata.Uid).Stem(container.Name, attempt);
         return new()

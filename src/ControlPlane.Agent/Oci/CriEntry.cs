@@ -7,8 +7,8 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Oci;
 
-/// <summary>Ways into the containers that containerd runs.</summary>
-/// <param name="idOf">The id of a live run by pod, container and attempt, or null.</param>
+/// <summary>Implements exec, attach and port forwarding for containerd containers.</summary>
+/// <param name="idOf">Returns the container ID of a live run by pod, container and attempt, or null.</param>
 internal sealed class CriEntry(CriClient cri, CriSandboxes sandboxes, Func<Pod, int, int, string?> idOf)
     : IContainerEntry
 {
@@ -41,7 +41,7 @@ internal sealed class CriEntry(CriClient cri, CriSandboxes sandboxes, Func<Pod, 
         }
         catch (Exception refused) when (network is not null && refused is SocketException or IOException)
         {
-            // A runtime with a kernel of its own has its loopback there.
+            // A sandboxed runtime with its own kernel has a separate loopback, so try the pod's IP address.
             return await PodNetwork.ConnectAsync(null, new(network.Address, port), cancellationToken);
         }
     }

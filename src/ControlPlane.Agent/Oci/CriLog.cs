@@ -5,20 +5,22 @@ using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Oci;
 
-/// <summary>Turns the log that containerd writes into one like all others.
+/// <summary>
+/// Converts containerd's CRI-format log into the agent's plain log format.
 /// <code>
-/// &lt;attempt&gt;.cri      lines of "time stream F text"; P in the place of F: the text goes on in the next line
-/// &lt;attempt&gt;.copied   the bytes read from it and written to the log so far, eight bytes each
+/// &lt;attempt&gt;.cri      lines of "time stream F message"; P instead of F marks a partial line
+/// &lt;attempt&gt;.copied   the bytes read from .cri and written to .log so far, eight bytes each
 /// </code>
-/// A copy that a crash interrupts is made again to the same place, so no line comes twice.</summary>
+/// A copy interrupted by a crash is repeated at the same offset, so no line is duplicated.
+/// </summary>
 internal static class CriLog
 {
-    // containerd cuts lines at 16 KiB.
+    // containerd splits lines at 16 KiB.
     private const int PartSizeBytes = 1 << 20;
 
     public static string PathOf(string stem) => stem + ".cri";
 
-    /// <summary>Copies the whole lines that are there now, and gives their room on the disk back.</summary>
+    /// <summary>Copies all complete lines and frees their disk space in the source file.</summary>
     public static void Copy(string stem)
     {
         if (!File.Exists(PathOf(stem))) return;

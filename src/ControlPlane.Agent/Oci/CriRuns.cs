@@ -6,8 +6,10 @@ using ControlPlane.Api.Documents;
 
 namespace ControlPlane.Agent.Oci;
 
-/// <summary>Follows the containers that containerd runs for this agent, by the stem of their files. CRI does not tell
-/// of changes, so they are asked for. An order that containerd has missed is given again at the next look.</summary>
+/// <summary>
+/// Tracks this agent's containerd containers, keyed by the path stem of their files. It polls CRI for their state, and
+/// retries a failed stop request at the next poll.
+/// </summary>
 internal sealed class CriRuns(CriClient cri, CriConfigs configs, LogKeeper logs, TimeProvider time)
 {
     private readonly ConcurrentDictionary<string, Run> _runs = new();
@@ -18,13 +20,13 @@ internal sealed class CriRuns(CriClient cri, CriConfigs configs, LogKeeper logs,
         _runs[stem] = new(id, container, attempt, report);
     }
 
-    /// <summary>containerd's id of a live run, or null.</summary>
+    /// <summary>Returns the container ID of a live run, or null.</summary>
     public string? IdOf(string stem) => _runs.GetValueOrDefault(stem)?.Id;
 
-    /// <summary>The pid of a live run's program. Null: not known.</summary>
+    /// <summary>Returns the PID of a live run's main process, or null if unknown.</summary>
     public int? PidOf(string stem) => _runs.GetValueOrDefault(stem)?.Pid is > 0 and var pid ? pid : null;
 
-    /// <summary>Notes that a run is to end.</summary>
+    /// <summary>Requests that a run be stopped or killed at the next poll.</summary>
     public void Signal(string stem, bool isKill)
     {
         if (!_runs.TryGetValue(stem, out var run)) return;
@@ -32,10 +34,10 @@ internal sealed class CriRuns(CriClient cri, CriConfigs configs, LogKeeper logs,
         else run.MustEnd = true;
     }
 
-    /// <summary>Copies logs, passes signals on and tells of ends. One caller.</summary>
+    /// <summary>Copies logs, sends pending stop requests and reports exits. Must not be called concurrently.</summary>
     public async Task LookAsync(CancellationToken cancellationToken)
     {
-        // Before the list: a run that starts meanwhile is not in it, and is not lost.
+        // Take the snapshot before listing, so that a run that starts in between is not mistaken for lost.
         var runs = _runs.ToArray();
         var ours = new ListRuns { Filter = new() { Labels = { configs.Labels } } };
         var states = (await cri.AskAsync(cri.Runtime.ListContainersAsync, ours, cancellationToken)).Items
@@ -45,11 +47,11 @@ internal sealed class CriRuns(CriClient cri, CriConfigs configs, LogKeeper logs,
         logs.LookAtAll();
     }
 
-    /// <param name="state">Null: containerd does not know the run.</param>
+    /// <param name="state">Null if containerd has no such container.</param>
     private async Task LookAtAsync(string stem, Run run, RunState? state, CancellationToken cancellationToken)
     {
-        Task<RunAnswer> AskAsync() => cri.AskAsync(
-            cri.Runtime.ContainerStatusAsync, new CriQuestion { Id = run.Id, Verbose = true }, cancellationToken);
+        Task<ContainerStatusResponse> AskAsync() => cri.AskAsync(
+            cri.Runtime.ContainerStatusAsync, new CriStatusRequest { Id = run.Id, Verbose = true }, cancellationToken);
         Task StopAsync(long graceSeconds) => cri.AskAsync(cri.Runtime.StopContainerAsync,
             new StopRun { Id = run.Id, GraceSeconds = graceSeconds }, cancellationToken, isLong: true);
         switch (state)
@@ -64,12 +66,12 @@ internal sealed class CriRuns(CriClient cri, CriConfigs configs, LogKeeper logs,
                     end.Reason is "" ? null : end.Reason, end.Message is "" ? null : end.Message));
                 break;
             case RunState.Created:
-                // The agent or containerd ended in the middle of the start, and its subPaths are pinned no more. The
-                // next look finds it lost.
+                // The agent or containerd exited during the start, so the subPaths are no longer pinned. Remove the
+                // container; the next poll reports it as lost.
                 await cri.AskAsync(cri.Runtime.RemoveContainerAsync, new CriName { Text = run.Id }, cancellationToken);
                 break;
             default:
-                // The agent counts the grace itself: a later order may shorten it.
+                // The agent enforces the grace period itself, since a later request can shorten it.
                 if (run.MustEnd && run.Ending is not { IsFaulted: false }) run.Ending = StopAsync(int.MaxValue);
                 var mustDie = run.MustDie || state == RunState.Unknown;
                 if (mustDie && run.Dying is not { IsFaulted: false }) run.Dying = StopAsync(0);
@@ -87,7 +89,7 @@ internal sealed class CriRuns(CriClient cri, CriConfigs configs, LogKeeper logs,
         }
         finally
         {
-            // On a full disk too: the end gives room back.
+            // Report the exit even if the disk is full, since that frees space.
             _runs.TryRemove(stem, out _);
             run.Report(end);
             logs.Remove(stem);
@@ -102,10 +104,10 @@ internal sealed class CriRuns(CriClient cri, CriConfigs configs, LogKeeper logs,
 
         public bool MustDie { get; set; }
 
-        /// <summary>The call that asks it to end. It completes with the run, or when the agent stops.</summary>
+        /// <summary>The graceful stop call. It completes when the container exits or the agent stops.</summary>
         public Task? Ending { get; set; }
 
-        /// <summary>The same for the kill.</summary>
+        /// <summary>The stop call with no grace period.</summary>
         public Task? Dying { get; set; }
     }
 }

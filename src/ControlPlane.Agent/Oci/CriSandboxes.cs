@@ -8,23 +8,24 @@ using ControlPlane.Api.Kinds.RuntimeClasses;
 
 namespace ControlPlane.Agent.Oci;
 
-/// <summary>Keeps one sandbox of containerd for each pod: its network and whatever else its containers share. A sandbox
-/// is wanted as long as the pod's network folder has the file <c>sandbox</c>, with its address and its namespace.
+/// <summary>
+/// Maintains one CRI sandbox per pod, which holds the namespaces that its containers share. A sandbox is kept while the
+/// pod's network directory has a <c>sandbox</c> file, which records its address and network namespace.
 /// </summary>
 internal sealed class CriSandboxes(CriClient cri, CriConfigs configs, string data)
 {
-    /// <summary>The configuration of a pod's sandbox, which containerd also wants with each container.</summary>
+    /// <summary>Returns a pod's sandbox configuration, which CRI also requires for creating each container.</summary>
     public async Task<SandboxConfig> ConfigOfAsync(Pod pod, CancellationToken cancellationToken)
     {
         var status = await cri.AskAsync(
-            cri.Runtime.StatusAsync, new StatusQuestion { Verbose = true }, cancellationToken);
+            cri.Runtime.StatusAsync, new RuntimeStatusRequest { Verbose = true }, cancellationToken);
         return configs.SandboxOf(
             pod, CriConfigs.CgroupParentOf(status.Info.GetValueOrDefault("config", "{}"), HandlerOf(pod)));
     }
 
-    /// <summary>Finds the pod's sandbox, or makes one.</summary>
-    /// <param name="range">The addresses of this node's pods. Null: the API has given none.</param>
-    /// <returns>Its id.</returns>
+    /// <summary>Returns the pod's sandbox, creating it if necessary.</summary>
+    /// <param name="range">The node's pod CIDR, or null if none is assigned.</param>
+    /// <returns>The sandbox ID.</returns>
     public async Task<string> EnsureAsync(Pod pod, IPNetwork? range, CancellationToken cancellationToken)
     {
         var note = NoteOf(pod.Metadata.Uid);
@@ -35,13 +36,13 @@ internal sealed class CriSandboxes(CriClient cri, CriConfigs configs, string dat
         var id = known is { IsStopped: false } ? known.Id : await RunAsync(pod, range, cancellationToken);
         if (pod.Spec.HostNetwork == true) return id;
         var answer = await cri.AskAsync(
-            cri.Runtime.PodSandboxStatusAsync, new CriQuestion { Id = id, Verbose = true }, cancellationToken);
+            cri.Runtime.PodSandboxStatusAsync, new CriStatusRequest { Id = id, Verbose = true }, cancellationToken);
         var text = answer.Status.Address?.Text;
         if (!IPAddress.TryParse(text, out var address) || range?.Contains(address) != true)
         {
             await RemoveAsync(id, cancellationToken);
             throw new IOException($"containerd gave the pod the address \"{text}\", which is not in the node's "
-                + $"spec.podCIDR \"{range}\": set its network up as docs/containerd.md says");
+                + $"spec.podCIDR \"{range}\": configure CNI as described in docs/containerd.md");
         }
 
         var network = JsonNode.Parse(answer.Info.GetValueOrDefault("info", "{}"))
@@ -51,18 +52,18 @@ internal sealed class CriSandboxes(CriClient cri, CriConfigs configs, string dat
         return id;
     }
 
-    /// <summary>Null: the pod uses the machine's network, or has no sandbox.</summary>
+    /// <summary>Returns the pod's network, or null if it uses the host's network or has no sandbox.</summary>
     public PodNetwork? NetworkOf(Pod pod) => NoteOf(pod.Metadata.Uid) is var note && File.Exists(note)
         && File.ReadAllLines(note) is [var address, var file] ? new(IPAddress.Parse(address), file) : null;
 
-    /// <summary>Removes the sandboxes that are not wanted any more, with their containers.</summary>
+    /// <summary>Removes the sandboxes that are no longer needed, with their containers.</summary>
     public async Task SweepAsync(CancellationToken cancellationToken) => await Parallel.ForEachAsync(
         (await ListAsync(cancellationToken)).Where(item => !File.Exists(NoteOf(item.Metadata.Uid))),
         cancellationToken, async (item, stop) => await RemoveAsync(item.Id, stop));
 
     private async Task<string> RunAsync(Pod pod, IPNetwork? range, CancellationToken cancellationToken)
     {
-        // From this containerd writes the configuration of its network plug-in, unless it has one.
+        // containerd generates its CNI configuration from the pod CIDR, unless it already has one.
         var settings = new CriSettings { Runtime = new() { PodRange = new() { Text = $"{range}" } } };
         await cri.AskAsync(cri.Runtime.UpdateRuntimeConfigAsync, settings, cancellationToken);
         var run = new RunSandbox { Config = await ConfigOfAsync(pod, cancellationToken), Handler = HandlerOf(pod) };

@@ -11,11 +11,13 @@ using ControlPlane.Client.Http;
 
 namespace ControlPlane.Agent.Oci;
 
-/// <summary>Carries the streams of one program between pipes and containerd. It speaks SPDY, because the WebSockets of
-/// containerd 1 cannot end the input, which <c>kubectl cp</c> needs.</summary>
+/// <summary>
+/// Relays the streams of an exec or attach session between pipes and containerd. Uses SPDY, because the WebSocket
+/// protocol of containerd 1 cannot close stdin, which <c>kubectl cp</c> needs.
+/// </summary>
 internal sealed class CriSession
 {
-    // The ids of the streams. Errors and Sizes exclude each other.
+    // Stream IDs. A session has either stderr or resize, never both.
     private const int Status = 1, Output = 3, Errors = 5, Sizes = 5, Input = 7;
 
     private static readonly HttpMessageInvoker Http =
@@ -23,11 +25,11 @@ internal sealed class CriSession
 
     private readonly CancellationTokenSource _ending = new();
 
-    // Frames on their way to containerd. The bound holds a writer back whose program does not read.
+    // Outgoing frames. The bound applies backpressure if the process does not read its stdin.
     private readonly Channel<byte[]> _frames = Channel.CreateBounded<byte[]>(16);
     private readonly Dictionary<int, DescriptorStream> _pipes = [];
 
-    /// <param name="open">Asks containerd for the URL of the session.</param>
+    /// <param name="open">Requests the session's streaming URL from containerd.</param>
     public static JoinedProgram Join(Func<CancellationToken, Task<CriName>> open, bool hasInput, bool hasTerminal)
     {
         var session = new CriSession();
@@ -41,7 +43,7 @@ internal sealed class CriSession
         };
     }
 
-    /// <returns>The caller's end.</returns>
+    /// <returns>The caller's end of the pipe.</returns>
     private DescriptorStream AddPipe(int stream)
     {
         var (reader, writer) = DescriptorStream.Pipe();
@@ -63,7 +65,7 @@ internal sealed class CriSession
                 await connection.WriteAsync(SpdyFrame.Open((2 * index) + 1, type), _ending.Token);
             }
 
-            // containerd drops the data of a stream that it has not accepted yet.
+            // Start sending only after all streams are accepted, since containerd drops earlier data.
             return await ReceiveAsync(
                 connection, types.Count, () => sending = Task.WhenAll(SendAsync(connection), ReadInputAsync()));
         }
@@ -73,7 +75,7 @@ internal sealed class CriSession
         }
         catch (Exception broken) when (broken is HttpRequestException or JsonException)
         {
-            throw new IOException($"the session with containerd broke: {broken.Message}", broken);
+            throw new IOException($"the containerd streaming session failed: {broken.Message}", broken);
         }
         finally
         {
@@ -94,14 +96,14 @@ internal sealed class CriSession
         using (answer) throw new IOException($"containerd: {await answer.Content.ReadAsStringAsync(_ending.Token)}");
     }
 
-    /// <returns>The program's exit code.</returns>
+    /// <returns>The process's exit code.</returns>
     private async Task<int> ReceiveAsync(Stream connection, int unacceptedCount, Action accepted)
     {
         var head = new byte[SpdyFrame.HeadSizeBytes];
         while (true)
         {
             await connection.ReadExactlyAsync(head, _ending.Token);
-            var frame = SpdyFrame.Read(head) ?? throw new IOException("containerd does not speak SPDY/3");
+            var frame = SpdyFrame.Read(head) ?? throw new IOException("containerd sent an invalid SPDY/3 frame");
             var content = new byte[frame.Length];
             await connection.ReadExactlyAsync(content, _ending.Token);
             if (frame.Kind == SpdyFrameKind.Reply && --unacceptedCount == 0) accepted();
@@ -130,7 +132,7 @@ internal sealed class CriSession
         }
     }
 
-    /// <param name="content">Empty: the stream ends.</param>
+    /// <param name="content">Empty to close the stream.</param>
     private static byte[] Data(int stream, ReadOnlySpan<byte> content)
     {
         byte[] frame = [.. new byte[SpdyFrame.HeadSizeBytes], .. content];

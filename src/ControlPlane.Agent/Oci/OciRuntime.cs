@@ -10,11 +10,13 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Oci;
 
-/// <summary>Hands every container to containerd, whatever its pod says (ADR 52). Variables, volumes, names, services
-/// and logs stay the agent's work.</summary>
+/// <summary>
+/// Runs every container with containerd, regardless of the pod's runtime choice (ADR 52). The agent still handles
+/// environment variables, volumes, DNS, Services and logs.
+/// </summary>
 internal sealed class OciRuntime : IMachineRuntime
 {
-    // The end of a container, and a line of its log, are seen this much later at most.
+    // The maximum delay before a container exit or a log line is noticed.
     private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(200);
 
     private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(1);
@@ -35,9 +37,9 @@ internal sealed class OciRuntime : IMachineRuntime
     private string? _lookTrouble;
     private string? _sweepTrouble;
 
-    /// <param name="socket">The path of containerd's socket. Null: the usual one.</param>
-    /// <param name="node">Asked at every start.</param>
-    /// <param name="network">The runtime disposes it.</param>
+    /// <param name="socket">The path of containerd's socket, or null for the default.</param>
+    /// <param name="node">Called at every container start.</param>
+    /// <param name="network">Disposed by the runtime.</param>
     public OciRuntime(string? socket, string data, Func<HostFacts> node, ISourceReader sources, IPodJournal journal,
         MachineNetwork network, TimeProvider time, long logSizeMaxBytes)
     {
@@ -114,7 +116,7 @@ internal sealed class OciRuntime : IMachineRuntime
             {
                 news = new PodInput.Started(index, attempt, container.StartedAt ?? now, container.ImageId);
                 _runs.Follow(stem, File.ReadAllText(IdFileOf(stem)), index, attempt, WithMessage(report, pod));
-                // The last agent may have ended before it passed the order on.
+                // The previous agent may have exited before it sent the stop request.
                 if (container.TermSent || container.KillSent) _runs.Signal(stem, container.KillSent);
             }
 
@@ -155,7 +157,7 @@ internal sealed class OciRuntime : IMachineRuntime
 
     public void Release(Pod pod)
     {
-        // Without this folder the next sweep removes the sandbox.
+        // Once this directory is gone, the next sweep removes the sandbox.
         _network.Leave(pod, DirectoryOf(pod).Network);
         DirectoryOf(pod).UnmountVolumes(pod);
     }
@@ -177,7 +179,7 @@ internal sealed class OciRuntime : IMachineRuntime
     {
         await _stopping.CancelAsync();
         await _working;
-        // If it fails, the next agent of this folder sweeps.
+        // If this fails, the sandboxes are swept when the agent next starts.
         using var limit = new CancellationTokenSource(LastSweepPatience, _time);
         await _sandboxes.SweepAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _images.DisposeAsync();
@@ -186,8 +188,8 @@ internal sealed class OciRuntime : IMachineRuntime
         _stopping.Dispose();
     }
 
-    /// <summary>Removes the earlier runs of a container.</summary>
-    /// <returns>The id of the container whose processes it wants to see. Null: it names none.</returns>
+    /// <summary>Removes a container's earlier runs.</summary>
+    /// <returns>The ID of its target container, or null if it has none.</returns>
     private async Task<string?> MakeWayAsync(string sandbox, Container container, CancellationToken cancellationToken)
     {
         var ofPod = new ListRuns { Filter = new() { SandboxId = sandbox } };
@@ -199,10 +201,10 @@ internal sealed class OciRuntime : IMachineRuntime
 
         if (container.TargetContainerName is not { Length: > 0 } name) return null;
         return runs.FirstOrDefault(run => run.Metadata.Name == name && run.State == RunState.Running)?.Id
-            ?? throw new CannotRunException($"the target, container {name}, does not run now: leave out --target");
+            ?? throw new CannotRunException($"target container {name} is not running: omit --target");
     }
 
-    /// <returns>The id of a run that has started, or may have.</returns>
+    /// <returns>The ID of a container that has started, or may have.</returns>
     private async Task<string> RunAsync(CreateRun run, string stem, CancellationToken cancellationToken)
     {
         var id = await _cri.AskAsync(_cri.Runtime.CreateContainerAsync, run, cancellationToken);
@@ -215,12 +217,12 @@ internal sealed class OciRuntime : IMachineRuntime
         }
         catch (CriException failure)
         {
-            // Without an answer it may be running, and must not be started twice. The next look tells.
+            // Without a response, the container may be running and must not be started twice. The next poll finds out.
             return failure.IsUnanswered ? id.Text : throw new CannotRunException(failure.Message);
         }
     }
 
-    /// <param name="note">Told after each round why it failed, or null.</param>
+    /// <param name="note">Called after each round with the error message, or null on success.</param>
     private async Task RepeatAsync(Func<CancellationToken, Task> work, TimeSpan interval, Action<string?> note)
     {
         while (!_stopping.IsCancellationRequested)

@@ -3,20 +3,22 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Oci;
 
-/// <summary>Mounts the subPaths of one container at places that no container can change, until it has started.
-/// containerd follows links, and a running container could put one there that leads out of the volume.</summary>
-/// <param name="data">The agent's folder.</param>
+/// <summary>
+/// Bind-mounts a container's subPaths at private locations until it has started. containerd follows symlinks, and a
+/// running container could swap in one that leads out of the volume.
+/// </summary>
+/// <param name="data">The agent's data directory.</param>
 internal sealed class PinnedPaths(string data) : IDisposable
 {
     private readonly List<string> _places = [];
 
-    /// <summary>Removes what an agent left that was killed during a start.</summary>
+    /// <summary>Removes mounts left by an agent that was killed during a container start.</summary>
     public static void Tidy(string data)
     {
         foreach (var place in Directory.GetFileSystemEntries(FolderOf(data))) Remove(place);
     }
 
-    /// <exception cref="IOException">The path is gone, or the agent may not mount.</exception>
+    /// <exception cref="IOException">The path does not exist, or the agent is not permitted to mount.</exception>
     public BindMount Pin(BindMount mount)
     {
         if (mount.Volume is null) return mount;
@@ -46,7 +48,7 @@ internal sealed class PinnedPaths(string data) : IDisposable
     private static string FolderOf(string data) => Directory.CreateDirectory(Path.Combine(data, "pinned"),
         UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute).FullName;
 
-    // Never with its content: that would be the volume's, if it is still mounted.
+    // Never delete recursively: if it is still mounted, that would delete the volume's files.
     private static void Remove(string place)
     {
         _ = Native.Unmount(place, Native.UnmountDetach);

@@ -5,7 +5,7 @@ using ControlPlane.Client.Http;
 
 namespace ControlPlane.Agent.Probes;
 
-/// <summary>The HTTP requests of probes and lifecycle hooks, as a kubelet sends them.</summary>
+/// <summary>Sends the HTTP requests of probes and lifecycle hooks as the kubelet does.</summary>
 internal static class HttpProbe
 {
     /// <summary>Servers and log filters recognize probes by the prefix <c>kube-probe/</c>.</summary>
@@ -16,10 +16,12 @@ internal static class HttpProbe
     private const int RequestsMax = 10;
     private const int BodySizeMaxBytes = 10 << 10;
 
-    /// <summary>Opens a connection for each request: one that is kept would block a single-threaded server.</summary>
+    /// <summary>
+    /// Opens a new connection per request, since a kept-alive one would block a single-threaded server.
+    /// </summary>
     public static HttpMessageInvoker Client { get; } = new(new SocketsHttpHandler
     {
-        // As Kubernetes: a probe asks whether something responds, not who.
+        // As in Kubernetes, probes do not verify certificates.
         SslOptions = ClientTls.AcceptingAnyServer(),
         PooledConnectionLifetime = TimeSpan.Zero,
         MaxResponseDrainSize = 0,
@@ -44,7 +46,7 @@ internal static class HttpProbe
             using var request = NewRequest(url, action, userAgent, keepsHostHeader);
             using var response = await Client.SendAsync(request, cancellationToken);
 
-            // Read, so that the server does not log a broken pipe.
+            // Read the body, so that the server does not log a broken pipe.
             await using var body = await response.Content.ReadAsStreamAsync(cancellationToken);
             await body.ReadAtLeastAsync(
                 new byte[BodySizeMaxBytes], BodySizeMaxBytes, throwOnEndOfStream: false, cancellationToken);
@@ -79,7 +81,7 @@ internal static class HttpProbe
             if (lower == "host" && !keepsHostHeader) continue;
             if (request.Headers.TryAddWithoutValidation(name, value)) continue;
 
-            // .NET accepts Content-Type and the like only on a body.
+            // .NET accepts content headers such as Content-Type only on a body.
             (request.Content ??= new ByteArrayContent([])).Headers.TryAddWithoutValidation(name, value);
         }
 

@@ -2,13 +2,13 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Probes;
 
-/// <summary>Turns single results into a verdict: so many successes in a row, or so many failures. Pure.</summary>
+/// <summary>Applies a probe's success and failure thresholds to consecutive results. Pure.</summary>
 internal sealed class ProbeCounter(Probe probe)
 {
     private int _successes;
     private int _failures;
 
-    /// <summary>Counts one result; answers true or false when the verdict is reached, null while it is open.</summary>
+    /// <summary>Counts one result. Returns true or false once a threshold is reached, otherwise null.</summary>
     public bool? Count(bool isSuccess)
     {
         (_successes, _failures) = isSuccess ? (_successes + 1, 0) : (0, _failures + 1);

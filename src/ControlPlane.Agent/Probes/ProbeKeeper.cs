@@ -5,27 +5,34 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Agent.Probes;
 
-/// <summary>Asks one container once.</summary>
+/// <summary>Executes a single probe or hook against a container.</summary>
 internal interface IProber
 {
-    /// <summary>Null when it is well, else what is wrong. Does not throw but for cancellation.</summary>
+    /// <summary>
+    /// Runs a probe once. Returns null on success, otherwise the failure message. Throws only on cancellation.
+    /// </summary>
     Task<string?> AskAsync(Pod pod, int container, int attempt, Probe probe, CancellationToken cancellationToken);
 
-    /// <summary>Runs the command or request of a hook, without a timeout. The result is as for a probe.</summary>
+    /// <summary>
+    /// Runs a hook's command or request, without a timeout. Returns null on success, otherwise the failure message.
+    /// </summary>
     Task<string?> RunHookAsync(
         Pod pod, int container, int attempt, LifecycleHandler hook, CancellationToken cancellationToken);
 }
 
-/// <summary>Runs the hooks and probes of every running container: postStart, then the startup probe, then readiness and
-/// liveness side by side.</summary>
+/// <summary>
+/// Runs the hooks and probes of every running container: postStart, then the startup probe, then readiness and liveness
+/// concurrently.
+/// </summary>
 internal sealed class ProbeKeeper(IProber prober, TimeProvider time) : IAsyncDisposable
 {
-    // The runs of a pod that were begun. A hook must not run again before its result is in the pod's state.
+    // The attempt already being probed for each container, so that a hook does not run again before its result is in
+    // the pod's state.
     private readonly ConditionalWeakTable<PodActor, Dictionary<int, int>> _attemptByContainer = [];
     private readonly List<Task> _running = [];
     private readonly CancellationTokenSource _stopping = new();
 
-    /// <summary>Begins to probe what has begun to run. Call after every turn of a pod.</summary>
+    /// <summary>Starts probing any newly running containers. Call after every sync of a pod.</summary>
     public void Observe(PodActor actor, Action<PodInput> report)
     {
         var containers = actor.State!.Containers;
@@ -39,8 +46,8 @@ internal sealed class ProbeKeeper(IProber prober, TimeProvider time) : IAsyncDis
         }
     }
 
-    /// <summary>Begins a hook.</summary>
-    /// <param name="then">Called with what went wrong, or null, when the hook has ended or the agent stops.</param>
+    /// <summary>Starts a hook in the background.</summary>
+    /// <param name="then">Called with the failure message, or null, when the hook finishes or the agent stops.</param>
     public void RunHook(Pod pod, int index, int attempt, LifecycleHandler hook, Action<string?> then)
     {
         Keep(RunAsync());
@@ -94,7 +101,7 @@ internal sealed class ProbeKeeper(IProber prober, TimeProvider time) : IAsyncDis
         }
         catch (OperationCanceledException)
         {
-            // The agent stops; the next one probes anew.
+            // Shutting down. Probing starts again after the agent's restart.
         }
     }
 
@@ -158,10 +165,14 @@ internal sealed class ProbeKeeper(IProber prober, TimeProvider time) : IAsyncDis
         }
     }
 
-    /// <summary>Probes one run of a container until it ends. The initial delay counts from the container's start, and
-    /// the period from the start of the last probe.</summary>
-    /// <param name="endsWithStop">Also ends when the run is asked to stop. Readiness goes on, since it decides whether
-    /// a terminating endpoint is still serving.</param>
+    /// <summary>
+    /// Yields probe results until the container run exits. The initial delay is measured from the container's start,
+    /// and the period from the start of the previous probe.
+    /// </summary>
+    /// <param name="endsWithStop">
+    /// Whether to finish as soon as the run is being stopped. Readiness probes continue, since they determine whether a
+    /// terminating endpoint is still serving.
+    /// </param>
     private async IAsyncEnumerable<string?> ResultsAsync(
         PodActor actor, int index, int attempt, Probe probe, bool endsWithStop)
     {

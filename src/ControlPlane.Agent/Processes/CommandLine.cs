@@ -4,14 +4,13 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Processes;
 
-/// <summary>From a container's <c>command</c> and <c>args</c> to an argument vector whose program exists.</summary>
+/// <summary>Resolves a container's <c>command</c> and <c>args</c> into an argv for a host process.</summary>
 internal static class CommandLine
 {
     private const int MayExecute = 1;
 
-    /// <summary>The vector, its program an absolute path.</summary>
-    /// <exception cref="CannotRunException">There is nothing to run, or the program is not there; the message says what
-    /// to do.</exception>
+    /// <summary>Returns the argv, with the executable as an absolute path.</summary>
+    /// <exception cref="CannotRunException">There is no command, or the executable is not found.</exception>
     public static List<string> Resolve(
         Container container, IReadOnlyDictionary<string, string> environment, string workingDirectory)
     {
@@ -20,10 +19,10 @@ internal static class CommandLine
         if (words.Count == 0)
         {
             throw new CannotRunException($"container {container.Name} has no command: the process runtime does not "
-                + $"read images, so the entry point of {Image(container)} is not known; set command in the manifest");
+                + $"read images, so the entrypoint of {Image(container)} is unknown; set command in the manifest");
         }
 
-        // Without a command, args belong to an entry point that is not known here. They are run only when they are a
+        // Without a command, args are meant for an entrypoint that is unknown here. Run them only if they form a
         // command themselves.
         if (Find(words[0], environment.GetValueOrDefault("PATH") ?? "", workingDirectory) is { } program)
         {
@@ -32,14 +31,14 @@ internal static class CommandLine
         }
 
         throw new CannotRunException(container.Command.IsEmpty
-            ? $"container {container.Name} has args but no command, and \"{words[0]}\" is not a program on this "
-                + $"machine: the process runtime does not read images, so the entry point of {Image(container)} "
-                + "is not known; set command in the manifest"
-            : $"exec: \"{words[0]}\": executable file not found in $PATH: install it on the node, or name a "
-                + "program that is there");
+            ? $"container {container.Name} has args but no command, and \"{words[0]}\" is not an executable "
+            + $"on this host: the process runtime does not read images, so the entrypoint of {Image(container)} "
+            + "is unknown; set command in the manifest"
+            : $"exec: \"{words[0]}\": executable file not found in $PATH: install it on the node, or use "
+            + "another command");
     }
 
-    /// <summary>The absolute path of a program, or null.</summary>
+    /// <summary>Returns the absolute path of an executable, or null if it is not found.</summary>
     public static string? Find(string program, string path, string workingDirectory)
     {
         if (program.Contains('/'))
@@ -59,7 +58,7 @@ internal static class CommandLine
         string.IsNullOrEmpty(container.Image) ? "its image" : container.Image;
 }
 
-/// <summary>This container can never run here as it is written.</summary>
+/// <summary>The container can never run on this node as specified.</summary>
 internal sealed class CannotRunException(string message, string reason = "StartError") : Exception(message)
 {
     public string Reason => reason;

@@ -12,12 +12,12 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Processes;
 
-/// <summary>Starts programs in running containers, whether these have an image or are plain processes.</summary>
+/// <summary>Implements exec, attach and port forwarding for built-in containers and host processes.</summary>
 internal sealed class ContainerEntry(ProcessRuntime runtime, TimeProvider time) : IContainerEntry
 {
     private const string NamespaceEntry = "/usr/bin/nsenter";
 
-    // A person at an attached terminal waits this long for the echo of a key.
+    // The log polling interval for attach, which bounds the echo latency of a keystroke.
     private static readonly TimeSpan EchoInterval = TimeSpan.FromMilliseconds(15);
 
     public IPAddress AddressOf(Pod pod) => runtime.NetworkOf(pod)?.Address ?? IPAddress.Loopback;
@@ -83,17 +83,17 @@ internal sealed class ContainerEntry(ProcessRuntime runtime, TimeProvider time) 
         var keeper = runtime.PidOf(pod, container, attempt) ?? throw new IOException("the container is not running");
         if (hasInput && runtime.ProgramOf(pod, container, attempt) is null)
         {
-            throw new IOException("this pod runs a program of the machine, which has no input; use kubectl exec -it, "
-                + $"or give the pod the annotation {RuntimeChoice.Annotation}: images");
+            throw new IOException("this pod runs as a host process, which has no stdin; use kubectl exec -it, "
+                + $"or annotate the pod with {RuntimeChoice.Annotation}: images");
         }
 
         var input = hasInput ? runtime.OpenInput(pod, container, attempt, keeper) : null;
-        var log = runtime.OpenLog(pod, specification.Name, attempt) ?? throw new IOException("the log is gone");
+        var log = runtime.OpenLog(pod, specification.Name, attempt) ?? throw new IOException("the log is missing");
         var (reader, writer) = DescriptorStream.Pipe();
         var output = new DescriptorStream(reader);
         var client = output.Handle;
 
-        // A container that was made for one client shows it the prompt too.
+        // With stdinOnce, replay the log from the start, so that the only client also sees the prompt.
         var ended = PassOnAsync(log, specification.StdinOnce == true ? 0 : log.Length, new(writer),
             () => client.IsClosed || runtime.PidOf(pod, container, attempt) is null);
         return new(input, output, null, specification.Tty == true, ended, output.Dispose);
@@ -102,8 +102,8 @@ internal sealed class ContainerEntry(ProcessRuntime runtime, TimeProvider time) 
     public Task<Socket> ConnectAsync(Pod pod, int port, CancellationToken cancellationToken) =>
         PodNetwork.ConnectAsync(runtime.NetworkOf(pod), new(IPAddress.Loopback, port), cancellationToken);
 
-    /// <summary>Writes a log from an offset on, as it grows; then disposes log and output.</summary>
-    /// <returns>0: clients read the container's exit code in the pod.</returns>
+    /// <summary>Follows a log from an offset and writes it to the output, then disposes both.</summary>
+    /// <returns>Always 0. Clients read the container's exit code from the pod status.</returns>
     private async Task<int> PassOnAsync(LogSource log, long offset, DescriptorStream output, Func<bool> isOver)
     {
         using (log)
@@ -123,9 +123,10 @@ internal sealed class ContainerEntry(ProcessRuntime runtime, TimeProvider time) 
         }
     }
 
-    /// <summary>Starts a program of the machine with the variables, the folder, the files and the user of a plain
-    /// process.</summary>
-    /// <param name="parent">The shim of the container's program.</param>
+    /// <summary>
+    /// Executes a command with the environment, working directory, mounts and user of a host-process container.
+    /// </summary>
+    /// <param name="parent">The PID of the container's shim.</param>
     private (int Child, Task<int> Ended) StartBeside(Pod pod, int container, int attempt, int parent,
         IReadOnlyList<string> command, ReadOnlySpan<int> streams, string? terminal)
     {
@@ -146,7 +147,7 @@ internal sealed class ContainerEntry(ProcessRuntime runtime, TimeProvider time) 
         if (RunAs.Of(pod, pod.Spec.ContainerAt(container)) is { } user) words.InsertRange(0, user.Prefix);
         if (inside is not null)
         {
-            // Folder and mounts of the program itself, which is the shim's child.
+            // Enter the mount namespace and working directory of the main process, which is the shim's child.
             words.InsertRange(
                 0, [NamespaceEntry, $"--mount=/proc/{inside}/ns/mnt", $"--wd=/proc/{inside}/cwd", "--"]);
         }
@@ -162,8 +163,8 @@ internal sealed class ContainerEntry(ProcessRuntime runtime, TimeProvider time) 
         return (child, runtime.WaitForJoined(pod, container, attempt, child));
     }
 
-    /// <summary>The path of a program as the container sees it, or null.</summary>
-    /// <param name="root">The container's root, as this process sees it.</param>
+    /// <summary>Returns the path of an executable as the container sees it, or null.</summary>
+    /// <param name="root">The container's root directory, as this process sees it.</param>
     private static string? Find(string program, string path, string root, string folder)
     {
         if (program.Contains('/'))
@@ -176,7 +177,7 @@ internal sealed class ContainerEntry(ProcessRuntime runtime, TimeProvider time) 
             .FirstOrDefault(candidate => CommandLine.Find(root + candidate, "", "/") is not null);
     }
 
-    /// <summary>The first child of a process, or null.</summary>
+    /// <summary>Returns the PID of a process's first child, or null.</summary>
     private static string? ChildOf(int pid)
     {
         var path = string.Create(CultureInfo.InvariantCulture, $"/proc/{pid}/task/{pid}/children");

@@ -6,15 +6,17 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Processes;
 
-/// <summary>Gathers the variables and volumes of a container, for any runtime.</summary>
-/// <param name="data">The agent's folder, absolute.</param>
+/// <summary>Resolves a container's environment and volumes, for any runtime.</summary>
+/// <param name="data">The absolute path of the agent's data directory.</param>
 internal sealed class ContainerSupplies(string data, ISourceReader reader)
 {
     private readonly VolumeFolders _volumes = new(data);
 
-    /// <summary>Reads what the container names from the API, and fills its volumes. Throws what
-    /// <see cref="StartFailures"/> knows.</summary>
-    /// <param name="image">Null: it is a plain process.</param>
+    /// <summary>
+    /// Reads the objects that the container references and populates its volumes. Throws the exceptions that
+    /// <see cref="StartFailures"/> handles.
+    /// </summary>
+    /// <param name="image">Null for a host process.</param>
     public async Task<(Dictionary<string, string> Environment, List<BindMount> Mounts)> GatherAsync(
         Pod pod, Container container, HostFacts node, StoredImage? image, CancellationToken cancellationToken)
     {
@@ -39,8 +41,8 @@ internal sealed class ContainerSupplies(string data, ISourceReader reader)
                 _ when ProjectedFiles.Covers(volume) => volumes.Project(volume, node, sources),
                 _ when volume.ClaimNameIn(pod.Metadata.Name) is { } claim =>
                     await ClaimFolderAsync(pod, claim, node.Name, cancellationToken),
-                _ => throw new CannotRunException($"volume {volume.Name} is of a kind this agent cannot mount; it "
-                    + "mounts emptyDir, hostPath, configMap, secret, downwardAPI, projected, persistentVolumeClaim "
+                _ => throw new CannotRunException($"volume {volume.Name} has an unsupported type; supported types: "
+                + "emptyDir, hostPath, configMap, secret, downwardAPI, projected, persistentVolumeClaim "
                     + "and ephemeral"),
             };
         }
@@ -53,7 +55,7 @@ internal sealed class ContainerSupplies(string data, ISourceReader reader)
     {
         if (await reader.VolumeAsync(pod, claim, cancellationToken) is not { } volume)
         {
-            throw new VolumePendingException($"persistentvolumeclaim \"{claim}\" has no volume yet");
+            throw new VolumePendingException($"persistentvolumeclaim \"{claim}\" is not bound yet");
         }
 
         if (volume.Spec.HostPath is { } host) return HostPaths.Prepare(claim, host);
@@ -68,9 +70,9 @@ internal sealed class ContainerSupplies(string data, ISourceReader reader)
         }
 
         throw new CannotRunException(volume.FolderNode is { } other
-            ? $"persistentvolumeclaim \"{claim}\" lies on node {other}, and this is {node}: leave out spec.nodeName"
-            : $"volume {volume.Metadata.Name} of persistentvolumeclaim \"{claim}\" is of a kind this agent"
-                + " cannot mount; it mounts volumes of class local, hostPath and local");
+            ? $"persistentvolumeclaim \"{claim}\" is on node {other}, not on {node}: remove spec.nodeName"
+            : $"volume {volume.Metadata.Name} of persistentvolumeclaim \"{claim}\" has an unsupported type; "
+            + "supported are storage class local, and hostPath and local volumes");
     }
 }
 

@@ -11,7 +11,9 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Processes;
 
-/// <summary>Starts containers from their images: each with files, processes and a host name of its own.</summary>
+/// <summary>
+/// The built-in container runtime. Each container gets its own root file system, PID namespace and hostname.
+/// </summary>
 internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, PodImages images, IPodJournal journal)
     : IAsyncDisposable
 {
@@ -21,19 +23,19 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
 
     private readonly Lazy<bool> _isInMemory = new(store.UseMemoryOnOverlay);
 
-    /// <summary>A sentence about what this machine lacks for images. Null: nothing so far.</summary>
+    /// <summary>A description of the container features that this host lacks, or null if none are known.</summary>
     public string? Limit { get; private set; }
 
     public ContainerInputs Inputs { get; } = new();
 
     public RuntimeChoice Choice => choice;
 
-    /// <summary>The image that a container starts from. Null: it is a plain process.</summary>
-    /// <exception cref="ImageMissingException">The image is not here yet.</exception>
-    /// <exception cref="CannotRunException">This agent cannot run images.</exception>
+    /// <summary>Returns a container's image, or null if it runs as a host process.</summary>
+    /// <exception cref="ImageMissingException">The image is not available yet.</exception>
+    /// <exception cref="CannotRunException">This agent cannot run containers.</exception>
     public async Task<StoredImage?> FindAsync(Pod pod, int container)
     {
-        // The tools of an ephemeral container are in its image.
+        // Ephemeral containers always use their image, since it contains their tools.
         if (!pod.Spec.IsEphemeral(container) && !choice.RunsImages(pod))
         {
             if (choice.IsFallback(pod)) Limit = choice.Missing;
@@ -45,45 +47,45 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
             Limit = missing;
             var advice = RuntimeChoice.AdviceFor(pod, container);
             throw new CannotRunException(
-                $"{missing} {(advice.Length > 0 ? advice : "Or set `command` to a program of this machine.")}");
+                $"{missing} {(advice.Length > 0 ? advice : "Or set `command` to an executable on this host.")}");
         }
 
         var isInMemory = _isInMemory.Value;
         var image = await images.FindAsync(pod, container, RuntimeChoice.AdviceFor(pod, container));
         if (!isInMemory) return image;
         Limit = "Images, and the files that containers write outside their volumes, are kept in memory: the agent's "
-            + "folder lies on overlayfs, as in a container. Put --data on a disk to change that.";
+            + "data directory is on overlayfs, as in a container. Put --data on a disk to avoid this.";
         journal.Tell(pod, container, "Warning", "KeptInMemory", Limit);
         return image;
     }
 
-    /// <summary>Gives back the memory of images that lie there. No container runs any more.</summary>
+    /// <summary>Frees the image store if it is on tmpfs. Call only when no container is running.</summary>
     public void Clear()
     {
         if (_isInMemory is { IsValueCreated: true, Value: true }) store.DropMemory();
     }
 
     /// <summary>Starts a container.</summary>
-    /// <param name="environment">All variables; HOME is added.</param>
-    /// <param name="mounts">Volumes, and the files of <see cref="NameFiles"/>.</param>
-    /// <param name="network">Null: the machine's.</param>
+    /// <param name="environment">The complete environment, to which HOME is added.</param>
+    /// <param name="mounts">The volumes and the files from <see cref="NameFiles"/>.</param>
+    /// <param name="network">Null for the host's network.</param>
     /// <param name="target">See <see cref="ContainerStart.Target"/>.</param>
     /// <param name="oomScore">See <see cref="ContainerResources.OomScoreOf"/>.</param>
     /// <param name="stem">See <see cref="ContainerRun"/>.</param>
-    /// <returns>The keeper's pid, a child of this process.</returns>
-    /// <exception cref="ContainerStartException">The kernel refused a step, or the program is not there.</exception>
+    /// <returns>The PID of the shim, a child of this process.</returns>
+    /// <exception cref="ContainerStartException">A system call failed, or the executable was not found.</exception>
     public int Start(Pod pod, Container container, StoredImage image, PodDirectory directory,
         Dictionary<string, string> environment, IReadOnlyList<BindMount> mounts, PodNetwork? network, int? target,
         int oomScore, string stem)
     {
-        // An image's own words stay as they are: "$$" is for the shell in it.
+        // Expand only the pod's command and args. A "$$" in the image's command is meant for its shell.
         ImmutableArray<string> Expanded(ImmutableArray<string> own) =>
             [.. own.Select(word => VariableExpansion.Expand(word, environment))];
         var words = image.Program.Words(Expanded(container.Command), Expanded(container.Args));
         if (words.IsEmpty)
         {
             throw new CannotRunException(
-                $"image {container.Image} says no program to run: set command of container {container.Name}");
+                $"image {container.Image} specifies no command: set command in container {container.Name}");
         }
 
         var root = new LayeredRoot(
@@ -99,7 +101,7 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
 
         if (!store.TryUse(image, directory.LayerNote))
         {
-            throw new IOException($"image {image.Name} was removed a moment ago; it is pulled again");
+            throw new IOException($"image {image.Name} was just removed; pulling it again");
         }
 
         var shared = directory.Namespaces;
@@ -136,26 +138,27 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
         }, stem);
     }
 
-    /// <summary>Creates the cgroup of a run. Where the machine does not allow it, an event reports the limits that are
-    /// not enforced.</summary>
-    /// <param name="isRequired">A container with limits must not start without them.</param>
+    /// <summary>
+    /// Creates the cgroup for a run. If the host does not allow it, records an event that the limits are not enforced.
+    /// </summary>
+    /// <param name="isRequired">Whether to fail instead if the container has limits.</param>
     /// <returns>See <see cref="ControlGroup.Create"/>.</returns>
     public IReadOnlyList<string> CreateCgroup(Pod pod, Container container, string stem, bool isRequired)
     {
         var limits = ContainerResources.LimitsOf(pod, container);
         var files = RunCgroups.Create(stem, limits, out var failure);
         if (failure is null || !limits.HasLimit) return files;
-        var message = $"the limits of container {container.Name} cannot be enforced on this machine";
+        var message = $"the limits of container {container.Name} cannot be enforced on this node";
         if (isRequired)
         {
-            throw new IOException($"{message}; leave out resources.limits to run it all the same: {failure}");
+            throw new IOException($"{message}; remove resources.limits to run it anyway: {failure}");
         }
 
         journal.Tell(pod, pod.Spec.IndexOf(container.Name), "Warning", "LimitsNotEnforced", $"{message}: {failure}");
         return files;
     }
 
-    /// <summary>Removes the processes, the cgroup and the writable layer of a run whose program has exited.</summary>
+    /// <summary>Removes the remaining processes, the cgroup and the writable layer of a run that has exited.</summary>
     public static void CleanUp(string stem)
     {
         RunCgroups.Kill(stem);
@@ -166,12 +169,12 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
         }
         catch (IOException)
         {
-            // The end must be told all the same; the next start, or the end of the pod, removes the rest.
+            // The exit must still be reported. The next start or the pod's deletion removes the rest.
             return;
         }
     }
 
-    /// <summary>The signal by which the image's program wants to be asked to end.</summary>
+    /// <summary>Returns the image's stop signal, or SIGTERM.</summary>
     public int StopSignalOf(Container container)
     {
         try
@@ -181,12 +184,12 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
         }
         catch (FormatException)
         {
-            // The pod was changed since: an image may be.
+            // The pod's image field is mutable and has been changed to an invalid name.
             return Native.SigTerm;
         }
     }
 
-    /// <summary>Whether a pod runs its images. Null: it says something else.</summary>
+    /// <summary>Returns whether a pod runs as containers, or null if its runtime annotation is invalid.</summary>
     public bool? RunsImages(Pod pod) => choice.Find(pod);
 
     public void Forget(Pod pod)
@@ -197,7 +200,8 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
 
     public ValueTask DisposeAsync() => images.DisposeAsync();
 
-    /// <summary>Follows the image's symlinks in the targets of mounts, so that a dangling one gets its target created.
+    /// <summary>
+    /// Resolves the image's symlinks in mount targets, so that a dangling symlink gets its target created.
     /// </summary>
     private static (List<BindMount> Mounts, List<string> MountPoints) Resolve(LayeredRoot root, List<BindMount> mounts)
     {
@@ -212,7 +216,7 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
         return (resolved, points);
     }
 
-    /// <exception cref="ConfigurationMissingException">The container asks for what does not exist.</exception>
+    /// <exception cref="ConfigurationMissingException">The <c>securityContext</c> is not supported.</exception>
     public static ContainerRights RightsOf(Pod pod, Container container)
     {
         try
@@ -244,7 +248,7 @@ internal sealed class ImageContainers(RuntimeChoice choice, ImageStore store, Po
 
         RunAs.RequireAllowed(pod, container, user.User);
 
-        // The primary group is a supplementary one too: a set-group-ID program must not be a way to drop it.
+        // Make the primary group supplementary too, so that a setgid binary cannot be used to drop it.
         var ofImage = shared?.SupplementalGroupsPolicy == "Strict" ? [] : user.Groups;
         return user with { Groups = [.. ofImage.Prepend(user.Group).Union(RunAs.GroupsOf(pod))] };
     }

@@ -3,17 +3,21 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Processes;
 
-/// <summary>The folders and files that had to be made on the machine so that something could be mounted there, such as
-/// <c>/config</c>. Each is removed when the last container that uses it has ended: earlier would take the mount from
-/// the others. The list outlives the agent.</summary>
+/// <summary>
+/// Reference-counts the mount points, such as <c>/config</c>, that had to be created on the host. Each is removed when
+/// the last container that uses it exits; removing it earlier would detach the others' mounts. The counts survive agent
+/// restarts.
+/// </summary>
 internal sealed class MountPoints
 {
     private readonly Lock _gate = new();
     private readonly string _path;
     private readonly Dictionary<string, HashSet<string>> _usersOf = new(StringComparer.Ordinal);
 
-    /// <param name="data">The agent's data folder.</param>
-    /// <param name="isLive">Whether a run still goes on; mount points of others are removed now.</param>
+    /// <param name="data">The agent's data directory.</param>
+    /// <param name="isLive">
+    /// Returns whether a run is still alive. The mount points of dead runs are released immediately.
+    /// </param>
     public MountPoints(string data, Func<string, bool> isLive)
     {
         _path = Path.Combine(data, "mount-points.json");
@@ -26,8 +30,8 @@ internal sealed class MountPoints
         }
     }
 
-    /// <summary>Makes what is missing of the targets of a run.</summary>
-    /// <param name="stem">The run, see <see cref="Shim"/>.</param>
+    /// <summary>Creates and references the missing mount points of a run.</summary>
+    /// <param name="stem">Identifies the run. See <see cref="Shim"/>.</param>
     public void Take(string stem, IEnumerable<BindMount> mounts)
     {
         lock (_gate)
@@ -53,7 +57,7 @@ internal sealed class MountPoints
         }
     }
 
-    /// <summary>A run has ended.</summary>
+    /// <summary>Releases the mount points of a run that has exited.</summary>
     public void Release(string stem)
     {
         lock (_gate)
@@ -70,7 +74,7 @@ internal sealed class MountPoints
         }
     }
 
-    // A folder that holds something by now belongs to another program.
+    // Never delete content: a mount point that is no longer empty is in use by another process.
     private static void Remove(string path)
     {
         try
@@ -80,7 +84,7 @@ internal sealed class MountPoints
         }
         catch (IOException)
         {
-            // Not empty: it stays.
+            // Not empty, so keep it.
             return;
         }
     }
@@ -101,7 +105,7 @@ internal sealed class MountPoints
         }
         catch (System.Text.Json.JsonException)
         {
-            // Cut by a crash: the folders stay, empty and harmless.
+            // Truncated by a crash. The empty directories stay behind, which is harmless.
             return null;
         }
     }

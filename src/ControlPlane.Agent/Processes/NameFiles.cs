@@ -8,19 +8,19 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Processes;
 
-/// <summary>The files by which the programs of a pod look up names.</summary>
+/// <summary>Generates a pod's <c>/etc/hosts</c>, <c>/etc/hostname</c> and <c>/etc/resolv.conf</c>.</summary>
 internal static class NameFiles
 {
     private const string Hosts = "/etc/hosts";
 
-    // Byte for byte a kubelet's: scripts cut it at tabs, and look for the heading.
+    // Identical to the kubelet's, since scripts split it at tabs and look for the header.
     private const string ManagedHosts = "# Kubernetes-managed hosts file.\n127.0.0.1\tlocalhost\n"
         + "::1\tlocalhost ip6-localhost ip6-loopback\nfe00::0\tip6-localnet\nfe00::0\tip6-mcastprefix\n"
         + "fe00::1\tip6-allnodes\nfe00::2\tip6-allrouters\n";
 
     public static string HostNameOf(Pod pod) => PodHostname.Of(pod);
 
-    /// <summary>The volumes of a container, and the files in whose place it has none.</summary>
+    /// <summary>Returns a container's volume mounts, plus the generated files that no volume overrides.</summary>
     public static List<BindMount> AddTo(
         IReadOnlyList<BindMount> volumes, Pod pod, string folder, PodNetwork? network, IPAddress? nameServer)
     {
@@ -28,17 +28,18 @@ internal static class NameFiles
         return [.. files.ExceptBy(volumes.Select(volume => volume.Target), file => file.Target), .. volumes];
     }
 
-    /// <summary>Writes the files. A pod that shares the machine's network has its names too.</summary>
-    /// <param name="folder">The pod's folder for these files.</param>
-    /// <param name="name">The pod's host name.</param>
-    /// <param name="network">Null: the pod shares the machine's.</param>
+    /// <summary>Writes the files. A pod on the host's network inherits the host's entries.</summary>
+    /// <param name="folder">The pod's directory for these files.</param>
+    /// <param name="name">The pod's hostname.</param>
+    /// <param name="network">Null for the host's network.</param>
     /// <param name="nameServer">See <see cref="MachineNetwork.NameServerFor"/>.</param>
     public static ImmutableArray<BindMount> Make(
         Pod pod, string folder, string name, PodNetwork? network, IPAddress? nameServer)
     {
         BindMount Made(string target, string text)
         {
-            // Other containers of the pod may be reading it. They may also have filled it with gigabytes.
+            // Skip identical content, since other containers may be reading the file. Compare lengths first: they may
+            // have made it huge.
             var file = new FileInfo(Path.Combine(folder, Path.GetFileName(target)));
             var isSame = file.Exists && file.Length == text.Length && File.ReadAllText(file.FullName) == text;
             if (!isSame) File.WriteAllText(file.FullName, text);
@@ -55,7 +56,7 @@ internal static class NameFiles
         ];
     }
 
-    /// <param name="address">Null: the pod shares the host's network.</param>
+    /// <param name="address">Null if the pod uses the host's network.</param>
     internal static string HostsOf(Pod pod, IPAddress? address)
     {
         var names = $"{PodHostname.QualifiedOf(pod)}\t{PodHostname.ShortOf(pod)}".TrimStart('\t');

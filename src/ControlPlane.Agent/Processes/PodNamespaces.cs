@@ -6,16 +6,17 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Processes;
 
-/// <summary>The namespaces and shared memory of a pod, except its network. They outlive containers and the agent.
+/// <summary>
+/// A pod's shared memory and namespaces, except the network. They outlive containers and the agent.
 /// <code>
 /// ipc         the IPC namespace, as a bind mount
-/// shm/        the tmpfs for /dev/shm; mounted last
+/// shm/        the tmpfs for /dev/shm, mounted last
 /// pause.run   the PID of the pause process
-/// </code></summary>
+/// </code>
+/// </summary>
 internal sealed class PodNamespaces(string directory)
 {
-    /// <summary>Docker and containerd 2 set these, and images that run as another user than root rely on them.
-    /// </summary>
+    /// <summary>Docker and containerd 2 set these, and images that run as non-root rely on them.</summary>
     private static readonly Sysctl[] DefaultSysctls =
         [new("net.ipv4.ip_unprivileged_port_start", "0"), new("net.ipv4.ping_group_range", "0 2147483647")];
 
@@ -25,15 +26,17 @@ internal sealed class PodNamespaces(string directory)
 
     private string PauseStem => Path.Combine(directory, "pause");
 
-    /// <summary>The safe sysctls that the pod asks for, then the defaults. None is of a namespace of the host.
+    /// <summary>
+    /// Returns the safe sysctls that the pod requests, then the defaults. Omits those that would affect a host
+    /// namespace.
     /// </summary>
     public static IEnumerable<Sysctl> SysctlsOf(Pod pod, bool hasOwnNetwork) =>
         (pod.Spec.SecurityContext?.Sysctls ?? []).Concat(DefaultSysctls).DistinctBy(sysctl => sysctl.DottedName)
             .Where(sysctl => sysctl.IsSafe && (sysctl.IsOfNetwork ? hasOwnNetwork : pod.Spec.HostIPC != true));
 
-    /// <summary>Creates the IPC namespace and <c>/dev/shm</c> and sets the sysctls, unless that was done.</summary>
-    /// <param name="network">Null: the host's.</param>
-    /// <exception cref="IOException">The kernel rejected a step or a value.</exception>
+    /// <summary>Creates the IPC namespace and <c>/dev/shm</c> and sets the sysctls. Idempotent.</summary>
+    /// <param name="network">Null for the host's network.</param>
+    /// <exception cref="IOException">A system call failed or a sysctl value was rejected.</exception>
     public void Ensure(Pod pod, PodNetwork? network)
     {
         const long noSetUserDevicesOrExecute = 2 | 4 | 8, bind = 4096;
@@ -55,14 +58,14 @@ internal sealed class PodNamespaces(string directory)
             }
 
             foreach (var sysctl in SysctlsOf(pod, hasOwnNetwork: network is not null)) Set(sysctl);
-            Require("keep the IPC namespace", Native.Mount("/proc/thread-self/ns/ipc", Ipc, null, bind, null));
+            Require("bind-mount the IPC namespace", Native.Mount("/proc/thread-self/ns/ipc", Ipc, null, bind, null));
             return true;
         });
         Require("mount /dev/shm",
             Native.Mount("shm", SharedMemory, "tmpfs", noSetUserDevicesOrExecute, "mode=1777,size=65536k"));
     }
 
-    /// <summary>The PID of the pause process. It is started if it does not run.</summary>
+    /// <summary>Returns the PID of the pause process, starting it if necessary.</summary>
     public int EnsurePause(PodNetwork? network)
     {
         if (FindPause() is { } running) return running;
@@ -71,7 +74,7 @@ internal sealed class PodNamespaces(string directory)
         return FindPause() ?? throw new IOException("the pod's pause process has exited");
     }
 
-    /// <summary>Releases all of it. Does nothing if none was created.</summary>
+    /// <summary>Kills the pause process and releases the namespaces and shared memory, if they exist.</summary>
     public void Remove()
     {
         if (!Directory.Exists(directory)) return;
@@ -91,7 +94,8 @@ internal sealed class PodNamespaces(string directory)
         }
         catch (Exception rejected) when (rejected is IOException or UnauthorizedAccessException)
         {
-            // An agent in a container may have a read-only /proc/sys. The pod did not ask for the defaults.
+            // An agent in a container may have a read-only /proc/sys. Ignore that for defaults, which the pod did not
+            // request.
             if (DefaultSysctls.Any(other => ReferenceEquals(other, sysctl))) return;
             throw new IOException($"securityContext.sysctls: the kernel rejects {sysctl.Name}=\"{sysctl.Value}\"; "
                 + $"correct or remove it: {rejected.Message}", rejected);

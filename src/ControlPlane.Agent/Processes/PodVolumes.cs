@@ -7,18 +7,19 @@ using ControlPlane.Api.Quantities;
 namespace ControlPlane.Agent.Processes;
 
 /// <summary>Sets up the volumes of one pod as directories, and computes the bind mounts of its containers.</summary>
-/// <param name="hasImage">The container has its own root filesystem, so the agent can mount into it.</param>
+/// <param name="hasImage">Whether the container has its own root file system to mount into.</param>
 internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
 {
     private long? Group => pod.Spec.SecurityContext?.FsGroup;
 
-    /// <summary>The volumes that a container mounts.</summary>
+    /// <summary>Returns the volumes that a container mounts.</summary>
     public IEnumerable<Volume> VolumesOf(Container container) =>
         MountsOf(container).Select(pair => pair.Volume).DistinctBy(volume => volume.Name);
 
     /// <summary>Writes a volume whose files come from API objects.</summary>
-    /// <returns>Its directory.</returns>
-    /// <exception cref="ConfigurationMissingException">A source is missing, and the volume has no content yet.
+    /// <returns>The volume's directory.</returns>
+    /// <exception cref="ConfigurationMissingException">
+    /// A source is missing and the volume has no content yet.
     /// </exception>
     public string Project(Volume volume, HostFacts node, IReadOnlyDictionary<SourceName, SourceData?> sources)
     {
@@ -50,7 +51,7 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
             MemoryFolders.Make(path, isLimited ? size.Value : null);
         }
 
-        // As in Kubernetes: containers of one pod may run as different users.
+        // World-writable as in Kubernetes, since a pod's containers may run as different users.
         File.SetUnixFileMode(path, File.GetUnixFileMode(path) | (UnixFileMode)0x1ff);
         if (Group is { } group) FolderGroup.GiveOnce(path, group);
         if (pod.Spec.InitContainers.Concat(pod.Spec.Containers).SelectMany(container => container.VolumeMounts)
@@ -62,12 +63,11 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
         return path;
     }
 
-    /// <summary>The bind mounts of a container, outer paths first.</summary>
+    /// <summary>Returns a container's bind mounts, parents before children.</summary>
     /// <param name="paths">The host path of each of <see cref="VolumesOf"/>, by volume name.</param>
-    /// <param name="variables">For <c>subPathExpr</c>.</param>
-    /// <exception cref="ConfigurationMissingException">A <c>subPathExpr</c> does not expand to a valid path.
-    /// </exception>
-    /// <exception cref="CannotRunException">A mount is impossible here.</exception>
+    /// <param name="variables">The variables for <c>subPathExpr</c>.</param>
+    /// <exception cref="ConfigurationMissingException">A <c>subPathExpr</c> expands to an invalid path.</exception>
+    /// <exception cref="CannotRunException">A mount is not possible on this node.</exception>
     public List<BindMount> Bind(
         Container container, IReadOnlyDictionary<string, string> paths, IReadOnlyDictionary<string, string> variables)
     {
@@ -98,7 +98,7 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
             throw new CannotRunException(
                 $"container {container.Name} mounts {string.Join(", ", mounts.Select(one => one.Mount.Target))}: "
                     + "the process runtime can mount only as root or in a user namespace, with util-linux's unshare; "
-                    + "run the agent as root, or do without volumes");
+                    + "run the agent as root, or remove the volumes");
         }
 
         mounts = [.. mounts.OrderBy(one => one.Mount.Target.Length)];
@@ -123,7 +123,7 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
         {
             if (pod.Spec.Volumes.FirstOrDefault(volume => volume.Name == mount.Name) is not { } volume) continue;
 
-            // Pods exported from Kubernetes carry a token volume that their author never asked for.
+            // Pods exported from Kubernetes have an injected token volume. Skip it if the agent cannot mount.
             var isToken = volume.Projected?.Sources.Any(source => source.ServiceAccountToken is not null) == true;
             if (!isToken || hasImage || Sandbox.IsPossible) yield return (mount, volume);
         }
@@ -132,7 +132,7 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
     private static MountPropagation PropagationOf(VolumeMount mount) =>
         Enum.TryParse<MountPropagation>(mount.MountPropagation, out var propagation) ? propagation : default;
 
-    /// <returns>Normalized and relative. Empty: the whole volume.</returns>
+    /// <returns>A normalized relative path, or an empty string for the whole volume.</returns>
     private static string SubPathOf(VolumeMount mount, IReadOnlyDictionary<string, string> variables)
     {
         var path = mount.SubPath ?? "";
@@ -156,8 +156,7 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
                 $"volume mount {mount.MountPath}: subPath \"{path}\" must be relative and must not contain '..'");
     }
 
-    /// <summary>Copies a part of a projected volume: a <c>subPath</c> keeps the content of the container's start.
-    /// </summary>
+    /// <summary>Copies part of a projected volume, since a <c>subPath</c> mount does not receive updates.</summary>
     private string Snapshot(string volume, string subPath, string copy)
     {
         lock (directory.VolumeLock)
@@ -166,7 +165,7 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
             AtomicWriter.WriteFiles(
                 copy, AtomicWriter.Read(volume).Where(file => MountTable.Contains(subPath, file.Key)), Group);
 
-            // As in Kubernetes, a subPath that the volume does not have is an empty directory.
+            // As in Kubernetes, a subPath that is missing from the volume is an empty directory.
             AtomicWriter.CreateMountPoint(copy, subPath, isDirectory: true);
             return Path.Combine(copy, subPath);
         }
@@ -180,15 +179,17 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
         for (var part = source; part != volume; part = Path.GetDirectoryName(part)!)
         {
             if (new FileInfo(part).LinkTarget is null) continue;
-            throw new CannotRunException($"volume mount {mount.Target}: subPath {subPath} leads through a "
-                + "symbolic link, which could lead out of the volume; name the place that the link points to");
+            throw new CannotRunException($"volume mount {mount.Target}: subPath {subPath} contains a "
+            + "symbolic link, which could escape the volume; use the link's target instead");
         }
 
         if (!Path.Exists(source)) MakeBelow(volume, subPath);
         return mount with { Source = source, Volume = volume };
     }
 
-    /// <summary>Makes a folder with the rights of its volume. A running container may be putting links there.</summary>
+    /// <summary>
+    /// Creates a directory with its volume's mode. Does not follow symlinks, which a running container could insert.
+    /// </summary>
     private static void MakeBelow(string volume, string path)
     {
         var mode = File.GetUnixFileMode(volume);
@@ -198,7 +199,7 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
             var isNew = FileCalls.MakeFolder(folder, name, (int)mode) == 0;
             var inner = FileCalls.OpenAt(folder, name, FileCalls.IsFolder | FileCalls.NoFollow);
             _ = Native.Close(folder);
-            if (inner < 0) throw new IOException($"make subPath {path}: {FileCalls.ErrorText(inner)}");
+            if (inner < 0) throw new IOException($"create subPath {path}: {FileCalls.ErrorText(inner)}");
             if (isNew) _ = FileCalls.ChangeMode(inner, ".", (int)mode);
             folder = inner;
         }

@@ -13,12 +13,14 @@ using ControlPlane.Api.Views;
 
 namespace ControlPlane.Agent.Processes;
 
-/// <summary>Probes processes of this machine. HTTP and TCP go to the pod's own address, or to loopback when it shares
-/// the machine's network, unless the probe names a host; a command runs
-/// with the container's environment and directory, and sees the files that the container sees.</summary>
+/// <summary>
+/// Runs probes and hooks against containers on this host. Network probes connect to the pod's address, or to loopback
+/// if it uses the host's network, unless they specify a host. Commands run with the container's environment, working
+/// directory and file system.
+/// </summary>
 internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : IProber
 {
-    // Its words are for an event; the rest is read and dropped.
+    // The output retained for the event message. The rest is read and discarded.
     private const int OutputSizeMaxBytes = 4096;
 
     public async Task<string?> AskAsync(
@@ -54,8 +56,10 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
             _ => Task.FromResult<string?>(null),
         });
 
-    /// <summary>As the kubelet, which sees the literal values of <c>env</c> only: a variable with <c>valueFrom</c> is
-    /// empty.</summary>
+    /// <summary>
+    /// Expands variables in an exec probe. As in the kubelet, only literal <c>env</c> values count; <c>valueFrom</c>
+    /// variables are empty.
+    /// </summary>
     internal static List<string> Expand(ExecAction exec, Container container)
     {
         var literals = new Dictionary<string, string>(StringComparer.Ordinal);
@@ -90,7 +94,7 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
             ? null : string.Create(CultureInfo.InvariantCulture, $"HTTP probe failed with statuscode: {code}");
     }
 
-    // As in the kubelet, any status code completes a hook, and a server without TLS is asked again by plain HTTP.
+    // As in the kubelet, any status code completes a hook, and a failed TLS handshake is retried with plain HTTP.
     private async Task<string?> CallHttpHookAsync(
         Pod pod, int container, HttpGetAction http, CancellationToken cancellationToken)
     {
@@ -110,7 +114,7 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
         return null;
     }
 
-    // Both messages of gRPC's health check have one field, behind a flag and the length.
+    // The gRPC health check request and response each have one field, after the compression flag and the length prefix.
     private async Task<string?> AskGrpcAsync(Pod pod, GrpcAction grpc, CancellationToken cancellationToken)
     {
         const byte serviceField = 0x0a, statusField = 0x08, serving = 1;
@@ -128,7 +132,7 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
         using var response = await HttpProbe.Client.SendAsync(request, cancellationToken);
         await response.Content.LoadIntoBufferAsync(OutputSizeMaxBytes, cancellationToken);
         return await response.Content.ReadAsByteArrayAsync(cancellationToken) is [0, _, _, _, _, statusField, serving]
-            ? null : "the gRPC health check did not answer SERVING";
+            ? null : "the gRPC health check did not return SERVING";
     }
 
     private async Task<string?> AskTcpAsync(
@@ -143,7 +147,7 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
     private async Task<string?> AskCommandAsync(
         Pod pod, int container, int attempt, IReadOnlyList<string> command, CancellationToken cancellationToken)
     {
-        // A command that came too early would see the machine's files in the place of the volumes.
+        // Wait for the mounts. Otherwise the command would see the host's files instead of the volumes.
         while (entry.IsMounting(pod, container, attempt))
         {
             await Task.Delay(TimeSpan.FromMilliseconds(10), time, cancellationToken);

@@ -3,11 +3,13 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Processes;
 
-/// <summary>One thread that waits for the end of many processes, children or adopted ones. It waits on descriptors of
-/// exactly these processes, so it never takes a child from the .NET runtime's own bookkeeping.</summary>
+/// <summary>
+/// Waits on one thread for many processes to exit, both children and adopted ones. It polls their pidfds and waits only
+/// for specific PIDs, so it never reaps a child that the .NET runtime tracks.
+/// </summary>
 internal sealed unsafe class ProcessWatch : IDisposable
 {
-    // Where the kernel has no pidfd (before 5.3), processes are looked at this often.
+    // The polling interval on kernels without pidfd (before 5.3).
     private const int PollWithoutPidfdMilliseconds = 50;
 
     private readonly ConcurrentQueue<Watched> _arrivals = new();
@@ -19,7 +21,7 @@ internal sealed unsafe class ProcessWatch : IDisposable
     public ProcessWatch()
     {
         var ends = stackalloc int[2];
-        if (Native.Pipe(ends) != 0) throw new IOException("create a wake-up pipe for the process watch");
+        if (Native.Pipe(ends) != 0) throw new IOException("create a wake-up pipe for the process monitor");
         (_wakeRead, _wakeWrite) = (ends[0], ends[1]);
         const int setDescriptorFlags = 2, closeOnExec = 1;
         _ = Native.FileControl(_wakeRead, setDescriptorFlags, closeOnExec);
@@ -28,9 +30,11 @@ internal sealed unsafe class ProcessWatch : IDisposable
         _thread.Start();
     }
 
-    /// <summary>Calls <paramref name="ended"/> once, on the watch's thread, when the process has ended. The argument is
-    /// the exit code of a child (128 + signal), null for a process that is not ours.</summary>
-    /// <param name="isChild">Whether this process started it, and so must reap it.</param>
+    /// <summary>
+    /// Calls <paramref name="ended"/> once, on the monitor's thread, when the process exits. The argument is a child's
+    /// exit code (128 + signal if killed), or null for an adopted process.
+    /// </summary>
+    /// <param name="isChild">Whether this process started it and must reap it.</param>
     public void Add(int pid, bool isChild, Action<int?> ended)
     {
         _arrivals.Enqueue(new Watched(pid, isChild, Native.PidfdOpen(pid), ended));
@@ -109,8 +113,8 @@ internal sealed unsafe class ProcessWatch : IDisposable
         const int exitedNormally = 1;
         exitCode = info[2] == exitedNormally ? info[6] : 128 + info[6];
 
-        // What the program left behind in its group ends with it, as in a container. The zombie still holds the group's
-        // number, so no other process has it.
+        // Kill the rest of the process group, as in a container. The zombie still holds the group ID, so it cannot have
+        // been reused.
         _ = Native.Kill(-one.Pid, Native.SigKill);
         _ = Native.WaitId(Native.WaitByPid, one.Pid, info, Native.WaitExited | Native.WaitNoHang);
         return true;

@@ -5,14 +5,16 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Processes;
 
-/// <summary>The user and group of a container's program, when it is not the agent's own.</summary>
+/// <summary>The user and groups of a host process, if they differ from the agent's.</summary>
 internal sealed record RunAs(uint User, uint Group, IReadOnlyList<uint> Groups)
 {
     private const string Switcher = "/usr/bin/setpriv";
 
-    /// <summary>The user and group that <c>securityContext</c> asks for; the container's own wins over the pod's. Null:
-    /// as the agent.</summary>
-    /// <exception cref="ConfigurationMissingException">It cannot be had here.</exception>
+    /// <summary>
+    /// Returns the identity that <c>securityContext</c> requests, or null to use the agent's. Container settings
+    /// override pod settings.
+    /// </summary>
+    /// <exception cref="ConfigurationMissingException">The agent cannot switch to it.</exception>
     public static RunAs? Of(Pod pod, Container container)
     {
         var user = container.SecurityContext?.RunAsUser ?? pod.Spec.SecurityContext?.RunAsUser;
@@ -20,7 +22,7 @@ internal sealed record RunAs(uint User, uint Group, IReadOnlyList<uint> Groups)
         var own = UserNamespace.Owner?.User ?? Native.EffectiveUserId();
         RequireAllowed(pod, container, user ?? own);
 
-        // In a nested user namespace the agent's only UID appears as the wanted one, by default the real one.
+        // A nested user namespace maps the agent's only UID to the requested one, by default the real UID.
         if (UserNamespace.Owner is { } owner) return new((uint)(user ?? own), (uint)(group ?? owner.Group), []);
         if (user is null && group is null || (own == user && group is null)) return null;
         if (own != 0 || !File.Exists(Switcher))
@@ -29,21 +31,21 @@ internal sealed record RunAs(uint User, uint Group, IReadOnlyList<uint> Groups)
                 ? $"{Switcher} (util-linux) is missing on the node"
                 : $"the agent itself runs as user {own}; start it as root";
             throw new ConfigurationMissingException(
-                $"container {container.Name} asks for another user or group than the agent's, but {why}");
+                $"container {container.Name} requests a user or group other than the agent's, but {why}");
         }
 
         var wanted = (uint)(user ?? own);
         return new(wanted, (uint)(group ?? GroupOf(wanted)), [.. GroupsOf(pod)]);
     }
 
-    /// <summary>The groups that all containers of a pod have besides their own.</summary>
+    /// <summary>Returns the pod-level supplementary groups, including <c>fsGroup</c>.</summary>
     public static IEnumerable<uint> GroupsOf(Pod pod) => (pod.Spec.SecurityContext?.SupplementalGroups ?? [])
         .Append(pod.Spec.SecurityContext?.FsGroup ?? -1)
         .Where(group => group is >= 0 and <= int.MaxValue).Select(group => (uint)group).Distinct();
 
-    /// <summary>Keeps <c>runAsNonRoot</c>, in a kubelet's words.</summary>
-    /// <param name="user">The user that the container would have. Null: only its name is known.</param>
-    /// <exception cref="ConfigurationMissingException">It is root, or may be.</exception>
+    /// <summary>Enforces <c>runAsNonRoot</c>, with the kubelet's messages.</summary>
+    /// <param name="user">The container's UID, or null if only a user name is known.</param>
+    /// <exception cref="ConfigurationMissingException">The user is root or cannot be verified.</exception>
     public static void RequireAllowed(Pod pod, Container container, long? user)
     {
         var (own, shared) = (container.SecurityContext, pod.Spec.SecurityContext);
@@ -55,7 +57,7 @@ internal sealed record RunAs(uint User, uint Group, IReadOnlyList<uint> Groups)
             + $"({pod.Metadata.Uid})\", container: {container.Name})");
     }
 
-    /// <summary>The words to put before the program's own command line.</summary>
+    /// <summary>The arguments to prepend to the command line in order to switch user.</summary>
     public IReadOnlyList<string> Prefix => UserNamespace.IsRootless
         ? [Shim.UnsharePath ?? "unshare", "--user", $"--map-user={User}", $"--map-group={Group}", "--"] : SwitchPrefix;
 
@@ -68,7 +70,7 @@ internal sealed record RunAs(uint User, uint Group, IReadOnlyList<uint> Groups)
         "--",
     ];
 
-    // As at a login; a user that the machine does not know has a group of the same number.
+    // Use the primary group from passwd, as login does. An unknown UID gets the same number as its GID.
     private static long GroupOf(uint user)
     {
         foreach (var line in File.ReadLines("/etc/passwd"))

@@ -4,18 +4,20 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Processes;
 
-/// <summary>The cgroups of container runs, by the stem of a run's files (see <see cref="Shim"/>).</summary>
+/// <summary>
+/// Manages the cgroups of container runs, identified by the path stem of their files (see <see cref="Shim"/>).
+/// </summary>
 internal static class RunCgroups
 {
-    /// <summary>Creates a run's cgroup, where the machine allows it.</summary>
-    /// <param name="failure">Why it does not, or null.</param>
+    /// <summary>Creates a run's cgroup, if the host allows it.</summary>
+    /// <param name="failure">The reason for a failure, or null.</param>
     /// <returns>See <see cref="ControlGroup.Create"/>. Empty after a failure.</returns>
     public static IReadOnlyList<string> Create(string stem, CgroupLimits limits, out string? failure)
     {
         failure = Native.EffectiveUserId() != 0 || UserNamespace.IsRootless ? "cgroups need root" : null;
         if (failure is not null) return [];
 
-        // A crash of the agent may have interrupted an earlier start of the same attempt.
+        // An agent crash may have interrupted an earlier start of the same attempt.
         var cgroup = Current(stem);
         cgroup.Remove();
         try
@@ -30,17 +32,17 @@ internal static class RunCgroups
         }
     }
 
-    /// <summary>The cgroup of a run. One that an earlier release started has a name without the hash.</summary>
+    /// <summary>Returns a run's cgroup. Runs started by older releases have a cgroup name without the hash.</summary>
     public static ControlGroup Of(string stem) => Current(stem) is { Exists: true } cgroup ? cgroup : new(NameOf(stem));
 
-    /// <summary>Kills what a run's program left behind. Blocks until it has exited.</summary>
+    /// <summary>Kills a run's remaining processes and blocks until they have exited.</summary>
     public static void Kill(string stem) => Current(stem).Kill();
 
-    // The hash separates agents of one machine whose clusters were restored from the same backup.
+    // The hash separates agents on one host whose clusters were restored from the same backup.
     private static ControlGroup Current(string stem) =>
         new($"{NameOf(stem)}-{XxHash32.HashToUInt32(Encoding.UTF8.GetBytes(stem)):x8}");
 
-    // The last parts of the path: pod, "logs", container, attempt.
+    // The path ends in pod, "logs", container, attempt.
     private static string NameOf(string stem) =>
         stem.Split('/') is [.., var pod, _, var container, var attempt] ? $"{pod}-{container}-{attempt}" : stem;
 }

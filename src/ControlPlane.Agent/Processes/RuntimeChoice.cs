@@ -6,39 +6,42 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Processes;
 
-/// <summary>Which pods start from their images, when they do not say it themselves.</summary>
+/// <summary>Whether pods without a runtime annotation run from their images.</summary>
 internal enum ImageUse
 {
     Never,
 
-    /// <summary>All, if this agent can run images. Otherwise pods with a command run it on the machine.</summary>
+    /// <summary>
+    /// Yes, if the agent can run containers. Otherwise pods that have a command run as host processes.
+    /// </summary>
     WherePossible,
 
     Always,
 }
 
-/// <summary>Decides whether a pod runs its images or programs of this machine (ADR 56). No failure of a pod changes
-/// the answer: a program of the machine never stands in for an image that could not be pulled.</summary>
-/// <param name="use">The choice for pods that say nothing.</param>
-/// <param name="missing">A sentence that says why this agent cannot run images. Null: it can.</param>
+/// <summary>
+/// Decides whether a pod runs as containers or as host processes (ADR 56). Pod failures never change the decision: a
+/// failed image pull does not fall back to a host process.
+/// </summary>
+/// <param name="use">The default for pods without the annotation.</param>
+/// <param name="missing">The reason why this agent cannot run containers, or null if it can.</param>
 internal sealed class RuntimeChoice(ImageUse use, Lazy<string?> missing)
 {
-    /// <summary>The annotation by which a pod says it: <c>images</c> or <c>process</c>. Other clusters ignore
-    /// it.</summary>
+    /// <summary>The annotation that selects <c>images</c> or <c>process</c>. Other clusters ignore it.</summary>
     public const string Annotation = RuntimeLabels.Runtime;
 
-    // By uid: whether a pod that an earlier agent has started ran its images.
+    // For each adopted pod, by UID: whether it was started from its images.
     private readonly ConcurrentDictionary<string, bool> _begun = new();
 
-    /// <summary>A sentence that says why this agent cannot run images. Null: it can.</summary>
+    /// <summary>A sentence explaining why this agent cannot run containers, or null if it can.</summary>
     public string? Missing => missing.Value;
 
-    /// <summary>Whether the pod's containers start from their images.</summary>
-    /// <exception cref="CannotRunException">The annotation has another value.</exception>
+    /// <summary>Returns whether the pod runs from its images.</summary>
+    /// <exception cref="CannotRunException">The annotation has an invalid value.</exception>
     public bool RunsImages(Pod pod) => Find(pod) ?? throw new CannotRunException(
-        $"annotation {Annotation} is \"{WishOf(pod)}\"; it can be \"images\" or \"process\"");
+        $"annotation {Annotation} is \"{WishOf(pod)}\"; it must be \"images\" or \"process\"");
 
-    /// <summary>The same; null for an annotation with another value.</summary>
+    /// <summary>Returns whether the pod runs from its images, or null if the annotation has an invalid value.</summary>
     public bool? Find(Pod pod) => WishOf(pod) switch
     {
         "images" => true,
@@ -49,24 +52,26 @@ internal sealed class RuntimeChoice(ImageUse use, Lazy<string?> missing)
         _ => null,
     };
 
-    /// <summary>Whether the pod runs programs of the machine only because this agent cannot run images.</summary>
+    /// <summary>Returns whether the pod runs as host processes only because this agent cannot run containers.</summary>
     public bool IsFallback(Pod pod) =>
         use == ImageUse.WherePossible && WishOf(pod) == "" && Find(pod) == false && Missing is not null;
 
-    /// <summary>A sentence that says why a pod runs programs of the machine.</summary>
-    public string ReasonFor(Pod pod) => WishOf(pod) != "" ? $"Its annotation {Annotation} asks for that."
+    /// <summary>Returns a sentence explaining why a pod runs as host processes.</summary>
+    public string ReasonFor(Pod pod) => WishOf(pod) != "" ? $"Its annotation {Annotation} requests this."
         : IsFallback(pod) ? Missing!
         : use == ImageUse.Never
             ? $"The agent has --runtime process. To run the images, annotate the pod with {Annotation}: images"
-        : "It was started that way. A new pod runs its images.";
+        : "It was started as a host process. A new pod will run its images.";
 
-    /// <summary>A sentence to follow the failure of a pull. Empty: the pod cannot do without the image.</summary>
+    /// <summary>Returns a hint to append to a pull failure, or an empty string if the pod needs the image.</summary>
     public static string AdviceFor(Pod pod, int container) =>
         WishOf(pod) != "" || pod.Spec.IsEphemeral(container) || !HasProgramsHere(pod) ? ""
-            : $"To run the command as a program of the machine instead, annotate the pod with {Annotation}: process, "
+            : $"To run the command as a host process instead, annotate the pod with {Annotation}: process, "
                 + "or start the agent with --runtime process.";
 
-    /// <summary>Notes how an earlier agent has started a pod. The pod goes on that way until it is gone.</summary>
+    /// <summary>
+    /// Records how a pod was started before the agent restarted. The pod keeps that runtime until it is deleted.
+    /// </summary>
     public void Recall(Pod pod, bool ranImages) => _begun[pod.Metadata.Uid] = ranImages;
 
     public void Forget(Pod pod) => _begun.TryRemove(pod.Metadata.Uid, out _);
@@ -76,8 +81,8 @@ internal sealed class RuntimeChoice(ImageUse use, Lazy<string?> missing)
     private static bool HasProgramsHere(Pod pod) =>
         pod.Spec.InitContainers.Concat(pod.Spec.Containers).All(HasProgramHere);
 
-    // Arguments alone belong to an entry point in the image, unless they are a command themselves. Only a
-    // container with an image has an input to attach to.
+    // Args without a command are for the image's entrypoint, unless they form a command themselves. Only a container
+    // with an image has a stdin to attach to.
     private static bool HasProgramHere(Container container) => !container.Command.IsEmpty
         || !container.Args.IsEmpty && container.Stdin != true
             && CommandLine.Find(container.Args[0], ContainerEnvironment.DefaultPath, "/") is not null;

@@ -4,31 +4,37 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Processes;
 
-/// <summary>The files of the machine that a container sees when the agent is root: everything but <c>/tmp</c>, which is
-/// its own, and the data folders of agent and server, where the cluster's keys and other pods' Secrets lie. It is a
-/// view and no prison: a program that runs as root can leave it.</summary>
-/// <param name="Mounts">In the order in which they are made.</param>
-/// <param name="OnMachine">Those whose targets must exist on the machine itself.</param>
-/// <param name="Work">The pod's own working directory as the container names it; "" when a volume lies over it.</param>
+/// <summary>
+/// The file system view of a host process when the agent is root: the host's files, with a private <c>/tmp</c>, and
+/// without the data directories of the agent and server, which hold the cluster's keys and other pods' Secrets. It is
+/// not a security boundary: a process that runs as root can escape it.
+/// </summary>
+/// <param name="Mounts">The bind mounts, in order.</param>
+/// <param name="OnMachine">The mounts whose targets must exist on the host.</param>
+/// <param name="Work">The pod's working directory as the process sees it, or "" if a volume covers it.</param>
 internal sealed record Sandbox(IReadOnlyList<BindMount> Mounts, IReadOnlyList<BindMount> OnMachine, string Work)
 {
     private const string Temporary = "/tmp";
 
-    /// <summary>Targets that are replaced, before all <see cref="Mounts"/>, by a tmpfs with bind mounts of their
-    /// entries. It is assembled at the source, an empty directory.</summary>
+    /// <summary>
+    /// Directories that are replaced, before all <see cref="Mounts"/>, by a tmpfs with bind mounts of their entries.
+    /// Each is assembled at its source, an empty directory.
+    /// </summary>
     public IReadOnlyList<BindMount> Shadows { get; init; } = [];
 
-    /// <summary>Nothing is hidden: the agent may not mount.</summary>
+    /// <summary>The view for an agent that cannot mount, in which nothing is hidden.</summary>
     public static readonly Sandbox None = new([], [], "");
 
     private static readonly Lazy<bool> CanMount = new(TryMount);
 
-    /// <summary>Whether this agent can mount at all: as root, with util-linux's unshare, and where nothing forbids it,
-    /// as many containers do.</summary>
+    /// <summary>
+    /// Whether this agent can mount. That requires root, util-linux's <c>unshare</c>, and an environment that permits
+    /// it, which many containers do not.
+    /// </summary>
     public static bool IsPossible => CanMount.Value;
 
-    /// <param name="volumes">The container's volume mounts, outer paths first.</param>
-    /// <param name="hidden">Folders that it must not see.</param>
+    /// <param name="volumes">The container's volume mounts, parents before children.</param>
+    /// <param name="hidden">The directories to hide.</param>
     public static Sandbox Of(PodDirectory directory, Container container, IReadOnlyList<BindMount> volumes,
         IReadOnlyList<string> hidden)
     {
@@ -47,8 +53,7 @@ internal sealed record Sandbox(IReadOnlyList<BindMount> Mounts, IReadOnlyList<Bi
             }
         }
 
-        // A cover is mounted last, with what lies below it already in its place: behind it the sources could no longer
-        // be named.
+        // Mount the covers last, with their submounts already in place, since they hide the source paths.
         var mounts = new List<BindMount>();
         var onMachine = new List<BindMount>();
         foreach (var mount in volumes.Append(new BindMount(directory.Work, directory.Work, IsReadOnly: false)))
@@ -62,14 +67,15 @@ internal sealed record Sandbox(IReadOnlyList<BindMount> Mounts, IReadOnlyList<Bi
             {
                 mounts.Add(mount);
 
-                // Below another mount of this container the script makes it, inside that one.
+                // If the target is inside another of the container's mounts, the mount script creates it there.
                 if (!volumes.Any(outer => outer != mount && IsBelow(mount.Target, outer.Target))) onMachine.Add(mount);
             }
         }
 
         var isWorkReachable = covers.Exists(cover => IsBelow(directory.Work, cover.Target));
 
-        // A rootless agent cannot create a mount point in /srv. The container gets a writable copy of that directory.
+        // A rootless agent cannot create a mount point in a directory such as /srv, so the container gets a writable
+        // shadow of it.
         var shadows = onMachine.Select(mount => UnwritableParentOf(mount.Target)).OfType<string>().Distinct()
             .OrderBy(parent => parent.Length).ToList();
         onMachine.RemoveAll(mount => UnwritableParentOf(mount.Target) is not null);
@@ -80,7 +86,9 @@ internal sealed record Sandbox(IReadOnlyList<BindMount> Mounts, IReadOnlyList<Bi
         };
     }
 
-    /// <summary>The nearest existing directory above a missing path, if the agent may not write to it.</summary>
+    /// <summary>
+    /// Returns the nearest existing ancestor of a missing path if the agent cannot write to it, otherwise null.
+    /// </summary>
     private static string? UnwritableParentOf(string path)
     {
         const int mayWrite = 2;

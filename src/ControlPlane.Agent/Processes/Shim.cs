@@ -3,28 +3,30 @@ using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Processes;
 
-/// <summary>The small shell between the agent and a container's program. It exists for one reason: the agent may end
-/// and come back, and only a parent learns an exit code. The shim is that parent; it writes the code to a file, so a
-/// Job that finished while the agent was being upgraded counts as finished. It leads the session, survives the signals
-/// that are sent to the group, and adds nothing to the program's environment.
+/// <summary>
+/// The shell script that is the parent of a host process. Only a parent can read an exit code, and the agent can
+/// restart, so the shim writes the code to a file. A Job that finishes during an agent upgrade is therefore still
+/// counted. The shim leads the session, survives signals sent to the process group, and adds nothing to the
+/// environment.
 /// <code>
-/// &lt;attempt&gt;.pid    the shim's pid, decimal, newline: written before the program starts
-/// &lt;attempt&gt;.exit   the exit code (128 + signal for a signal), decimal, newline: written after the program ended
-/// &lt;attempt&gt;.err    what the shell itself had to say, such as "Exec format error"
-/// &lt;attempt&gt;.log    the program's output, raw
-/// &lt;attempt&gt;.reader the pid of the process that writes the log
+/// &lt;attempt&gt;.pid    the shim's PID in decimal and a newline, written before the process starts
+/// &lt;attempt&gt;.exit   the exit code (128 + signal if killed) in decimal and a newline
+/// &lt;attempt&gt;.err    the shell's own errors, such as "Exec format error"
+/// &lt;attempt&gt;.log    the process's raw output
+/// &lt;attempt&gt;.reader the PID of the process that writes the log
 /// </code>
-/// The program's output is a pipe, and a second small process copies it to the log: a program that opens
-/// <c>/dev/stdout</c> by name would else open the
-/// log itself, and empty it. That reader, too, goes on without the agent, and ends when the last writer has.</summary>
+/// Output goes through a pipe, which a reader process copies to the log. Otherwise a process that opens
+/// <c>/dev/stdout</c> by path would truncate the log. The reader also outlives the agent, and exits when the last
+/// writer closes the pipe.
+/// </summary>
 internal static class Shim
 {
     public const string Shell = "/bin/sh";
 
-    // Handlers, not ignores: handlers are reset when the program is executed, ignored signals would stay ignored in it.
-    // The program runs in the foreground of the script, so that the shell waits for it whatever signal arrives.
-    // Descriptor 3 is the log: the program's errors go there, the shell's own remarks ("Terminated") do not. Hence the
-    // subshell: a shell that redirected for the command itself would still be redirected when it remarks.
+    // Trap signals instead of ignoring them: handlers are reset on exec, but ignored signals stay ignored. The command
+    // runs in the foreground, so the shell waits for it regardless of signals. Descriptor 3 is the log. It gets the
+    // command's stderr but not the shell's own messages ("Terminated"), which is why the redirection happens in a
+    // subshell.
     private const string Script =
         """
         trap : HUP INT QUIT USR1 USR2 PIPE ALRM TERM
@@ -36,12 +38,12 @@ internal static class Shim
         exit $code
         """;
 
-    // A write that fails (a full disk) loses what was read, and the program waits; if the reader ended, the program
-    // would be killed by its next write.
+    // Retry after a failed write (a full disk), losing the data already read. If the reader exited instead, SIGPIPE
+    // would kill the process on its next write.
     private const string ReaderScript = "until cat; do sleep 1; done";
 
-    // Runs inside the new mount namespace; every triple is source, target, and "shadow", "ro" or "rw". The working
-    // directory and the program follow "--". --rbind takes along what was mounted below the source before.
+    // Runs in the new mount namespace. The arguments are triples of source, target, and "shadow", "ro" or "rw", then
+    // "--", the working directory and the command. --rbind includes earlier mounts below the source.
     private const string MountScript =
         """
         path=$PATH; PATH=/usr/sbin:/usr/bin:/sbin:/bin
@@ -75,26 +77,37 @@ internal static class Shim
         exec "$@" 2>&3 3>&-
         """;
 
-    /// <summary>A shell that hands on variables whose names are none of a shell's own, such as <c>db.password</c>;
-    /// null: there is none. The plain one drops them, and given as words of a command line their values could be read
-    /// by every user of the machine.</summary>
+    /// <summary>
+    /// A shell that preserves variables with names such as <c>db.password</c>, or null if none is installed.
+    /// <c>/bin/sh</c> drops them, and passing them on the command line would expose their values to every user on the
+    /// host.
+    /// </summary>
     public static string? ThoroughShell { get; } = new[] { "/bin/bash", "/usr/bin/bash" }.FirstOrDefault(File.Exists);
 
     /// <summary>The path of util-linux's unshare, or null.</summary>
     public static string? UnsharePath { get; } =
         new[] { "/usr/bin/unshare", "/bin/unshare" }.FirstOrDefault(File.Exists);
 
-    /// <summary>The argument vector that runs a program under the shim.</summary>
-    /// <param name="stem">The path of the attempt's files without extension; it is unique for ever, and so the identity
-    /// of the process (<see cref="IsAt"/>).</param>
-    /// <param name="program">Absolute path first: a bare name could be one of the shell's own commands.</param>
-    /// <param name="mounts">What the program sees elsewhere than it lies; needs root and util-linux.</param>
-    /// <param name="workingDirectory">As the program sees it, "" to stay where the shim starts; used only with
-    /// mounts.</param>
-    /// <param name="shell"><see cref="Shell"/> or <see cref="ThoroughShell"/>, which must not run what the program's
-    /// variables name (<c>BASH_ENV</c>).</param>
-    /// <param name="cgroups">The files by which the program joins its cgroup. The shim stays outside, so it survives
-    /// an OOM kill and records the exit code.</param>
+    /// <summary>Returns the argv that runs a command under the shim.</summary>
+    /// <param name="stem">
+    /// The path of the attempt's files, without extension. It is never reused, so it identifies the process
+    /// (<see cref="IsAt"/>).
+    /// </param>
+    /// <param name="program">
+    /// The command, starting with an absolute path, since a bare name could be a shell builtin.
+    /// </param>
+    /// <param name="mounts">The bind mounts. They require root and util-linux.</param>
+    /// <param name="workingDirectory">
+    /// The directory as the process sees it, or "" to keep the shim's. Used only with mounts.
+    /// </param>
+    /// <param name="shell">
+    /// <see cref="Shell"/> or <see cref="ThoroughShell"/>. The latter must not execute files named in the environment
+    /// (<c>BASH_ENV</c>).
+    /// </param>
+    /// <param name="cgroups">
+    /// The files through which the process joins its cgroup. The shim stays outside, so it survives an OOM kill and
+    /// records the exit code.
+    /// </param>
     /// <param name="shadows">See <see cref="Sandbox.Shadows"/>.</param>
     public static List<string> Arguments(string stem, IReadOnlyList<string> program, IReadOnlyList<BindMount> shadows,
         IReadOnlyList<BindMount> mounts, string workingDirectory, string shell, IReadOnlyList<string> cgroups,
@@ -107,8 +120,8 @@ internal static class Shim
         var join = JoinCommands(cgroups)
             + string.Create(CultureInfo.InvariantCulture, $"echo {oomScore} 2>/dev/null >/proc/self/oom_score_adj; ");
 
-        // The inner shell's own errors must not reach the log: its standard error is the shim's, and the program's is
-        // descriptor 3.
+        // With mounts, the mount script does the redirection last, so that its own errors go to the shim's stderr and
+        // not to the log.
         var run = $"{join}exec \"$@\"{(mounts.Count > 0 ? "" : " 2>&3 3>&-")}";
         List<string> arguments = [.. start, Script.Replace("RUN", run, StringComparison.Ordinal), stem];
         if (mounts.Count > 0)
@@ -129,19 +142,19 @@ internal static class Shim
         return arguments;
     }
 
-    /// <summary>The words to put before a command line so that it runs in a container's cgroup.</summary>
+    /// <summary>Returns the arguments to prepend to a command line so that it runs in a container's cgroup.</summary>
     public static List<string> JoinPrefix(IReadOnlyList<string> cgroups) =>
         [.. ScriptPrefix(ThoroughShell ?? Shell), $"{JoinCommands(cgroups)}exec \"$@\"", "join"];
 
-    /// <summary>The argument vector of the process that copies a run's output to its log.</summary>
+    /// <summary>Returns the argv of the process that copies a run's output to its log.</summary>
     public static List<string> ReaderArguments(string stem) => [Shell, "-c", ReaderScript, stem];
 
-    /// <summary>Whether a shim is still making its program's mounts, or has yet to begin with them.</summary>
+    /// <summary>Returns whether a shim has not finished setting up its mounts yet.</summary>
     public static bool IsMounting(int pid)
     {
         try
         {
-            // A command line is empty for a moment while a process becomes another program.
+            // /proc/PID/cmdline is briefly empty during exec.
             static bool IsBefore(string process) => File.ReadAllText($"/proc/{process}/cmdline") is var line
                 && (line.Length == 0 || line.Contains(MountScript, StringComparison.Ordinal));
             var child = File.ReadAllText($"/proc/{pid}/task/{pid}/children").Split(' ')[0];
@@ -153,18 +166,21 @@ internal static class Shim
         }
     }
 
-    /// <summary>The pid of a run's reader, or null.</summary>
+    /// <summary>Returns the PID of a run's log reader, or null.</summary>
     public static int? ReadReaderPid(string stem) => ReadNumber(stem + ".reader");
 
-    /// <summary>The pid the shim wrote, or null when it has not started.</summary>
+    /// <summary>Returns the PID that the shim recorded, or null if it has not started.</summary>
     public static int? ReadPid(string stem) => ReadNumber(stem + ".pid");
 
-    /// <summary>The exit code the shim wrote, or null when the program has not ended, or the shim was killed
-    /// first.</summary>
+    /// <summary>
+    /// Returns the exit code that the shim recorded, or null if the process is running or the shim was killed first.
+    /// </summary>
     public static int? ReadExitCode(string stem) => ReadNumber(stem + ".exit");
 
-    /// <summary>Whether the process of that pid is this attempt's shim: pids are used again, the path in its command
-    /// line is not.</summary>
+    /// <summary>
+    /// Returns whether a PID belongs to this attempt. PIDs are reused, so it checks for the unique path in the command
+    /// line.
+    /// </summary>
     public static bool IsAt(int pid, string stem)
     {
         try
@@ -180,7 +196,7 @@ internal static class Shim
 
     private static string[] ScriptPrefix(string shell) => shell == Shell ? [shell, "-c"] : [shell, "-p", "-c"];
 
-    // The names of cgroups contain no quotes.
+    // cgroup names never contain quotes.
     private static string JoinCommands(IReadOnlyList<string> cgroups) =>
         string.Concat(cgroups.Select(file => $"echo 0 >'{file}'; "));
 
@@ -189,7 +205,7 @@ internal static class Shim
         if (!File.Exists(path)) return null;
         var text = File.ReadAllText(path);
 
-        // Without its newline the number may be cut.
+        // Without the trailing newline, the number may be incomplete.
         return text.EndsWith('\n')
             && int.TryParse(text, NumberStyles.Integer, CultureInfo.InvariantCulture, out var number) ? number : null;
     }

@@ -7,15 +7,15 @@ using ControlPlane.Agent.Volumes;
 
 namespace ControlPlane.Agent.Processes;
 
-/// <summary>Turns the failure of a container's start into a kubelet's reason, and the time of the next try.</summary>
+/// <summary>Maps container start failures to the kubelet's reasons and to retry delays.</summary>
 internal static class StartFailures
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(2);
 
-    // A claim is bound when its first pod has its node: a moment after the agent sees the pod.
+    // A claim is bound once its first pod is scheduled, which is just after the agent sees the pod.
     private static readonly TimeSpan VolumeRetryInterval = TimeSpan.FromMilliseconds(200);
 
-    /// <returns>Null: the failure is a bug.</returns>
+    /// <returns>Null if the exception is unexpected and indicates a bug.</returns>
     public static PodInput.NotStarted? AnswerTo(Exception failure, int container, int attempt)
     {
         return failure switch

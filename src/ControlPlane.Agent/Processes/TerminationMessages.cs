@@ -14,7 +14,7 @@ internal static class TerminationMessages
 
     private const int ContainerBytesMax = 4096, PodBytesMax = 12 * 1024, LogBytesMax = 2048, LogLinesMax = 80;
 
-    /// <summary>Creates the file of a run, writable for all users, and adds its mount.</summary>
+    /// <summary>Creates a run's world-writable termination message file and adds its mount.</summary>
     public static List<BindMount> AddMount(IEnumerable<BindMount> mounts, Container container, string stem)
     {
         List<BindMount> all = [.. mounts];
@@ -27,7 +27,7 @@ internal static class TerminationMessages
         return all;
     }
 
-    /// <summary>Adds the message to the report of a container's exit. Other reports pass unchanged.</summary>
+    /// <summary>Adds the termination message to a container exit. Returns other inputs unchanged.</summary>
     public static PodInput AddTo(PodInput input, Pod pod, PodDirectory directory)
     {
         if (input is not PodInput.Exited exited) return input;

@@ -5,21 +5,23 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Processes;
 
-/// <summary>Keeps the ConfigMap, Secret, downward API and projected volumes of running pods up to date. It polls,
-/// because an agent may get the objects that its pods use but may not list or watch them.</summary>
-/// <param name="data">The agent's directory, absolute.</param>
+/// <summary>
+/// Keeps the ConfigMap, Secret, downward API and projected volumes of running pods up to date. It polls, because an
+/// agent is authorized to get the objects that its pods use but not to list or watch them.
+/// </summary>
+/// <param name="data">The absolute path of the agent's data directory.</param>
 internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string data, ISourceReader reader,
     Func<HostFacts> node, IPodJournal journal, TimeProvider time)
 {
     private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(2);
 
-    // Limits a node to five requests a second on average, however many objects its pods mount.
+    // Limits a node to five requests per second on average, however many objects its pods mount.
     private static readonly TimeSpan IntervalPerRead = TimeSpan.FromMilliseconds(200);
 
-    // The errors of the previous round. Each is recorded as an event once.
+    // The errors of the previous round, so that each is recorded as an event only once.
     private HashSet<(string Pod, string Message)> _reported = [];
 
-    /// <summary>Runs until the token is cancelled.</summary>
+    /// <summary>Runs until canceled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         try
@@ -36,10 +38,10 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
         }
     }
 
-    /// <returns>The number of objects polled. Pods of one namespace share the requests.</returns>
+    /// <returns>The number of objects polled. Pods in the same namespace share requests.</returns>
     private async Task<int> RefreshAsync(CancellationToken cancellationToken)
     {
-        // Versions are noted before the first request: a container start in between writes newer content.
+        // Capture the versions before the first request, since a concurrent container start can write newer content.
         var mounted = (
             from actor in pods()
             where actor.State is { IsOver: false }
@@ -63,8 +65,8 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
                     if (AtomicWriter.IsCurrent(path, files)) continue;
                 }
 
-                // A change is read again for this pod. Otherwise its own offline copy would stay old, and an outage
-                // would bring the old content back.
+                // Read a changed object again for this pod to update its offline cache. Otherwise an outage would
+                // restore the old content.
                 files = await FilesOfAsync(pod, volume, [], cancellationToken);
                 lock (volumeLock)
                 {

@@ -3,15 +3,15 @@ using ControlPlane.Agent.Registries;
 
 namespace ControlPlane.Agent.Pulling;
 
-/// <summary>Keeps and fetches images: the agent's own store, or containerd's.</summary>
+/// <summary>Stores and pulls images. Implemented by the agent's own store and by containerd.</summary>
 internal interface IImageSource
 {
-    /// <summary>The image if it is on this machine, else null.</summary>
+    /// <summary>Returns the image if it is present on this node, otherwise null.</summary>
     Task<StoredImage?> FindAsync(ImageReference name, CancellationToken cancellationToken);
 
-    /// <summary>Fetches the image that the name means now.</summary>
+    /// <summary>Pulls the image that the name currently refers to.</summary>
     Task<StoredImage> PullAsync(ImageReference name, RegistryLogin? login, CancellationToken cancellationToken);
 
-    /// <summary>The progress of a running pull, for an event. Null: unknown.</summary>
+    /// <summary>Returns the progress of a running pull for an event, or null if unknown.</summary>
     string? ProgressOf(ImageReference name) => null;
 }

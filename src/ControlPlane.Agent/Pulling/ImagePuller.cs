@@ -4,20 +4,21 @@ using ControlPlane.Agent.Registries;
 
 namespace ControlPlane.Agent.Pulling;
 
-/// <summary>Pulls images from their registries into the store. Concurrent pulls of one name with the same credentials
-/// are one pull.</summary>
+/// <summary>
+/// Pulls images from registries into the store. Concurrent pulls with the same name and credentials are coalesced.
+/// </summary>
 internal sealed class ImagePuller(ImageStore store, RegistryClient registry) : IImageSource
 {
     private const int ConfigSizeMaxBytes = 32 << 20;
 
-    // Bounds the cache to 16 MiB. Real manifests have a few kilobytes.
+    // Bounds the cache to 16 MiB. Real manifests are a few kilobytes.
     private const int CachedManifestsMax = 256;
     private const int CachedManifestSizeMaxBytes = 64 << 10;
 
     private readonly SharedTasks<(ImageReference, RegistryLogin?), StoredImage> _pulls = new();
     private readonly ConcurrentDictionary<ImageReference, PullProgress> _progress = new();
 
-    // By repository and digest. Docker Hub counts each GET of a manifest, also that of a retried pull.
+    // Cached by repository and digest, since Docker Hub's rate limit counts every manifest GET, including retries.
     private readonly ConcurrentDictionary<ImageReference, ImageManifest> _manifests = new();
 
     public Task<StoredImage?> FindAsync(ImageReference name, CancellationToken cancellationToken) =>
@@ -25,9 +26,9 @@ internal sealed class ImagePuller(ImageStore store, RegistryClient registry) : I
 
     public string? ProgressOf(ImageReference name) => _progress.GetValueOrDefault(name)?.ToString();
 
-    /// <summary>Asks the registry which image the name refers to now, and downloads the missing layers.</summary>
-    /// <exception cref="RegistryException">No endpoint of the registry serves it.</exception>
-    /// <exception cref="InvalidDataException">The image is damaged, or not for this host.</exception>
+    /// <summary>Resolves the name at the registry and downloads the missing layers.</summary>
+    /// <exception cref="RegistryException">No endpoint of the registry serves the image.</exception>
+    /// <exception cref="InvalidDataException">The image is corrupt or not available for this platform.</exception>
     public Task<StoredImage> PullAsync(
         ImageReference name, RegistryLogin? login, CancellationToken cancellationToken) =>
         _pulls.RunAsync((name, login), stop => PullFromAnyEndpointAsync(name, login, stop), cancellationToken);
@@ -51,7 +52,7 @@ internal sealed class ImagePuller(ImageStore store, RegistryClient registry) : I
                 }
             }
 
-            // Rejected sorts first: if any endpoint rejected, other credentials are worth a try.
+            // Rejected sorts first: if any endpoint rejected the request, other credentials are worth trying.
             throw new RegistryException(string.Join("; ", failures.Select(failure => failure.Message)),
                 failures.Min(failure => failure.Failure), failures[^1]);
         }
@@ -93,7 +94,7 @@ internal sealed class ImagePuller(ImageStore store, RegistryClient registry) : I
         var config = await ReadConfigAsync(repository, manifest.RequireConfig(), cancellationToken);
         if (config.Layers.Count() != manifest.Layers.Length)
         {
-            throw new InvalidDataException($"{name} is damaged: its two lists of layers differ");
+            throw new InvalidDataException($"{name} is corrupt: manifest and config layers differ");
         }
 
         progress.Expect(store.MissingLayers(config).Sum(index => manifest.Layers[index].Size));
@@ -107,7 +108,7 @@ internal sealed class ImagePuller(ImageStore store, RegistryClient registry) : I
         if (config.Size > ConfigSizeMaxBytes)
         {
             throw new InvalidDataException(
-                $"the image's configuration has {config.Size} bytes; at most {ConfigSizeMaxBytes} are read");
+                $"the image's configuration is {config.Size} bytes; the limit is {ConfigSizeMaxBytes}");
         }
 
         using var bytes = new MemoryStream();

@@ -8,9 +8,10 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Pulling;
 
-/// <summary>Finds the image of each container, as its pull policy says. Pulls run in the background, so that a slow
-/// registry keeps no other pod waiting. Every failure of a pull becomes an event and a retry with back-off, with a
-/// kubelet's reasons.</summary>
+/// <summary>
+/// Provides each container's image according to its pull policy. Pulls run in the background, so a slow registry does
+/// not block other pods. Every failed pull is recorded as an event with the kubelet's reasons and retried with backoff.
+/// </summary>
 internal sealed class PodImages(IImageSource images, ISourceReader sources, IPodJournal journal, TimeProvider time)
     : IAsyncDisposable
 {
@@ -18,28 +19,28 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
 
     public static readonly TimeSpan BackoffMax = TimeSpan.FromMinutes(5);
 
-    // A check whether a known image is current takes some milliseconds: worth waiting for.
+    // Checking that a cached image is current can take only milliseconds, so wait briefly before returning.
     private static readonly TimeSpan InlineWait = TimeSpan.FromMilliseconds(50);
 
-    // The first reason stays this long before it becomes ImagePullBackOff.
+    // How long ErrImagePull is shown before it changes to ImagePullBackOff.
     private static readonly TimeSpan FailureShown = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan PollIntervalMax = TimeSpan.FromSeconds(1);
 
-    // The interval doubles from here, since the events of one pod are rate-limited.
+    // The interval then doubles, since a pod's events are rate-limited.
     private static readonly TimeSpan FirstProgressAfter = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan ProgressIntervalMax = TimeSpan.FromMinutes(5);
 
-    // One for each container that waits. Calls for one pod come one at a time.
+    // One entry per waiting container. Calls for the same pod are never concurrent.
     private readonly ConcurrentDictionary<ContainerKey, Attempt> _attempts = new();
 
-    // Cancelled pulls that may not have ended yet.
+    // Canceled pulls that may still be running.
     private readonly List<Task> _abandoned = [];
     private readonly CancellationTokenSource _stopping = new();
 
-    /// <summary>The image to start a container from.</summary>
-    /// <param name="advice">A sentence to follow each failure, or empty.</param>
-    /// <exception cref="ImageMissingException">It is not here yet; ask again later.</exception>
+    /// <summary>Returns the image to start a container from.</summary>
+    /// <param name="advice">A hint to append to failure messages, or empty.</param>
+    /// <exception cref="ImageMissingException">The image is not available yet. Retry later.</exception>
     public async Task<StoredImage> FindAsync(Pod pod, int container, string advice = "")
     {
         var specification = pod.Spec.ContainerAt(container);
@@ -49,7 +50,7 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
         var attempt = _attempts.GetValueOrDefault(key);
         if (attempt is null or { RetryAt: not null })
         {
-            // Also during a back-off: the image may have been loaded, or pulled for another pod.
+            // Check even during backoff: the image may have been loaded, or pulled for another pod.
             var name = Parse(pod, container, text, advice);
             if (specification.ImagePullPolicy != "Always" && await images.FindAsync(name, _stopping.Token) is { } known)
             {
@@ -84,7 +85,7 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
         }
         catch (Exception failure) when (!_stopping.IsCancellationRequested)
         {
-            // Any exception, also an unforeseen one of a decoder: otherwise the pod would wait without a retry.
+            // Catch everything, including unexpected decoder errors. Otherwise the pod would wait without a retry.
             attempt.Failure = Advised(failure.Message, advice);
             attempt.RetryAt = time.GetUtcNow() + attempt.Backoff;
             var message = $"Failed to pull image \"{text}\": {attempt.Failure}";
@@ -94,7 +95,7 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
         }
     }
 
-    /// <summary>The pod is gone: cancels the pulls that no other pod waits for.</summary>
+    /// <summary>Cancels a deleted pod's pulls, unless other pods are waiting for them.</summary>
     public void Forget(Pod pod)
     {
         foreach (var key in _attempts.Keys.Where(key => key.Uid == pod.Metadata.Uid)) Abandon(key);
@@ -166,7 +167,7 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
             catch (Exception failure) when (
                 failure is RegistryException { Failure: RegistryFailure.Rejected } or IOException)
             {
-                // containerd's errors are IOExceptions, and do not say whether credentials were the cause.
+                // containerd's errors are IOExceptions and do not show whether credentials were the cause.
                 failures.Add(failure);
             }
         }
@@ -226,7 +227,7 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
                 $"Still pulling image \"{attempt.Image}\" after {(long)elapsed.TotalSeconds}s{progress}");
         }
 
-        // A long pull is polled less often: its end is noticed late by a quarter of its duration at most.
+        // Poll long pulls less often. Completion is noticed at most a quarter of the duration late.
         var pause = elapsed / 4 < InlineWait ? InlineWait : Min(elapsed / 4, PollIntervalMax);
         return attempt.FailureBefore is { } failure ? new("ImagePullBackOff", failure, pause)
             : new("ContainerCreating", "", pause);
@@ -236,7 +237,7 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
 
     private readonly record struct ContainerKey(string Uid, int Container);
 
-    /// <summary>One pull for one container, and what is known of those before.</summary>
+    /// <summary>One pull for one container, with the backoff state from earlier pulls.</summary>
     private sealed class Attempt
     {
         private readonly CancellationTokenSource _cancellation = new();
@@ -246,29 +247,29 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
 
         public Task<StoredImage> Pull { get; }
 
-        /// <summary>As the pod spells it.</summary>
+        /// <summary>The image name as written in the pod spec.</summary>
         public required string Image { get; init; }
 
         public required ImageReference Name { get; init; }
 
         public required DateTimeOffset BeganAt { get; init; }
 
-        /// <summary>The pause after this pull, should it fail.</summary>
+        /// <summary>The backoff to apply if this pull fails.</summary>
         public required TimeSpan Backoff { get; init; }
 
         public required string? FailureBefore { get; init; }
 
         public string? Failure { get; set; }
 
-        /// <summary>Null: the pull has not failed.</summary>
+        /// <summary>When to retry, or null if the pull has not failed.</summary>
         public DateTimeOffset? RetryAt { get; set; }
 
-        /// <summary>When the next progress event is due, counted from <see cref="BeganAt"/>.</summary>
+        /// <summary>When the next progress event is due, relative to <see cref="BeganAt"/>.</summary>
         public TimeSpan ReportAfter { get; set; } = FirstProgressAfter;
 
         public bool IsBackoffTold { get; set; }
 
-        /// <summary>Completes when the pull has ended.</summary>
+        /// <summary>Cancels the pull and waits for it to finish.</summary>
         public async Task CancelAsync()
         {
             await _cancellation.CancelAsync();
@@ -278,7 +279,9 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
     }
 }
 
-/// <summary>A container cannot start because its image is not here. The events about it are written.</summary>
+/// <summary>
+/// A container cannot start because its image is not available. The events have already been recorded.
+/// </summary>
 internal sealed class ImageMissingException(string reason, string message, TimeSpan retryAfter) : Exception(message)
 {
     public string Reason => reason;

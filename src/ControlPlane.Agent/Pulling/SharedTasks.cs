@@ -1,7 +1,9 @@
 namespace ControlPlane.Agent.Pulling;
 
-/// <summary>Lets concurrent callers with the same key share one run of some work. The work is cancelled when its last
-/// caller is, and that caller returns only when the work has ended.</summary>
+/// <summary>
+/// Coalesces concurrent calls with the same key into one execution, like Go's singleflight. The work is canceled when
+/// its last caller cancels, and that caller waits for it to finish.
+/// </summary>
 internal sealed class SharedTasks<TKey, TResult> where TKey : notnull
 {
     private readonly Dictionary<TKey, Run> _runs = [];

@@ -3,12 +3,14 @@ using System.Text;
 namespace ControlPlane.Agent.Registries;
 
 /// <summary>One challenge of a <c>WWW-Authenticate</c> header (RFC 9110, section 11.2).</summary>
-/// <param name="Scheme">In lower case.</param>
-/// <param name="Parameters">Names ignore case; values are unquoted.</param>
+/// <param name="Scheme">The scheme in lowercase.</param>
+/// <param name="Parameters">The parameters, with case-insensitive names and unquoted values.</param>
 internal sealed record AuthChallenge(string Scheme, Dictionary<string, string> Parameters)
 {
-    /// <summary>Reads all challenges of a header value. Never fails: an unquoted value may hold any character but a
-    /// comma or space, since registries send URLs that way.</summary>
+    /// <summary>
+    /// Parses all challenges in a header value. Never fails. An unquoted value may contain anything but commas and
+    /// whitespace, since registries send unquoted URLs.
+    /// </summary>
     public static List<AuthChallenge> Parse(string header)
     {
         var challenges = new List<AuthChallenge>();

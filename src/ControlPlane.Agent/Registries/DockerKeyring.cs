@@ -6,15 +6,18 @@ using ControlPlane.Agent.Images;
 
 namespace ControlPlane.Agent.Registries;
 
-/// <summary>The credentials of a pod's pull secrets, matched to images by the kubelet's rules: a key is a host whose
-/// labels may be globs, an optional port that must be equal, and an optional prefix of the repository.</summary>
+/// <summary>
+/// The credentials from a pod's pull secrets, matched to images by the kubelet's rules. A key has a host whose labels
+/// may be globs, an optional port that must match exactly, and an optional repository prefix.
+/// </summary>
 internal sealed class DockerKeyring
 {
     private readonly List<(string Key, RegistryLogin Login)> _entries = [];
 
-    /// <summary>Adds the entries of a secret of type <c>kubernetes.io/dockerconfigjson</c> or
-    /// <c>kubernetes.io/dockercfg</c>.</summary>
-    /// <exception cref="InvalidDataException">It is neither, or malformed.</exception>
+    /// <summary>
+    /// Adds the entries of a <c>kubernetes.io/dockerconfigjson</c> or <c>kubernetes.io/dockercfg</c> Secret.
+    /// </summary>
+    /// <exception cref="InvalidDataException">The Secret has another type or is malformed.</exception>
     public void Add(IReadOnlyDictionary<string, byte[]> secret)
     {
         var key = secret.ContainsKey(".dockerconfigjson") ? ".dockerconfigjson" : ".dockercfg";
@@ -38,8 +41,10 @@ internal sealed class DockerKeyring
         }
     }
 
-    /// <summary>The credentials to try for an image: the most specific key first, then in the order of
-    /// <see cref="Add"/>.</summary>
+    /// <summary>
+    /// Returns the credentials to try for an image: the most specific key first, then in the order of
+    /// <see cref="Add"/>.
+    /// </summary>
     public IReadOnlyList<RegistryLogin> Lookup(ImageReference image) =>
     [
         .. _entries.Where(entry => Matches(entry.Key, image))

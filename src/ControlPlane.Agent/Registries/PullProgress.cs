@@ -9,7 +9,7 @@ internal sealed class PullProgress
     private long _receivedBytes;
     private volatile string? _retrying;
 
-    /// <summary>Starts the count of the layers that are to be downloaded.</summary>
+    /// <summary>Resets the progress and sets the total number of bytes to download.</summary>
     public void Expect(long sizeBytes)
     {
         Volatile.Write(ref _expectedBytes, sizeBytes);

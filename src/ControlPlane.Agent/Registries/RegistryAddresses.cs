@@ -4,11 +4,13 @@ using ControlPlane.Agent.Images;
 
 namespace ControlPlane.Agent.Registries;
 
-/// <summary>The endpoints for pulls: each registry at its own name over HTTPS, unless <c>--registries</c> lists
-/// mirrors or plain HTTP for it.</summary>
+/// <summary>
+/// Maps registries to the endpoints to pull from. By default a registry is reached at its own name over HTTPS;
+/// <c>--registries</c> adds mirrors or plain HTTP.
+/// </summary>
 public sealed class RegistryAddresses
 {
-    /// <summary>No mirrors.</summary>
+    /// <summary>The default, with no mirrors.</summary>
     public static readonly RegistryAddresses Usual = new([]);
 
     private const string Upstream = "upstream";
@@ -17,9 +19,11 @@ public sealed class RegistryAddresses
 
     private RegistryAddresses(ImmutableArray<(string, Uri)> configured) => _configured = configured;
 
-    /// <summary>Reads <c>docker.io=https://mirror.example,docker.io=upstream,r.lan:5000=http://r.lan:5000</c>. The
-    /// entries of one registry are tried in order; <c>upstream</c> is the registry itself.</summary>
-    /// <exception cref="FormatException">The message names the part that is wrong.</exception>
+    /// <summary>
+    /// Parses <c>docker.io=https://mirror.example,docker.io=upstream,r.lan:5000=http://r.lan:5000</c>. A registry's
+    /// entries are tried in order, and <c>upstream</c> means the registry itself.
+    /// </summary>
+    /// <exception cref="FormatException">An entry is invalid.</exception>
     public static RegistryAddresses Parse(string text)
     {
         var configured = ImmutableArray.CreateBuilder<(string, Uri)>();
@@ -35,7 +39,7 @@ public sealed class RegistryAddresses
             if (url.Query.Length > 0 || url.UserInfo.Length > 0)
             {
                 throw new FormatException($"the URL for {registry} has a query or credentials, which are not used: "
-                    + "remove them, and put credentials in a secret that imagePullSecrets names");
+                    + "remove them, and put credentials in a Secret listed in imagePullSecrets");
             }
 
             configured.Add((ImageReference.NormalizeRegistry(registry), url));
@@ -44,7 +48,7 @@ public sealed class RegistryAddresses
         return new(configured.ToImmutable());
     }
 
-    /// <summary>The endpoints to try for a registry, in order. Never empty.</summary>
+    /// <summary>Returns the endpoints to try for a registry, in order. Never empty.</summary>
     internal IEnumerable<RegistryEndpoint> Of(string registry)
     {
         var own = new Uri(DefaultOf(registry));
@@ -60,7 +64,7 @@ public sealed class RegistryAddresses
             + (path.Contains("/v2/", StringComparison.Ordinal) ? path : $"{path}v2/"));
     }
 
-    // Loopback traffic cannot be intercepted, and few give such a registry a certificate.
+    // Use plain HTTP on loopback: the traffic cannot be intercepted, and such registries rarely have a certificate.
     private static string DefaultOf(string registry) =>
         registry == ImageReference.DockerHub ? "https://registry-1.docker.io"
             : IsLoopback(registry) ? $"http://{registry}" : $"https://{registry}";
@@ -70,12 +74,11 @@ public sealed class RegistryAddresses
             || IPAddress.TryParse(url.DnsSafeHost, out var address) && IPAddress.IsLoopback(address));
 }
 
-/// <param name="ApiRoot">Ends with a slash; the repository's name follows.</param>
-/// <param name="IsMirror">It serves another registry's images, and is told which by the <c>ns</c> parameter.</param>
+/// <param name="ApiRoot">The base URL, ending in a slash, to which the repository name is appended.</param>
+/// <param name="IsMirror">Whether it mirrors another registry, which is passed in the <c>ns</c> parameter.</param>
 internal sealed record RegistryEndpoint(Uri ApiRoot, bool IsMirror)
 {
-    /// <summary>The part of the path after <c>/v2/</c>, which belongs to the repository's name in a token's
-    /// scope.</summary>
+    /// <summary>The path after <c>/v2/</c>, which is part of the repository name in a token's scope.</summary>
     public string RepositoryPrefix =>
         ApiRoot.AbsolutePath[(ApiRoot.AbsolutePath.IndexOf("/v2/", StringComparison.Ordinal) + "/v2/".Length)..];
 }

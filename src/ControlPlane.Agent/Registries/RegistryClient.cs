@@ -4,7 +4,7 @@ using ControlPlane.Client.Http;
 
 namespace ControlPlane.Agent.Registries;
 
-/// <summary>The entry to all registries, and the cache of their tokens. Thread-safe.</summary>
+/// <summary>Creates repository clients for all registries and caches their tokens. Thread-safe.</summary>
 /// <param name="http">See <see cref="CreateHandler"/>.</param>
 internal sealed class RegistryClient(HttpMessageInvoker http, RegistryAddresses addresses, TimeProvider time)
 {
@@ -19,7 +19,9 @@ internal sealed class RegistryClient(HttpMessageInvoker http, RegistryAddresses 
         SslOptions = ClientTls.TrustingMachineRoots(),
     };
 
-    /// <summary>A client of the image's repository for each endpoint of its registry, in the order to try.</summary>
+    /// <summary>
+    /// Returns a client of the image's repository for each endpoint of its registry, in the order to try them.
+    /// </summary>
     public IReadOnlyList<RepositoryClient> Open(ImageReference image, RegistryLogin? login, PullProgress progress)
     {
         foreach (var expired in _tokens.Where(pair => pair.Value.ExpiresAt <= time.GetUtcNow()))

@@ -2,17 +2,17 @@ namespace ControlPlane.Agent.Registries;
 
 internal enum RegistryFailure
 {
-    /// <summary>The registry responded, and would respond the same again. Other credentials may help.</summary>
+    /// <summary>The registry returned a permanent error. Other credentials may help.</summary>
     Rejected,
 
-    /// <summary>The name does not resolve, or the connection or its TLS handshake is refused.</summary>
+    /// <summary>DNS resolution, the connection or the TLS handshake failed.</summary>
     Unreachable,
 
-    /// <summary>A timeout, a broken connection, 408, 429 or 5xx: worth retrying at once.</summary>
+    /// <summary>A timeout, a broken connection, 408, 429 or 5xx. Worth retrying immediately.</summary>
     Transient,
 }
 
-/// <summary>An image cannot be pulled from a registry; the message says why.</summary>
+/// <summary>An image cannot be pulled from a registry.</summary>
 internal sealed class RegistryException(
     string message, RegistryFailure failure = RegistryFailure.Rejected, Exception? inner = null)
     : Exception(message, inner)

@@ -4,12 +4,14 @@ using System.Security.Authentication;
 
 namespace ControlPlane.Agent.Registries;
 
-/// <summary>HTTP to registries and their token services. Follows redirects, limits every wait, and turns every network
-/// failure into a <see cref="RegistryException"/>.</summary>
-/// <param name="http">Should not follow redirects itself: .NET drops the credentials even on the same host.</param>
+/// <summary>
+/// The HTTP transport for registries and their token services. Follows redirects, applies an idle timeout, and converts
+/// network failures to <see cref="RegistryException"/>.
+/// </summary>
+/// <param name="http">Must not follow redirects itself, since .NET drops credentials even on the same host.</param>
 internal sealed class RegistryTransport(HttpMessageInvoker http, TimeProvider time)
 {
-    /// <summary>A request is abandoned when nothing has arrived for this long. It has no limit as a whole.</summary>
+    /// <summary>A request is aborted if no data arrives for this long. There is no overall timeout.</summary>
     public static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(1);
 
     private const int RedirectsMax = 10;
@@ -48,7 +50,7 @@ internal sealed class RegistryTransport(HttpMessageInvoker http, TimeProvider ti
             response.Dispose();
             target = new(target, location);
 
-            // The body of a POST holds a refresh token.
+            // The body of a POST contains a refresh token.
             if (method == HttpMethod.Post && OriginOf(target) != OriginOf(url))
             {
                 throw new RegistryException($"{OriginOf(url)} redirects credentials to {OriginOf(target)}");
@@ -58,8 +60,10 @@ internal sealed class RegistryTransport(HttpMessageInvoker http, TimeProvider ti
         throw new RegistryException($"{OriginOf(url)} redirects more than {RedirectsMax} times");
     }
 
-    /// <summary>Passes a response's body to <paramref name="consume"/> piece by piece. What that throws is not taken
-    /// for a network failure.</summary>
+    /// <summary>
+    /// Streams a response's body to <paramref name="consume"/>. Exceptions from the callback are not treated as network
+    /// failures.
+    /// </summary>
     public async Task ReadAsync(HttpResponseMessage response, Func<ReadOnlyMemory<byte>, ValueTask> consume,
         CancellationToken cancellationToken)
     {
@@ -73,7 +77,7 @@ internal sealed class RegistryTransport(HttpMessageInvoker http, TimeProvider ti
         }
     }
 
-    /// <summary>Reads a manifest, a token or an error whole.</summary>
+    /// <summary>Reads a whole manifest, token or error body.</summary>
     public async Task<byte[]> ReadDocumentAsync(HttpResponseMessage response, CancellationToken cancellationToken)
     {
         using var document = new MemoryStream();
@@ -85,7 +89,9 @@ internal sealed class RegistryTransport(HttpMessageInvoker http, TimeProvider ti
         return document.ToArray();
     }
 
-    /// <summary>Scheme, host and port. The rest of a URL may hold a signature, and stays out of messages.</summary>
+    /// <summary>
+    /// Returns the scheme, host and port. The rest of a URL can contain a signature and must not appear in messages.
+    /// </summary>
     public static string OriginOf(Uri url) => $"{url.Scheme}://{url.Authority}";
 
     public static bool IsTransient(HttpStatusCode status) => (int)status is 408 or 429 or (>= 500 and not 501);
@@ -108,8 +114,8 @@ internal sealed class RegistryTransport(HttpMessageInvoker http, TimeProvider ti
                     ($"timed out: no data for {IdleTimeout.TotalSeconds:0}s", RegistryFailure.Transient),
                 OperationCanceledException => ("timed out while connecting", RegistryFailure.Transient),
                 { InnerException: AuthenticationException handshake } =>
-                    ($"{handshake.Message.TrimEnd('.')}. The node must trust the registry's authority, and the "
-                        + "registry must send its whole chain of certificates; for one without TLS, start the agent "
+                    ($"{handshake.Message.TrimEnd('.')}. The node must trust the registry's CA, and the "
+                    + "registry must send its full certificate chain; for a registry without TLS, start the agent "
                         + "with --registries", RegistryFailure.Unreachable),
                 HttpRequestException
                 {

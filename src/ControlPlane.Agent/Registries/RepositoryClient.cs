@@ -4,22 +4,27 @@ using ControlPlane.Agent.Images;
 
 namespace ControlPlane.Agent.Registries;
 
-/// <summary>Reads manifests and blobs of one repository, by the OCI distribution specification. Transient failures are
-/// retried; every member throws <see cref="RegistryException"/> when it gives up.</summary>
+/// <summary>
+/// Reads the manifests and blobs of one repository, per the OCI distribution specification. Retries transient failures,
+/// then throws <see cref="RegistryException"/>.
+/// </summary>
 internal sealed class RepositoryClient(RegistryTransport transport, RepositorySession session, ImageReference image,
     PullProgress progress, TimeProvider time)
 {
-    // An attempt that brings new bytes does not count.
+    // An attempt that makes progress resets the count.
     private const int AttemptsMax = 5;
 
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(500);
 
-    // A registry that asks for a longer pause fails the pull, so that the pod shows why it waits.
+    // A longer Retry-After fails the pull, so that the pod's status shows why it is waiting.
     private static readonly TimeSpan RetryAfterMax = TimeSpan.FromSeconds(30);
 
-    /// <summary>Asks with HEAD which manifest the image's name refers to. Registries do not count that as a
-    /// pull.</summary>
-    /// <returns>Null: HEAD does not tell. <see cref="GetManifestAsync"/> does, or reports why not.</returns>
+    /// <summary>
+    /// Resolves the image name to a manifest digest with HEAD, which registries do not count as a pull.
+    /// </summary>
+    /// <returns>
+    /// Null if HEAD is inconclusive. Call <see cref="GetManifestAsync"/> for the digest or the error.
+    /// </returns>
     public async Task<ContentDigest?> ResolveAsync(CancellationToken cancellationToken)
     {
         try
@@ -31,12 +36,12 @@ internal sealed class RepositoryClient(RegistryTransport transport, RepositorySe
         }
         catch (RegistryException rejected) when (rejected.Failure == RegistryFailure.Rejected)
         {
-            // The response to HEAD has no body with the reason, and some registries reject the method.
+            // A HEAD response has no body with the reason, and some registries do not support the method.
             return null;
         }
     }
 
-    /// <summary>Reads a manifest, and verifies it if it is named by a digest.</summary>
+    /// <summary>Reads a manifest, and verifies it if it is requested by digest.</summary>
     /// <param name="version">A tag or a digest.</param>
     public async Task<byte[]> GetManifestAsync(string version, CancellationToken cancellationToken)
     {
@@ -51,9 +56,11 @@ internal sealed class RepositoryClient(RegistryTransport transport, RepositorySe
             : throw new RegistryException($"{image.Registry} responded with {digest} when asked for {wanted}");
     }
 
-    /// <summary>Downloads and verifies a blob, resuming after a broken connection. If the registry does not have it,
-    /// the descriptor's <c>urls</c> are tried, without credentials.</summary>
-    /// <param name="target">Empty and seekable. It is left at its start.</param>
+    /// <summary>
+    /// Downloads and verifies a blob, resuming after a broken connection. If the registry fails, tries the descriptor's
+    /// <c>urls</c> without credentials.
+    /// </summary>
+    /// <param name="target">An empty, seekable stream. It is rewound on return.</param>
     public async Task DownloadAsync(ContentDescriptor blob, Stream target, CancellationToken cancellationToken)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
@@ -74,11 +81,11 @@ internal sealed class RepositoryClient(RegistryTransport transport, RepositorySe
         }
 
         var found = ContentDigest.Of(hash);
-        if (found != blob.Content) throw new RegistryException($"{blob.Digest} arrived damaged, as {found}");
+        if (found != blob.Content) throw new RegistryException($"{blob.Digest} is corrupt: got {found}");
         target.Position = 0;
     }
 
-    /// <param name="source">Null: the registry.</param>
+    /// <param name="source">A fallback URL, or null for the registry.</param>
     /// <returns>The size of the blob.</returns>
     private async Task<long> ResumeAsync(
         ContentDescriptor blob, Uri? source, Stream target, IncrementalHash hash, CancellationToken cancellationToken)
@@ -96,7 +103,7 @@ internal sealed class RepositoryClient(RegistryTransport transport, RepositorySe
             : await session.EnsureSuccessAsync(
                 await transport.SendAsync(HttpMethod.Get, source, null, Prepare, cancellationToken), cancellationToken);
 
-        // A server may ignore the range, or start earlier than it was asked to.
+        // A server may ignore the range or start earlier than requested.
         var skip = length - (response.StatusCode != HttpStatusCode.PartialContent ? 0
             : Math.Min(length, response.Content.Headers.ContentRange?.From ?? length));
         await transport.ReadAsync(response, piece =>
@@ -116,8 +123,10 @@ internal sealed class RepositoryClient(RegistryTransport transport, RepositorySe
             $"{image.Registry}: {blob.Digest} ended after {length} of {blob.Size} bytes", RegistryFailure.Transient);
     }
 
-    /// <param name="download">What the attempts write to, if anything. Once it has content, the retries also wait for
-    /// a registry that is restarting.</param>
+    /// <param name="download">
+    /// The stream that attempts write to, if any. Once it has content, connection failures are retried too, in case the
+    /// registry is restarting.
+    /// </param>
     private async Task<T> RetryAsync<T>(
         Func<Task<T>> attempt, CancellationToken cancellationToken, Stream? download = null)
     {

@@ -10,8 +10,10 @@ namespace ControlPlane.Agent.Registries;
 
 internal sealed record RegistryToken(AuthenticationHeaderValue Header, DateTimeOffset ExpiresAt);
 
-/// <summary>Authenticated requests to one repository at one endpoint: Basic, and Docker's bearer tokens.</summary>
-/// <param name="tokens">Shared by all sessions.</param>
+/// <summary>
+/// Sends authenticated requests to one repository at one endpoint, using Basic or Docker bearer token authentication.
+/// </summary>
+/// <param name="tokens">The token cache, shared by all sessions.</param>
 internal sealed class RepositorySession(RegistryTransport transport, RegistryEndpoint endpoint, ImageReference image,
     RegistryLogin? login, ConcurrentDictionary<(Uri Repository, RegistryLogin? Login), RegistryToken> tokens,
     TimeProvider time)
@@ -20,10 +22,10 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
 
     private readonly Uri _repository = new($"{endpoint.ApiRoot.AbsoluteUri}{image.Repository}/");
 
-    /// <summary>Sends a request, and again with a new token if it is challenged.</summary>
-    /// <param name="path">Below the repository: <c>manifests/latest</c>.</param>
+    /// <summary>Sends a request, and repeats it with a new token if challenged.</summary>
+    /// <param name="path">The path within the repository, such as <c>manifests/latest</c>.</param>
     /// <returns>A successful response.</returns>
-    /// <exception cref="RegistryException">Any other outcome.</exception>
+    /// <exception cref="RegistryException">The request failed.</exception>
     public async Task<HttpResponseMessage> SendAsync(
         HttpMethod method, string path, Action<HttpRequestMessage> prepare, CancellationToken cancellationToken)
     {
@@ -33,7 +35,7 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
             ? cached : null;
         var response = await transport.SendAsync(method, url, token?.Header, prepare, cancellationToken);
 
-        // A challenge from the target of a redirect must not be given the registry's credentials.
+        // Ignore challenges from a redirect target, which must not receive the registry's credentials.
         if (response.StatusCode == HttpStatusCode.Unauthorized
             && RegistryTransport.OriginOf(response.RequestMessage!.RequestUri!) == RegistryTransport.OriginOf(url))
         {
@@ -45,7 +47,7 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
         return await EnsureSuccessAsync(response, cancellationToken);
     }
 
-    /// <summary>Returns a successful response; disposes any other and throws what it says.</summary>
+    /// <summary>Returns a successful response. Disposes any other and throws its error.</summary>
     public async Task<HttpResponseMessage> EnsureSuccessAsync(
         HttpResponseMessage response, CancellationToken cancellationToken)
     {
@@ -74,12 +76,12 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
     {
         if (!Uri.TryCreate(challenge.GetValueOrDefault("realm"), UriKind.Absolute, out var realm))
         {
-            throw new RegistryException($"{image.Registry} asks for a token, and its challenge has no realm URL");
+            throw new RegistryException($"{image.Registry} requires a token, but its challenge has no realm URL");
         }
 
         if (login is not null && realm.Scheme != Uri.UriSchemeHttps && _repository.Scheme == Uri.UriSchemeHttps)
         {
-            throw new RegistryException($"{image.Registry} wants the password over plain HTTP, at {realm}");
+            throw new RegistryException($"{image.Registry} requests the password over plain HTTP, at {realm}");
         }
 
         var service = challenge.GetValueOrDefault("service", "");
@@ -93,7 +95,7 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
         var lifetime = document?["expires_in"] is JsonValue value && value.TryGetValue(out long seconds) && seconds > 0
             ? Saturating.Seconds(seconds) : DefaultTokenLifetime;
 
-        // With a margin, so that it does not expire in transit.
+        // Subtract a margin, so that the token does not expire in transit.
         return new(new("Bearer", token), Saturating.Add(time.GetUtcNow(), lifetime * 0.9));
     }
 
@@ -113,7 +115,7 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
             var response = await transport.SendAsync(HttpMethod.Post, realm, null,
                 request => request.Content = new FormUrlEncodedContent(form), cancellationToken);
 
-            // A token service without OAuth2 takes the identity token as a password.
+            // A token service without OAuth2 accepts the identity token as a password.
             if (response.StatusCode is not (HttpStatusCode.NotFound or HttpStatusCode.MethodNotAllowed))
             {
                 return response;
@@ -142,9 +144,9 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
         {
             HttpStatusCode.NotFound => $"{what}: not found",
             HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden when login is null =>
-                $"{what}: the repository does not exist, or needs a login: name a secret in imagePullSecrets",
+                $"{what}: the repository does not exist, or requires a login: add a Secret to imagePullSecrets",
             HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden =>
-                $"{what}: the registry rejects {login} of imagePullSecrets",
+                $"{what}: the registry rejects {login} from imagePullSecrets",
             HttpStatusCode.TooManyRequests => $"{what}: too many requests; a login may have a higher limit",
             _ => what,
         };
@@ -163,7 +165,7 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
         }
         catch (JsonException)
         {
-            // An HTML page, perhaps from a proxy.
+            // Probably an HTML error page from a proxy.
             return null;
         }
     }

@@ -1,8 +1,10 @@
 namespace ControlPlane.Agent.Running;
 
-/// <summary>A dictionary behind a lock, for one entry a pod: an agent may hold a million. Any thread.</summary>
-/// <remarks>Its entries lie in one array, in the order of their coming. A <c>ConcurrentDictionary</c> makes an object
-/// for each, and leads the garbage collector through the pods in random order.</remarks>
+/// <summary>A thread-safe dictionary for up to a million entries, one per pod.</summary>
+/// <remarks>
+/// It stores entries in one array, in insertion order. A <c>ConcurrentDictionary</c> allocates an object per entry and
+/// makes the garbage collector visit the pods in random order.
+/// </remarks>
 internal sealed class LockedMap<TKey, TValue> where TKey : notnull where TValue : class
 {
     private readonly Lock _lock = new();
@@ -13,7 +15,7 @@ internal sealed class LockedMap<TKey, TValue> where TKey : notnull where TValue 
         get { lock (_lock) return _values.Count; }
     }
 
-    /// <summary>A copy of the values.</summary>
+    /// <summary>Returns a snapshot of the values.</summary>
     public List<TValue> All()
     {
         lock (_lock) return [.. _values.Values];
@@ -24,7 +26,7 @@ internal sealed class LockedMap<TKey, TValue> where TKey : notnull where TValue 
         lock (_lock) return _values.GetValueOrDefault(key);
     }
 
-    /// <summary>The value of the key: this one, unless another was there before.</summary>
+    /// <summary>Returns the key's existing value, or adds and returns the given one.</summary>
     public TValue FindOrAdd(TKey key, TValue value)
     {
         lock (_lock) return _values.TryAdd(key, value) ? value : _values[key];

@@ -6,8 +6,10 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Running;
 
-/// <summary>Decides whether a new pod may start on this agent's node. It is the last guard against pods that did not
-/// pass the scheduler. Thread-safe.</summary>
+/// <summary>
+/// Node-level admission: decides whether a new pod can start on this node. It is the last check for pods that bypassed
+/// the scheduler. Thread-safe.
+/// </summary>
 internal sealed class PodAdmitter(IResourceClient client, string nodeName)
 {
     private readonly Dictionary<string, PodActor> _admitted = [];
@@ -15,11 +17,13 @@ internal sealed class PodAdmitter(IResourceClient client, string nodeName)
     private Task _allDecided = Task.CompletedTask;
     private volatile Node? _node;
 
-    /// <summary>The API has shown the node.</summary>
+    /// <summary>Updates the cached Node object.</summary>
     public void Learn(Node node) => _node = node;
 
-    /// <summary>Notes a pod that the agent sees for the first time, before any worker has it. Pods are admitted in this
-    /// order, so a new pod never overtakes one that an earlier agent left running.</summary>
+    /// <summary>
+    /// Registers a newly seen pod before any worker processes it. Pods are admitted in registration order, so a new pod
+    /// never displaces one that was running before the agent restarted.
+    /// </summary>
     public void Expect(PodActor actor)
     {
         var decided = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -29,7 +33,9 @@ internal sealed class PodAdmitter(IResourceClient client, string nodeName)
         }
     }
 
-    /// <summary>Lets later pods go on. Call for every expected pod, whatever became of it.</summary>
+    /// <summary>
+    /// Unblocks the admission of later pods. Call it for every registered pod, regardless of the outcome.
+    /// </summary>
     public void MarkDecided(PodActor actor)
     {
         lock (_admitted)
@@ -38,20 +44,21 @@ internal sealed class PodAdmitter(IResourceClient client, string nodeName)
         }
     }
 
-    /// <summary>Counts a pod that an earlier agent admitted. It is never checked again.</summary>
+    /// <summary>Accounts for a pod admitted before the agent restarted, without checking it again.</summary>
     public void Adopt(PodActor actor)
     {
         lock (_admitted) _admitted[actor.Uid] = actor;
     }
 
-    /// <summary>The pod's object is gone. The scheduler reuses its resources from that moment, so this does
-    /// too.</summary>
+    /// <summary>
+    /// Releases a pod's resources as soon as its object is deleted, which is when the scheduler reuses them.
+    /// </summary>
     public void Release(string uid)
     {
         lock (_admitted) _admitted.Remove(uid);
     }
 
-    /// <returns>Null: admitted, and counted from now on.</returns>
+    /// <returns>Null if the pod is admitted, after which its resources are accounted for.</returns>
     public async Task<PodRejection?> AdmitAsync(PodActor actor, CancellationToken cancellationToken)
     {
         Task earlier;
@@ -59,12 +66,13 @@ internal sealed class PodAdmitter(IResourceClient client, string nodeName)
         await earlier.WaitAsync(cancellationToken);
         if (_node is { } known && TryAdmit(actor, known) is null) return null;
 
-        // A rejection is final, so it must not rest on a copy: the scheduler may have seen a newer label.
+        // A rejection is final, so recheck against a fresh Node: the scheduler may have seen newer labels.
         var node = _node = (await client.GetAsync(new(Node.Resource, null, nodeName), cancellationToken)).As<Node>();
         return TryAdmit(actor, node);
     }
 
-    /// <summary>Allocates the resources of an admitted pod's spec, unless a resize asks for more than is free.
+    /// <summary>
+    /// Allocates the resources in an admitted pod's spec, unless a resize requests more than is available.
     /// </summary>
     /// <returns>The same state if nothing changed.</returns>
     public PodState Allocate(PodActor actor, Pod pod, PodState state, DateTimeOffset now)

@@ -9,19 +9,21 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Running;
 
-/// <summary>Drives every pod of the agent: folds news into states, asks <see cref="PodMachine"/> what to do, does it,
-/// and hands the status on. Pods are worked on concurrently, each by one worker at a time.</summary>
+/// <summary>
+/// Syncs the agent's pods: applies pending inputs to a pod's state, executes the actions that <see cref="PodMachine"/>
+/// decides on, and queues a status update. Different pods sync concurrently, but each on only one worker at a time.
+/// </summary>
 internal sealed class PodRunner : IAsyncDisposable
 {
-    // Turns wait for disk and API, not for the processor; more workers would only start more programs at once than a
-    // machine likes.
+    // Syncs are bound by disk and API, not CPU. More workers would only overload the host with concurrent container
+    // starts.
     private const int WorkerCount = 8;
 
     private static readonly TimeSpan TroubleRetryInterval = TimeSpan.FromSeconds(10);
 
     private readonly LockedMap<string, PodActor> _actors = new();
 
-    // Unbounded, but an actor is in it at most once.
+    // Unbounded, but each actor is queued at most once.
     private readonly Channel<PodActor> _ready = Channel.CreateUnbounded<PodActor>();
     private readonly IContainerRuntime _runtime;
     private readonly StatusWriter _status;
@@ -35,8 +37,8 @@ internal sealed class PodRunner : IAsyncDisposable
     private readonly Task[] _workers;
     private volatile PodState? _lastReady;
 
-    /// <param name="probes">Null: no probes, and what runs counts as ready.</param>
-    /// <param name="admitter">Null: every pod is admitted.</param>
+    /// <param name="probes">If null, no probes run and running containers count as ready.</param>
+    /// <param name="admitter">If null, every pod is admitted.</param>
     public PodRunner(IContainerRuntime runtime, StatusWriter status,
         IPodJournal journal, Deadlines deadlines, TimeProvider time, ILogger logger, ProbeKeeper? probes,
         PodAdmitter? admitter = null)
@@ -56,10 +58,10 @@ internal sealed class PodRunner : IAsyncDisposable
 
     public IReadOnlyCollection<PodActor> Actors => _actors.All();
 
-    /// <summary>Null when this agent does not hold the pod.</summary>
+    /// <summary>Returns the pod's actor, or null if this agent does not track the pod.</summary>
     public PodActor? Find(string uid) => _actors.Find(uid);
 
-    /// <summary>The API shows this pod on one of our nodes.</summary>
+    /// <summary>Handles an added or updated pod that is bound to one of this agent's nodes.</summary>
     public void Observe(Pod pod)
     {
         if (Find(pod.Metadata.Uid) is not { } actor)
@@ -68,15 +70,14 @@ internal sealed class PodRunner : IAsyncDisposable
             _admitter?.Expect(actor);
         }
 
-        // A server that is behind, or was restored, may show the pod without a container that already runs in it.
+        // A stale or restored server can return the pod without an ephemeral container that is already running.
         var added = actor.Pod.Spec.EphemeralContainers;
         actor.Pod = pod.Spec.EphemeralContainers.Length >= added.Length
             ? pod : pod with { Spec = pod.Spec with { EphemeralContainers = added } };
         Enqueue(actor);
     }
 
-    /// <summary>The API no longer has the pod, and said so itself: it is ended here, and its traces are
-    /// removed.</summary>
+    /// <summary>Handles a pod that the API confirms is deleted: stops it and removes its files.</summary>
     public void ObserveGone(string uid)
     {
         if (Find(uid) is not { } actor) return;
@@ -85,13 +86,15 @@ internal sealed class PodRunner : IAsyncDisposable
         Enqueue(actor);
     }
 
-    /// <summary>Ends a pod at once and for good, because the machine needs what it holds.</summary>
-    /// <param name="message">Null: the default for the cause.</param>
+    /// <summary>Evicts a pod immediately, with no grace period.</summary>
+    /// <param name="message">The status message, or null for the cause's default.</param>
     public void Evict(PodActor actor, StopCause cause, string? message = null) =>
         Report(actor, new PodInput.Stop(cause, TimeSpan.Zero) { EvictionMessage = message });
 
-    /// <summary>Ends every container with its pod's own grace, for the next agent to start again. Completes when all
-    /// have ended and the API was told, or the token is cancelled.</summary>
+    /// <summary>
+    /// Stops all containers with their pods' grace periods, so that they restart with the agent. Completes when all
+    /// have exited and their statuses are reported, or on cancellation.
+    /// </summary>
     public async Task StopAllAsync(CancellationToken cancellationToken)
     {
         foreach (var actor in Actors)
@@ -108,11 +111,11 @@ internal sealed class PodRunner : IAsyncDisposable
         await _status.FlushAsync(cancellationToken);
     }
 
-    // An order that has not been folded in yet leaves a waiting container free to start.
+    // Until the stop request has been applied, a waiting container can still start.
     private static bool IsAtRest(PodState state) =>
         state.IsOver || (state.Stop is not null && !state.Containers.Any(container => container.IsAlive));
 
-    /// <summary>Stops working on pods; what runs, runs on.</summary>
+    /// <summary>Stops syncing. Containers keep running.</summary>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
@@ -131,14 +134,14 @@ internal sealed class PodRunner : IAsyncDisposable
         {
             await foreach (var actor in _ready.Reader.ReadAllAsync(cancellationToken))
             {
-                // Before the turn: what arrives during it asks for another.
+                // Clear the flag first, so that an input that arrives during the sync triggers another.
                 actor.UnmarkQueued();
                 await TurnExclusivelyAsync(actor, cancellationToken);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            // The agent stops.
+            // Shutting down.
         }
     }
 
@@ -146,7 +149,7 @@ internal sealed class PodRunner : IAsyncDisposable
     {
         if (!actor.TryBeginTurn())
         {
-            // Another worker has it and will look once more when it is done.
+            // Another worker is syncing this pod and will sync it once more.
             return;
         }
 
@@ -159,10 +162,10 @@ internal sealed class PodRunner : IAsyncDisposable
             catch (Exception exception)
                 when (exception is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
             {
-                // A full disk, above all, which needs no stack trace. One pod's failure must not stop the others.
+                // One pod's failure must not stop the others. I/O errors, typically a full disk, need no stack trace.
                 var (pod, seconds) = (actor.Pod, TroubleRetryInterval.TotalSeconds);
                 _logger.LogError(exception is IOException or HttpRequestException ? null : exception,
-                    "pod {Namespace}/{Name} is tried again in {Seconds} s: {Reason}",
+                    "failed to sync pod {Namespace}/{Name}, retrying in {Seconds} s: {Reason}",
                     pod.Metadata.Namespace, pod.Metadata.Name, seconds, exception.Message);
                 _journal.Tell(pod, 0, "Warning", "FailedSync",
                     $"Error syncing pod, retrying in {seconds}s: {exception.Message}");
@@ -231,7 +234,7 @@ internal sealed class PodRunner : IAsyncDisposable
         }
     }
 
-    // Only a machine's pods have allocated resources, and so only they are resized.
+    // Only pods on a host runtime have allocated resources, so only they are resized.
     private async Task<PodInput> ResizeAsync(Pod pod, PodAction.Resize resize, CancellationToken cancellationToken)
     {
         try
@@ -246,7 +249,7 @@ internal sealed class PodRunner : IAsyncDisposable
         }
     }
 
-    // Pods that became ready in the same second have equal conditions, which are half of a state's memory.
+    // Pods that became ready in the same second have equal conditions. Sharing them halves a state's memory.
     private PodState ShareConditions(PodState state)
     {
         if (!state.Conditions["Ready"].IsTrue) return state;
@@ -259,7 +262,7 @@ internal sealed class PodRunner : IAsyncDisposable
         return _lastReady = state;
     }
 
-    // The time of a preStop hook is part of the grace: the kill does not wait for it.
+    // A preStop hook runs within the grace period. SIGKILL does not wait for it.
     private void AskToEnd(Pod pod, int container, int attempt)
     {
         var specification = pod.Spec.ContainerAt(container);

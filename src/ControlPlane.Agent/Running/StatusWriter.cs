@@ -11,15 +11,16 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Running;
 
-/// <summary>Tells the API what became of pods: patches <c>pods/status</c> and, when a deleted pod has ended, deletes
-/// its object for good. A pod waits here as itself, not as a document, so a pod that changed ten times while the API
-/// was away is written once, as it is then.</summary>
+/// <summary>
+/// Reports pod status to the API by patching <c>pods/status</c>, and completes the deletion of terminated pods. The
+/// queue holds pods rather than documents, so changes made during an outage are coalesced into one write.
+/// </summary>
 internal sealed class StatusWriter : IAsyncDisposable
 {
-    // A refusal that trying again soon cannot change, such as a missing permission.
+    // The retry interval for errors that are not transient, such as 403.
     private static readonly TimeSpan RefusedRetryInterval = TimeSpan.FromSeconds(30);
 
-    // Unbounded, but a pod is in it, or with one writer, at most once: an older status never overtakes a newer.
+    // Unbounded, but a pod is queued or being written at most once, so an older status never overwrites a newer one.
     private readonly Channel<PodActor> _unwritten = Channel.CreateUnbounded<PodActor>();
     private readonly IResourceClient _client;
     private readonly Deadlines _deadlines;
@@ -33,11 +34,11 @@ internal sealed class StatusWriter : IAsyncDisposable
     private readonly Task[] _writers;
     private int _pending;
 
-    /// <param name="scheme">Of container ids.</param>
-    /// <param name="address">Of the nodes.</param>
+    /// <param name="scheme">The scheme of container IDs.</param>
+    /// <param name="address">The nodes' IP address.</param>
     /// <param name="addressOf">See <see cref="Runtimes.IContainerRuntime.AddressOf"/>.</param>
-    /// <param name="parallelism">How many patches may be under way.</param>
-    /// <param name="chance">Spreads retries.</param>
+    /// <param name="parallelism">The maximum number of patches in flight.</param>
+    /// <param name="chance">The source of retry jitter.</param>
     public StatusWriter(IResourceClient client, Deadlines deadlines,
         TimeProvider time, string scheme, string address, Func<Pod, string, string?> addressOf, int parallelism,
         ILogger logger, Random chance)
@@ -60,7 +61,7 @@ internal sealed class StatusWriter : IAsyncDisposable
         _unwritten.Writer.TryWrite(actor);
     }
 
-    /// <summary>Completes when nothing waits to be written, or the token is cancelled.</summary>
+    /// <summary>Completes when no writes are pending, or on cancellation.</summary>
     public async Task FlushAsync(CancellationToken cancellationToken)
     {
         while (Volatile.Read(ref _pending) > 0)
@@ -82,12 +83,12 @@ internal sealed class StatusWriter : IAsyncDisposable
         {
             while (true)
             {
-                // A pod wakes one reader. With WaitToReadAsync it would wake them all.
+                // ReadAsync wakes one reader per item. WaitToReadAsync would wake them all.
                 var actor = await _unwritten.Reader.ReadAsync(cancellationToken);
                 actor.BeginWrite();
                 if (await TryWriteAsync(actor, cancellationToken) is { } wait)
                 {
-                    // It stays pending while it waits for its next try.
+                    // The pod counts as pending until the retry.
                     _deadlines.Add(_time.GetUtcNow() + wait, () => _unwritten.Writer.TryWrite(actor));
                 }
                 else if (actor.TryEndWrite()) Interlocked.Decrement(ref _pending);
@@ -96,20 +97,23 @@ internal sealed class StatusWriter : IAsyncDisposable
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            // The agent stops; the next one tells.
+            // Shutting down. The agent reports any unsent status after its restart.
         }
     }
 
-    /// <summary>A server that heard nothing of the node calls its pods unready, and does not take that back.</summary>
+    /// <summary>
+    /// Returns whether the API shows a ready pod as not ready. The control plane marks the pods of an unreachable node
+    /// that way and does not undo it.
+    /// </summary>
     public static bool IsContradicted(Pod pod, PodState state) =>
         !pod.IsReady && state.Conditions.TryGetValue("Ready", out var ready) && ready.IsTrue;
 
-    /// <returns>When to try again, or null when the API knows.</returns>
+    /// <returns>The delay before a retry, or null if none is needed.</returns>
     private async Task<TimeSpan?> TryWriteAsync(PodActor actor, CancellationToken cancellationToken)
     {
-        // The state first: the pod is never older than it.
+        // Read the state first, so that the pod is never older than the state.
         var (state, pod) = (actor.State!, actor.Pod);
-        // The API has said that it has no such pod. Another may have its name, on another node.
+        // The pod is deleted. A new pod on another node may have the same name.
         if (state.Stop?.Cause == StopCause.Gone) return null;
         var key = new ResourceKey(Pod.Resource, pod.Metadata.Namespace, pod.Metadata.Name);
         try
@@ -135,26 +139,27 @@ internal sealed class StatusWriter : IAsyncDisposable
         }
         catch (ApiException refusal) when (refusal.IsNotFound)
         {
-            // The watch will tell, and end the pod.
+            // The watch will deliver the deletion, which stops the pod.
             return null;
         }
         catch (ApiException refusal) when (refusal.IsConflict)
         {
-            // Another pod has its name, or other writers were faster each time. Only the latter is worth another try.
+            // Either the name belongs to a new pod, or the write kept losing to concurrent updates. Retry only the
+            // latter.
             return await IsGoneAsync(key, pod.Metadata.Uid, cancellationToken)
                 ? null
                 : Backoff.Connections.After(++actor.WriteFailures, _chance.NextDouble());
         }
         catch (ApiException refusal) when (refusal.Status.Code is >= 400 and < 500 and not 408 and not 429)
         {
-            _logger.LogWarning("status of pod {Namespace}/{Name} was refused: {Reason}; trying again in {Seconds} s",
+            _logger.LogWarning("status of pod {Namespace}/{Name} was rejected: {Reason}; retrying in {Seconds} s",
                 key.Namespace, key.Name, refusal.Message, RefusedRetryInterval.TotalSeconds);
             return RefusedRetryInterval;
         }
         catch (Exception exception)
             when (exception is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
         {
-            // The server is away. Pods run on; what they became is told when it is back.
+            // The server is unavailable. Pods keep running, and their status is reported when it returns.
             return Backoff.Connections.After(++actor.WriteFailures, _chance.NextDouble());
         }
     }
@@ -170,7 +175,7 @@ internal sealed class StatusWriter : IAsyncDisposable
         }
         catch (ApiException refusal)
         {
-            // An agent may not read a namesake on another node.
+            // 403 means that a pod with this name is now bound to another node.
             return refusal.IsNotFound || refusal.Status.Code == 403;
         }
         catch (Exception exception)

@@ -6,46 +6,48 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Agent.Runtimes;
 
-/// <summary>Ways into running containers.</summary>
+/// <summary>Provides exec, attach and port forwarding for running containers.</summary>
 internal interface IContainerEntry
 {
-    /// <summary>The address at which this machine reaches a pod's ports.</summary>
+    /// <summary>Returns the address at which this host reaches a pod's ports.</summary>
     IPAddress AddressOf(Pod pod);
 
-    /// <summary>Whether a container counts as running, but does not have its volumes yet.</summary>
+    /// <summary>Returns whether a container is reported as running but its volumes are not mounted yet.</summary>
     bool IsMounting(Pod pod, int container, int attempt);
 
-    /// <summary>Starts one more program in a container, with its variables, files and user.</summary>
-    /// <exception cref="IOException">The container has ended.</exception>
+    /// <summary>Executes a command in a container, with its environment, file system and user.</summary>
+    /// <exception cref="IOException">The container has exited.</exception>
     JoinedProgram Start(Pod pod, int container, int attempt, IReadOnlyList<string> command, bool hasTerminal);
 
-    /// <summary>Connects to the container's own program, which goes on when the client leaves.</summary>
-    /// <exception cref="IOException">The container has ended, or has no input to connect to.</exception>
+    /// <summary>Attaches to the container's main process, which keeps running after the client detaches.</summary>
+    /// <exception cref="IOException">The container has exited or has no stdin.</exception>
     JoinedProgram Attach(Pod pod, int container, int attempt, bool hasInput);
 
-    /// <summary>Connects to a port of a pod, as its own programs do.</summary>
-    /// <exception cref="SocketException">Nothing listens there.</exception>
-    /// <exception cref="IOException">The pod has ended.</exception>
+    /// <summary>Connects to a pod's port from inside its network namespace.</summary>
+    /// <exception cref="SocketException">The connection failed.</exception>
+    /// <exception cref="IOException">The pod has terminated.</exception>
     Task<Socket> ConnectAsync(Pod pod, int port, CancellationToken cancellationToken);
 }
 
-/// <summary>A program that was started in a running container.</summary>
-/// <param name="Input">With a terminal this is the person's side of it, as is <paramref name="Output"/>. Null:
-/// the program reads nothing.</param>
-/// <param name="Errors">Null: it goes to the terminal.</param>
-/// <param name="Ended">The exit code (128 + signal for a signal), or an <see cref="IOException"/> when the program
-/// could not be started.</param>
-/// <param name="Kill">Ends the program.</param>
+/// <summary>The streams of a process in a container, opened by exec or attach.</summary>
+/// <param name="Input">
+/// The stdin, or null if there is none. With a PTY, this and <paramref name="Output"/> are the master side.
+/// </param>
+/// <param name="Errors">The stderr, or null if it goes to the PTY.</param>
+/// <param name="Ended">
+/// The exit code (128 + signal if killed). Fails with <see cref="IOException"/> if the process could not be started.
+/// </param>
+/// <param name="Kill">Kills the process.</param>
 internal sealed record JoinedProgram(DescriptorStream? Input, DescriptorStream Output, DescriptorStream? Errors,
     bool HasTerminal, Task<int> Ended, Action Kill) : IDisposable
 {
-    /// <summary>Changes the size of its terminal.</summary>
+    /// <summary>Resizes the terminal.</summary>
     public Action<TerminalSize> Resize { get; init; } = size => PseudoTerminal.Resize(Input!, size.Width, size.Height);
 
-    /// <summary>Ends what carries its streams. Null: they lead to the program itself.</summary>
+    /// <summary>Closes the underlying transport. Null if the streams connect directly to the process.</summary>
     public Action? Leave { get; init; }
 
-    /// <summary>Ends the streams. With a terminal its programs are told that the person has left.</summary>
+    /// <summary>Closes the streams. With a PTY, its processes receive SIGHUP.</summary>
     public void Dispose()
     {
         Input?.Dispose();

@@ -3,43 +3,45 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Runtimes;
 
-/// <summary>Runs containers. Members of one pod are called one at a time, of different pods concurrently.</summary>
+/// <summary>Runs containers. Calls for one pod are serialized; calls for different pods can be concurrent.</summary>
 internal interface IContainerRuntime
 {
-    /// <summary>The scheme of container ids: <c>process</c>, <c>oci</c>, <c>simulated</c>.</summary>
+    /// <summary>The scheme of container IDs: <c>process</c>, <c>oci</c> or <c>simulated</c>.</summary>
     string Scheme { get; }
 
-    /// <summary>Starts a container. Completes when it runs or is refused.</summary>
-    /// <param name="report">Called with <see cref="PodInput.Exited"/> when it has ended, from any thread, perhaps
-    /// before this task completes.</param>
+    /// <summary>Starts a container. Completes when it is running or has failed to start.</summary>
+    /// <param name="report">
+    /// Called with <see cref="PodInput.Exited"/> when it exits, on any thread, possibly before this task completes.
+    /// </param>
     /// <returns><see cref="PodInput.Started"/> or <see cref="PodInput.NotStarted"/>.</returns>
     Task<PodInput> StartAsync(
         Pod pod, int container, int attempt, Action<PodInput> report, CancellationToken cancellationToken);
 
-    /// <summary>Asks the container's processes to end, or ends them. Nothing happens when it has ended
-    /// already.</summary>
+    /// <summary>Sends the stop signal or SIGKILL to a container. Does nothing if it has exited.</summary>
     void Signal(Pod pod, int container, int attempt, bool isKill);
 
-    /// <summary>Keeps the state where a next agent finds it (<see cref="Recall"/>); may do nothing.</summary>
+    /// <summary>Persists the state for <see cref="Recall"/>. May do nothing.</summary>
     void Remember(Pod pod, PodState state);
 
-    /// <summary>The state of a pod whose object this agent sees for the first time but which may have run before; runs
-    /// found alive are watched again. Null: it never ran.</summary>
+    /// <summary>
+    /// Recovers the state of a pod that may have run before the agent started, and resumes monitoring its live
+    /// containers. Returns null if it never ran.
+    /// </summary>
     PodState? Recall(Pod pod, Action<PodInput> report);
 
-    /// <summary>Pods that an earlier agent left behind, running or not.</summary>
+    /// <summary>Returns the persisted pods, running or not.</summary>
     IEnumerable<Pod> Remembered();
 
-    /// <summary>The address of a pod. Null: it has none yet, or no longer.</summary>
+    /// <summary>Returns a pod's IP address, or null if it currently has none.</summary>
     /// <param name="node">The address of the pod's node.</param>
     string? AddressOf(Pod pod, string node);
 
-    /// <summary>Gives back what a pod held beside its files: nothing of it runs, nor will.</summary>
+    /// <summary>Releases a terminated pod's resources, except its files.</summary>
     void Release(Pod pod);
 
-    /// <summary>Removes what a pod left: its folder and logs.</summary>
+    /// <summary>Deletes a pod's directory and logs.</summary>
     void Forget(Pod pod);
 
-    /// <summary>The log of one run, or null when there is none.</summary>
+    /// <summary>Opens the log of one run. Returns null if there is none.</summary>
     Logs.LogSource? OpenLog(Pod pod, string container, int attempt);
 }

@@ -2,26 +2,28 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Runtimes;
 
-/// <summary>A runtime whose containers really run on this machine. They go on when it is disposed.</summary>
+/// <summary>A runtime that runs real containers on this host. They keep running after it is disposed.</summary>
 internal interface IMachineRuntime : IContainerRuntime, IAsyncDisposable
 {
     IContainerEntry Entry { get; }
 
-    /// <summary>Sentences about what this machine was found to lack. Empty: nothing so far.</summary>
+    /// <summary>A description of the features that this host is known to lack, or an empty string.</summary>
     string Limits { get; }
 
-    /// <summary>The pid that leads the session of a live run's processes, or null.</summary>
+    /// <summary>Returns the session ID of a live run's processes, or null.</summary>
     int? SessionOf(Pod pod, int container, int attempt);
 
-    /// <summary>The disk usage of a running container's writable layer and logs.</summary>
+    /// <summary>Returns the disk usage of a running container's writable layer and logs.</summary>
     /// <exception cref="IOException">It could not be measured.</exception>
     Task<long> WrittenBytesAsync(Pod pod, int container, int attempt, CancellationToken cancellationToken);
 
-    /// <summary>Gives a running container the requests and limits of the pod's spec.</summary>
+    /// <summary>Applies the requests and limits in the pod's spec to a running container.</summary>
     /// <exception cref="IOException">The kernel or containerd rejected them.</exception>
     Task ResizeAsync(Pod pod, int container, int attempt, CancellationToken cancellationToken);
 
-    /// <summary>Takes the networks of all pods away, whose containers have ended. The next agent makes them
-    /// anew.</summary>
+    /// <summary>
+    /// Tears down the networks of all pods after their containers have exited. They are recreated when the agent
+    /// restarts.
+    /// </summary>
     void ReleaseAll();
 }

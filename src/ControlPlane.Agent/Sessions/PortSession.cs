@@ -3,12 +3,12 @@ using System.Net.WebSockets;
 
 namespace ControlPlane.Agent.Sessions;
 
-/// <summary>Passes the bytes of one connection to and from a server.</summary>
+/// <summary>Relays one forwarded TCP connection to and from the API server.</summary>
 internal sealed class PortSession(WebSocket socket, Socket connection)
 {
     private const int PartSizeBytes = 32 * 1024;
 
-    /// <summary>Completes when both directions have ended, or one side is gone.</summary>
+    /// <summary>Completes when both directions are closed or either side disconnects.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         using var leaving = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -20,7 +20,7 @@ internal sealed class PortSession(WebSocket socket, Socket connection)
             {
                 count = await connection.ReceiveAsync(buffer, leaving.Token);
 
-                // The end of this direction is an empty message.
+                // An empty message signals EOF in this direction.
                 await socket.SendAsync(
                     buffer.AsMemory(0, count), WebSocketMessageType.Binary, endOfMessage: true, leaving.Token);
             }
@@ -28,7 +28,7 @@ internal sealed class PortSession(WebSocket socket, Socket connection)
         catch (Exception exception)
             when (exception is SocketException or WebSocketException or OperationCanceledException)
         {
-            // The server has left, or the program has broken the connection off: the server is to hear of it.
+            // The API server or the pod disconnected. Cancel the receive loop, so that the API server notices.
             await leaving.CancelAsync();
         }
 
@@ -54,7 +54,7 @@ internal sealed class PortSession(WebSocket socket, Socket connection)
         catch (Exception exception)
             when (exception is SocketException or WebSocketException or OperationCanceledException)
         {
-            // As above.
+            // One side disconnected.
         }
 
         await leaving.CancelAsync();

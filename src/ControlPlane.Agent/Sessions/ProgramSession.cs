@@ -8,23 +8,24 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Agent.Sessions;
 
-/// <summary>Passes the streams of one program to and from a server.</summary>
+/// <summary>Relays the streams of an exec or attach session to and from the API server.</summary>
 internal sealed class ProgramSession(WebSocket socket, TimeProvider time)
 {
     private const int PartSizeBytes = 32 * 1024;
 
-    // The size of a terminal is a few words.
+    // A resize message is only a few bytes of JSON.
     private const int ResizeSizeMaxBytes = 1024;
 
-    // A process that the program leaves behind may hold its output for ever.
+    // How long to wait for more output after the exit. A background process can hold the output open indefinitely.
     private static readonly TimeSpan SilencePatience = TimeSpan.FromMilliseconds(500);
 
     private readonly SemaphoreSlim _sending = new(1, 1);
 
-    /// <summary>Completes when the server knows how the program ended, or is gone: then the program's streams
-    /// end.</summary>
-    /// <param name="start">Starts the program.</param>
-    /// <param name="hasInput">False: the program finds the end of its input at once.</param>
+    /// <summary>
+    /// Completes when the exit status has been sent or the API server disconnects, then closes the process's streams.
+    /// </summary>
+    /// <param name="start">Starts the process or attaches to it.</param>
+    /// <param name="hasInput">If false, stdin is closed immediately.</param>
     public async Task RunAsync(Func<JoinedProgram> start, bool hasInput, CancellationToken cancellationToken)
     {
         JoinedProgram program;
@@ -66,7 +67,7 @@ internal sealed class ProgramSession(WebSocket socket, TimeProvider time)
             }
             finally
             {
-                // The server closes its side when it has taken all.
+                // The API server closes its side after it has read everything.
                 leaving.CancelAfter(TimeSpan.FromSeconds(30));
                 await taking;
             }
@@ -106,7 +107,7 @@ internal sealed class ProgramSession(WebSocket socket, TimeProvider time)
         await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, cancellationToken);
     }
 
-    /// <summary>Passes output on until its end.</summary>
+    /// <summary>Forwards an output stream until EOF.</summary>
     private async Task GiveAsync(
         byte channel, DescriptorStream output, Task ended, CancellationToken cancellationToken)
     {
@@ -127,7 +128,7 @@ internal sealed class ProgramSession(WebSocket socket, TimeProvider time)
         }
     }
 
-    /// <summary>Passes input on until the server closes the session, which ends all.</summary>
+    /// <summary>Forwards input until the API server closes the session, then cancels the other streams.</summary>
     private async Task TakeAsync(JoinedProgram program, CancellationTokenSource leaving)
     {
         var buffer = new byte[PartSizeBytes];
@@ -161,7 +162,7 @@ internal sealed class ProgramSession(WebSocket socket, TimeProvider time)
         }
         catch (Exception exception) when (exception is WebSocketException or OperationCanceledException)
         {
-            // The server is gone, or the agent stops.
+            // The API server disconnected, or the agent is shutting down.
         }
 
         await leaving.CancelAsync();
@@ -179,7 +180,7 @@ internal sealed class ProgramSession(WebSocket socket, TimeProvider time)
         }
         catch (Exception exception) when (exception is JsonException or ObjectDisposedException)
         {
-            // The window keeps its size.
+            // Keep the current size.
             return;
         }
     }

@@ -10,15 +10,14 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Agent.Sessions;
 
-/// <summary>Serves the sessions that servers ask for: programs in the containers of this agent, and connections to the
-/// ports of its pods.</summary>
-/// <param name="entry">Null: this agent only pretends to run pods.</param>
+/// <summary>Serves the exec, attach and port-forward sessions that API servers request.</summary>
+/// <param name="entry">Null if the agent's nodes are simulated.</param>
 internal sealed class SessionDesk(PodRunner runner, IContainerEntry? entry, TimeProvider time)
 {
     private const int RequestSizeMaxBytes = 1024 * 1024;
 
-    /// <summary>Completes when the program or the connection has ended, or the server has closed the session.</summary>
-    /// <exception cref="WebSocketException">The server is gone.</exception>
+    /// <summary>Completes when the process exits, the connection closes, or the server closes the session.</summary>
+    /// <exception cref="WebSocketException">The server disconnected.</exception>
     public async Task ServeAsync(WebSocket socket, CancellationToken cancellationToken)
     {
         var request = await ReadRequestAsync(socket, cancellationToken);
@@ -72,7 +71,8 @@ internal sealed class SessionDesk(PodRunner runner, IContainerEntry? entry, Time
         }
     }
 
-    // The address comes from a status in the API. As in Kubernetes, it must not be link-local: cloud metadata is there.
+    // The address comes from an object's status. As in Kubernetes, reject link-local addresses, which would expose
+    // cloud metadata.
     private static IPAddress AddressOf(SessionRequest request) =>
         IPAddress.TryParse(request.Address, out var address) && address.GetAddressBytes() is [_, _, _, _] and var bytes
             && bytes is not ([169, 254, ..] or [0 or >= 224, ..])
@@ -84,11 +84,11 @@ internal sealed class SessionDesk(PodRunner runner, IContainerEntry? entry, Time
         if (runner.Find(request.PodUid) is not { State: not null } pod)
         {
             throw new RefusedException(
-                404, "NotFound", $"pod {request.Namespace}/{request.Pod} does not run on its node yet, or no more");
+                404, "NotFound", $"pod {request.Namespace}/{request.Pod} is not running on its node");
         }
 
         return entry is not null ? pod
-            : throw new RefusedException(400, "BadRequest", $"pod {request.Pod} is simulated: it has no programs");
+            : throw new RefusedException(400, "BadRequest", $"pod {request.Pod} is simulated: it has no processes");
     }
 
     private static (int Container, int Attempt) FindRun(PodActor pod, SessionRequest request)
@@ -110,12 +110,12 @@ internal sealed class SessionDesk(PodRunner runner, IContainerEntry? entry, Time
             whole.Write(buffer, 0, part.Count);
             if (part.MessageType == WebSocketMessageType.Close || whole.Length > RequestSizeMaxBytes)
             {
-                throw new WebSocketException("the server asked for nothing that can be read");
+                throw new WebSocketException("the session request is incomplete or too large");
             }
 
             if (!part.EndOfMessage) continue;
             return JsonSerializer.Deserialize(whole.ToArray(), PodSessionJson.Default.SessionRequest)
-                ?? throw new WebSocketException("the server asked for nothing");
+                ?? throw new WebSocketException("the session request is empty");
         }
     }
 

@@ -2,14 +2,16 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Simulation;
 
-/// <summary>Makes the views of simulated pods small: one agent may play a million. One caller.</summary>
+/// <summary>Reduces the memory of simulated pods, since one agent can simulate a million. Not thread-safe.</summary>
 internal sealed class PodTrimmer
 {
     private PodStatus? _last;
 
-    /// <summary>A pod without the statuses of its containers, which the agent reads only when it takes the pod on. The
-    /// rest of the status is mostly that of the pod before, and is then shared.</summary>
-    /// <param name="earlier">The state of the same pod that the agent has; its texts are kept.</param>
+    /// <summary>
+    /// Returns the pod without container statuses, which the agent needs only when it first accepts a pod. The rest of
+    /// the status usually equals the previous pod's, in which case the object is shared.
+    /// </summary>
+    /// <param name="earlier">The agent's current copy of the same pod, whose strings are reused.</param>
     public Pod Trim(Pod pod, Pod earlier)
     {
         var status = pod.Status with { InitContainerStatuses = [], ContainerStatuses = [] };

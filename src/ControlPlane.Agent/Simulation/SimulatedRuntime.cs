@@ -9,11 +9,13 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Agent.Simulation;
 
-/// <summary>Plays containers without a process: a run lasts as long as the pod's annotation says, and ends with the
-/// code it says. What the API shows is its only memory, so a restarted agent plays on where the last one was.</summary>
+/// <summary>
+/// Simulates containers without processes. Pod annotations set each run's duration and exit code. All state comes from
+/// the API, so a restarted agent resumes where it left off.
+/// </summary>
 internal sealed class SimulatedRuntime : IContainerRuntime
 {
-    /// <summary>Seconds a run lasts, a decimal; <c>forever</c> is allowed.</summary>
+    /// <summary>The run time in seconds, as a decimal number or <c>forever</c>.</summary>
     public const string RunSecondsAnnotation = "controlplane.dev/run-seconds";
 
     public const string ExitCodeAnnotation = "controlplane.dev/exit-code";
@@ -23,7 +25,7 @@ internal sealed class SimulatedRuntime : IContainerRuntime
     private readonly TimeProvider _time;
     private readonly TimeSpan _runTime;
 
-    /// <param name="runTime">How long a run lasts when nothing says otherwise and the pod is meant to end.</param>
+    /// <param name="runTime">The default run time of pods with restart policy Never or OnFailure.</param>
     public SimulatedRuntime(Deadlines deadlines, TimeProvider time, TimeSpan runTime)
     {
         _deadlines = deadlines;
@@ -103,10 +105,10 @@ internal sealed class SimulatedRuntime : IContainerRuntime
         return new SimulatedLog(Encoding.UTF8.GetBytes(text), pod.Status.StartTime);
     }
 
-    /// <summary>The duration of a run; null: until it is stopped.</summary>
+    /// <summary>Returns the duration of a run, or null if it runs until stopped.</summary>
     public static TimeSpan? RunTimeOf(Pod pod, int container, TimeSpan runTime)
     {
-        // Init containers get out of the way; a sidecar stays.
+        // Init containers exit immediately, and sidecars keep running.
         if (PodMachine.IsSidecar(pod, container)) return null;
         if (container < pod.Spec.InitContainers.Length) return TimeSpan.Zero;
         if (pod.Metadata.Annotations?.GetValueOrDefault(RunSecondsAnnotation) is { } text)
@@ -133,7 +135,7 @@ internal sealed class SimulatedRuntime : IContainerRuntime
 
     private void End(string uid, int container, Run run, int exitCode)
     {
-        // The call that takes the run out ends it; a deadline that comes after a signal finds nothing.
+        // Only the call that removes the run reports its exit, so a timer that fires after a signal does nothing.
         if (_runs.TryRemove((uid, container), run))
         {
             run.Report(new PodInput.Exited(container, run.Attempt, exitCode, _time.GetUtcNow()));

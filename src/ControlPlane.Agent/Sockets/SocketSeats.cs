@@ -2,18 +2,17 @@ using System.Net.Sockets;
 
 namespace ControlPlane.Agent.Sockets;
 
-/// <summary>Serves the clients of listening sockets, a limited number at a time. A client's failure ends only that
-/// client.</summary>
+/// <summary>Limits how many socket clients are served concurrently, and isolates their failures.</summary>
 internal sealed class SocketSeats(int count, TimeProvider time, CancellationToken stopping)
 {
-    // An agent that is out of descriptors must not spin.
+    // Avoids a busy loop when the agent runs out of file descriptors.
     private static readonly TimeSpan FailurePause = TimeSpan.FromMilliseconds(20);
 
     private readonly SemaphoreSlim _free = new(count);
 
     public int FreeCount => _free.CurrentCount;
 
-    /// <summary>Takes one client after the other, until the server stops.</summary>
+    /// <summary>Runs an accept or receive operation in a loop until the server stops.</summary>
     public async Task RepeatAsync(Func<Task> take)
     {
         while (!stopping.IsCancellationRequested)
@@ -22,7 +21,7 @@ internal sealed class SocketSeats(int count, TimeProvider time, CancellationToke
         }
     }
 
-    /// <summary>Starts the work for a client, unless all seats are taken.</summary>
+    /// <summary>Starts serving a client. Returns false if the limit is reached.</summary>
     public bool TryServe(Func<Task> work)
     {
         if (!_free.Wait(0)) return false;
@@ -30,13 +29,13 @@ internal sealed class SocketSeats(int count, TimeProvider time, CancellationToke
         return true;
     }
 
-    /// <summary>Completes when all clients are gone. No more are served.</summary>
+    /// <summary>Waits for all clients to finish, and admits no more.</summary>
     public async Task CloseAsync()
     {
         for (var seat = 0; seat < count; seat++) await _free.WaitAsync();
     }
 
-    /// <returns>False: one side has gone, or the server stops.</returns>
+    /// <returns>False if a peer disconnected or the server is stopping.</returns>
     public static async Task<bool> TryAsync(Func<Task> work)
     {
         try

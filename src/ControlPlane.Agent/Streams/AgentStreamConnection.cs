@@ -12,20 +12,22 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Streams;
 
-/// <summary>The stream to one server: says hello, sends beats, answers requests for logs and figures, and comes back
-/// after every cut.</summary>
+/// <summary>
+/// The agent's WebSocket stream to one server. It sends the hello and heartbeats, serves log and metrics requests, and
+/// reconnects after any failure.
+/// </summary>
 internal sealed class AgentStreamConnection : IAsyncDisposable
 {
-    // Names in one message: a name has 253 characters at most, and servers take 1 MiB.
+    // Node names per message. A name has at most 253 characters, and servers accept messages of up to 1 MiB.
     private const int NodesMax = 4_000;
 
-    // A stream that lived so long was a good one: the next cut is tried again at once.
+    // A connection that lasts this long resets the reconnect backoff.
     private static readonly TimeSpan SettledAfter = TimeSpan.FromSeconds(10);
 
-    // Servers take 1 MiB; smaller pieces let a log through in between.
+    // Well below the 1 MiB message limit, so that log output can be interleaved.
     private const int ChunkSizeBytes = 64 * 1024;
 
-    // Requests are short; what is longer is not one.
+    // Requests are short, so anything larger is invalid.
     private const int MessageSizeMaxBytes = 64 * 1024;
 
     private readonly Uri _address;
@@ -77,7 +79,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
 
                 if (failures > 0)
                 {
-                    _settings.Logger.LogInformation("log stream to {Server} is open again", _address.Authority);
+                    _settings.Logger.LogInformation("log stream to {Server} reconnected", _address.Authority);
                 }
 
                 await session.RunAsync(BeatAsync, _settings.OnHeard, cancellationToken);
@@ -92,7 +94,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
                 if (openedAt is { } start && _settings.Time.GetElapsedTime(start) >= SettledAfter) failures = 0;
                 if (failures == 0)
                 {
-                    _settings.Logger.LogWarning("log stream to {Server} interrupted: {Reason}; trying again",
+                    _settings.Logger.LogWarning("log stream to {Server} interrupted: {Reason}; retrying",
                         _address.Authority, exception.Message);
                 }
             }
@@ -115,7 +117,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         }
     }
 
-    /// <summary>Says four times within the server's grace that the nodes are alive, until the session ends.</summary>
+    /// <summary>Sends heartbeats for all nodes four times per grace period, until the session ends.</summary>
     private async Task BeatAsync(Session session, AgentSettings server, CancellationToken cancellationToken)
     {
         var interval = Saturating.TimerWait(Saturating.Seconds(server.NodeGraceSeconds / 4));
@@ -128,14 +130,17 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
                 await session.SendAsync(new() { Beat = beat }, cancellationToken);
             }
 
-            // A beat counts only for nodes that the leader knows. Without one more, the others would all renew.
+            // The leader accepts heartbeats only for registered nodes. Send another as soon as registration completes,
+            // or the new nodes would all renew their Leases.
             var pause = Task.Delay(interval, _settings.Time, cancellationToken);
             await (wereRegistered ? pause : Task.WhenAny(pause, _settings.WhenRegistered));
             cancellationToken.ThrowIfCancellationRequested();
         }
     }
 
-    /// <summary>Opens a <see cref="PodSession"/>. It does not end with the stream on which it was asked for.</summary>
+    /// <summary>
+    /// Opens a <see cref="PodSession"/> on its own connection, which outlives the stream that requested it.
+    /// </summary>
     private async Task ServeSessionAsync(string key)
     {
         var address = new UriBuilder(_address)
@@ -152,12 +157,12 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         catch (Exception exception) when (exception is WebSocketException or OperationCanceledException or IOException
             or JsonException)
         {
-            // The server has closed the session, which ends it for its client too, or does not wait for it any more.
+            // The server closed the session, which also ends it for the client, or stopped waiting for it.
             _settings.Logger.LogDebug("a session with {Server} ended: {Reason}", _address.Authority, exception.Message);
         }
     }
 
-    /// <summary>One connected socket and the requests on it.</summary>
+    /// <summary>One connected socket and its active requests.</summary>
     private sealed class Session(WebSocket socket, LogDesk logs, IUsageMeter meter, Action<AgentSettings> onSettings,
         Func<string, Task> serveSession) : IAsyncDisposable
     {
@@ -185,7 +190,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
                 }
                 else if (message.ReadUsage is { } usage)
                 {
-                    Open(usage.Id, "measuring", open => SendUsageAsync(usage, open.Token));
+                    Open(usage.Id, "reading metrics", open => SendUsageAsync(usage, open.Token));
                 }
                 else if (message.DialSession is { } key) _ = Task.Run(() => serveSession(key), CancellationToken.None);
                 else if (message.Close is { } close && _requests.TryGetValue(close.Id, out var request)) request.Stop();
@@ -209,14 +214,14 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         public async ValueTask DisposeAsync()
         {
             await _ending.CancelAsync();
-            // A broken socket has ended the reading too, which tells of it.
+            // Ignore heartbeat errors: a broken socket also fails the receive loop, which reports it.
             if (_beating is not null) await _beating.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             foreach (var request in _requests.Values) await request.Serving;
             _ending.Dispose();
             _sending.Dispose();
         }
 
-        /// <summary>The next message, or null when the server closed the stream.</summary>
+        /// <summary>Returns the next message, or null if the server closed the stream.</summary>
         private async Task<AgentStreamMessage?> ReceiveAsync(byte[] buffer, CancellationToken cancellationToken)
         {
             var count = 0;
@@ -238,8 +243,10 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
             }
         }
 
-        /// <param name="deed">For the refusal, should it fail.</param>
-        /// <param name="serve">Sends the bytes. Its answer is null, or the reason why nothing was sent.</param>
+        /// <param name="deed">Describes the operation in an error response.</param>
+        /// <param name="serve">
+        /// Sends the response data. Returns null on success, or the reason why nothing was sent.
+        /// </param>
         private void Open(int id, string deed, Func<Request, Task<AgentRefusal?>> serve)
         {
             var open = new Request(CancellationTokenSource.CreateLinkedTokenSource(_ending.Token));
@@ -249,7 +256,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
 
         private async Task ServeAsync(int id, string deed, Func<Request, Task<AgentRefusal?>> serve, Request open)
         {
-            // Off the receiving loop at once, so that a long log does not keep it from hearing "close".
+            // Leave the receive loop immediately, so that a long log does not block a close request.
             await Task.Yield();
             try
             {
@@ -261,7 +268,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
                 catch (Exception exception) when (
                     exception is not (OperationCanceledException or WebSocketException or ObjectDisposedException))
                 {
-                    // Whatever it was: a reader without an answer would wait for ever.
+                    // Always respond, whatever the error. Otherwise the client would wait forever.
                     refusal = new(500, "InternalError", $"{deed}: {exception.Message}");
                 }
 
@@ -270,7 +277,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
             catch (Exception exception)
                 when (exception is OperationCanceledException or WebSocketException or ObjectDisposedException)
             {
-                // The reader has gone, or the stream was cut: there is no one left to tell.
+                // The client or the stream is gone, so no response can be sent.
             }
             finally
             {
@@ -302,7 +309,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
                 await _sending.WaitAsync(cancellationToken);
                 try
                 {
-                    // Not cancelled half-way: a cut frame would end the stream for everybody on it.
+                    // Do not use the request's token: canceling mid-frame would abort the stream for all requests.
                     await socket.SendAsync(frame.AsMemory(0, chunk.Length + sizeof(int)),
                         WebSocketMessageType.Binary, endOfMessage: true, _ending.Token);
                 }
@@ -318,7 +325,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         }
     }
 
-    /// <summary>One answer being sent.</summary>
+    /// <summary>One request that is being served.</summary>
     private sealed class Request(CancellationTokenSource cancel) : IDisposable
     {
         private readonly Lock _gate = new();
@@ -328,7 +335,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
 
         public Task Serving { get; set; } = Task.CompletedTask;
 
-        /// <summary>May come when the request has just ended by itself.</summary>
+        /// <summary>Cancels the request. Safe to call after it has completed.</summary>
         public void Stop()
         {
             lock (_gate)

@@ -11,11 +11,13 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Agent.Streams;
 
-/// <summary>Keeps one stream open to every server, so that whichever server is asked for a log can get it. Servers are
-/// those that Endpoints <c>default/kubernetes</c> names; the configured ones until it names any.</summary>
+/// <summary>
+/// Keeps a stream open to every server, so that any of them can serve logs. The servers come from Endpoints
+/// <c>default/kubernetes</c>, or from the configuration while that lists none.
+/// </summary>
 internal sealed class AgentStreams : IAsyncDisposable
 {
-    // A server that joined is used at the latest after so long; logs through the others work meanwhile.
+    // The maximum delay before connecting to a new server. Logs remain available through the others.
     private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(10);
 
     private readonly StreamSettings _settings;
@@ -30,7 +32,7 @@ internal sealed class AgentStreams : IAsyncDisposable
     private volatile ImmutableList<Uri> _servers;
     private Task _looking = Task.CompletedTask;
 
-    /// <param name="onGracePeriod">Told the shortest silence after which one of the servers calls a node lost.</param>
+    /// <param name="onGracePeriod">Called with the shortest node grace period that any server announced.</param>
     public AgentStreams(StreamSettings settings, IReadOnlyList<string> nodes, LogDesk logs, SessionDesk sessions,
         IUsageMeter meter, Action<TimeSpan> onGracePeriod)
     {
@@ -43,7 +45,7 @@ internal sealed class AgentStreams : IAsyncDisposable
         _servers = [.. settings.Servers];
     }
 
-    /// <summary>The address of the API, or null when not known.</summary>
+    /// <summary>The address of one API server, or null if none is known.</summary>
     public Uri? AnyServer => _servers.FirstOrDefault();
 
     public void Start() => _looking = LookAsync(_stopping.Token);
@@ -71,7 +73,7 @@ internal sealed class AgentStreams : IAsyncDisposable
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            // The agent stops.
+            // Shutting down.
         }
     }
 
@@ -94,7 +96,7 @@ internal sealed class AgentStreams : IAsyncDisposable
         }
     }
 
-    // Any of them may lead, so the shortest grace counts while servers differ.
+    // Any server can become the leader, so use the shortest grace period.
     private void Heed(Uri server, AgentSettings settings)
     {
         if (settings.NodeGraceSeconds <= 0) return;
@@ -117,7 +119,7 @@ internal sealed class AgentStreams : IAsyncDisposable
         catch (Exception exception)
             when (exception is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
         {
-            // Not there yet, or the API is away: go on with what is known.
+            // The Endpoints object does not exist yet, or the API is unavailable. Use the known servers.
             if (exception is ApiException { IsNotFound: true }) return [.. _settings.Servers];
             return _servers;
         }
@@ -128,7 +130,7 @@ internal sealed class AgentStreams : IAsyncDisposable
             server)
         { Scheme = server.Scheme == Uri.UriSchemeHttp ? "ws" : "wss", Path = AgentStream.Path }.Uri;
 
-    /// <summary>Without credentials, for servers that want none.</summary>
+    /// <summary>Connects without credentials, for servers that do not require any.</summary>
     public static async Task<WebSocket> ConnectPlainlyAsync(Uri address, CancellationToken cancellationToken)
     {
         var socket = new ClientWebSocket();

@@ -7,15 +7,15 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Agent.Streams;
 
-/// <summary>Answers <c>pods/log</c> for the pods of this agent.</summary>
+/// <summary>Serves <c>pods/log</c> for this agent's pods.</summary>
 internal sealed class LogDesk(PodRunner runner, IContainerRuntime runtime, TimeProvider time)
 {
-    // A person follows; a tenth of a second is at once.
+    // The polling interval for following a log, short enough to feel immediate.
     private static readonly TimeSpan FollowInterval = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Sends the bytes a request asks for, in order.</summary>
-    /// <param name="send">Takes a chunk before it returns; the memory is the reader's again afterwards.</param>
-    /// <returns>Null when all was sent, else why nothing was.</returns>
+    /// <summary>Streams the requested log output.</summary>
+    /// <param name="send">Must consume the chunk before it completes, since the buffer is reused.</param>
+    /// <returns>Null on success, or the reason why nothing was sent.</returns>
     public async Task<AgentRefusal?> ServeAsync(LogRequest request,
         Func<ReadOnlyMemory<byte>, CancellationToken, Task> send, CancellationToken cancellationToken)
     {
@@ -47,7 +47,7 @@ internal sealed class LogDesk(PodRunner runner, IContainerRuntime runtime, TimeP
         using var source = runtime.OpenLog(actor.Pod, request.Container, attempt);
         if (source is null)
         {
-            // Refused before it ran: why stands in the status, and there is no log.
+            // The container failed before it ran, so there is no log. The reason is in its status.
             return container.LastEnd is { StartedAt: null, Message: { } why } ? new(400, "BadRequest",
                 $"container \"{request.Container}\" in pod \"{request.Pod}\" did not start: {why}") : null;
         }

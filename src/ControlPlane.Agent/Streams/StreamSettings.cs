@@ -6,30 +6,30 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Streams;
 
-/// <summary>The part of an agent's settings that its log streams need.</summary>
+/// <summary>The agent settings that its server streams need.</summary>
 internal sealed record StreamSettings
 {
-    /// <summary>Reads Endpoints <c>default/kubernetes</c>.</summary>
+    /// <summary>The client for reading Endpoints <c>default/kubernetes</c>.</summary>
     public required IResourceClient Client { get; init; }
 
-    /// <summary>The servers to open streams to until the Endpoints name any; may be empty.</summary>
+    /// <summary>The servers to connect to while the Endpoints object lists none. May be empty.</summary>
     public required ImmutableArray<Uri> Servers { get; init; }
 
-    /// <summary>Told the servers after each look at the Endpoints.</summary>
+    /// <summary>Called with the current servers after each read of the Endpoints object.</summary>
     public required Action<ImmutableArray<Uri>> OnServersKnown { get; init; }
 
-    /// <summary>Opens a WebSocket with the agent's credentials; null: without any.</summary>
+    /// <summary>Opens a WebSocket with the agent's credentials. If null, connects without credentials.</summary>
     public required Func<Uri, CancellationToken, Task<WebSocket>>? ConnectAsync { get; init; }
 
-    /// <summary>Completes when all nodes of the agent are in the API.</summary>
+    /// <summary>Completes when all of the agent's nodes are registered.</summary>
     public required Task WhenRegistered { get; init; }
 
-    /// <summary>Told the answers to beats, on any thread.</summary>
+    /// <summary>Called with each heartbeat response, on any thread.</summary>
     public required Action<BeatAnswer> OnHeard { get; init; }
 
     public required TimeProvider Time { get; init; }
 
-    /// <summary>Spreads retries. Any thread uses it.</summary>
+    /// <summary>The source of retry jitter. Must be thread-safe.</summary>
     public required Random Chance { get; init; }
 
     public required ILogger Logger { get; init; }

@@ -2,9 +2,9 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Agent.Usage;
 
-/// <summary>Tells what this agent's nodes and pods use.</summary>
+/// <summary>Measures the resource usage of this agent's nodes and pods.</summary>
 internal interface IUsageMeter
 {
-    /// <param name="node">Null: all nodes of the agent.</param>
+    /// <param name="node">A node name, or null for all of the agent's nodes.</param>
     UsageReport Read(string? node);
 }

@@ -4,14 +4,16 @@ using ControlPlane.Api.Quantities;
 
 namespace ControlPlane.Agent.Usage;
 
-/// <summary>What this machine and each session of processes has used so far, read from <c>/proc</c>.</summary>
-/// <param name="At">Since the machine started.</param>
-/// <param name="Busy">Time of all processors together.</param>
-/// <param name="Sessions">By the pid of the process that began the session: a container's first process does.</param>
+/// <summary>
+/// A snapshot of the cumulative resource usage of the host and of each session, read from <c>/proc</c>.
+/// </summary>
+/// <param name="At">The host's uptime.</param>
+/// <param name="Busy">The busy time of all CPUs combined.</param>
+/// <param name="Sessions">The usage by session ID. Each container has its own session.</param>
 internal sealed record MachineSample(
     TimeSpan At, TimeSpan Busy, long MemoryBytes, IReadOnlyDictionary<int, SessionSample> Sessions)
 {
-    // The unit of times in /proc: USER_HZ is 100 on every machine that .NET runs on.
+    // The unit of CPU times in /proc. USER_HZ is 100 on every platform that .NET supports.
     private const long TicksPerJiffy = TimeSpan.TicksPerSecond / 100;
 
     public static MachineSample Read()
@@ -27,28 +29,30 @@ internal sealed record MachineSample(
         return new(Uptime(), BusyIn(File.ReadLines("/proc/stat").First()), MemoryInUse(), sessions);
     }
 
-    /// <summary>Reads one process.</summary>
-    /// <param name="line"><c>/proc/PID/stat</c>. Its memory is an estimate, off by megabytes on machines with many
-    /// processors and 0 for a process that has just started.</param>
-    /// <param name="memory"><c>/proc/PID/statm</c>, which counts exactly.</param>
-    /// <param name="pageBytes">The size of a page of memory.</param>
+    /// <summary>Parses the usage of one process.</summary>
+    /// <param name="line">
+    /// <c>/proc/PID/stat</c>. Its RSS is not used: it is off by megabytes on hosts with many CPUs, and 0 for a new
+    /// process.
+    /// </param>
+    /// <param name="memory"><c>/proc/PID/statm</c>, which is exact.</param>
+    /// <param name="pageBytes">The page size.</param>
     internal static (int Session, SessionSample Used) Parse(string line, string memory, int pageBytes)
     {
-        // The name stands in parentheses and may hold anything, parentheses and spaces included.
+        // The comm field is in parentheses and may contain anything, including parentheses and spaces.
         var fields = line[(line.LastIndexOf(')') + 2)..].Split(' ');
         long Number(int field) => long.Parse(fields[field - 3], CultureInfo.InvariantCulture);
         const int session = 6, userTime = 14, startTime = 22;
-        // Its own time in user and kernel mode, and that of children that have ended.
+        // utime + stime + cutime + cstime, which includes children that have exited.
         var jiffies = Number(userTime) + Number(userTime + 1) + Number(userTime + 2) + Number(userTime + 3);
         var residentPages = long.Parse(memory.Split(' ')[1], CultureInfo.InvariantCulture);
         return ((int)Number(session), new(
             new(jiffies * TicksPerJiffy), residentPages * pageBytes, new(Number(startTime) * TicksPerJiffy)));
     }
 
-    /// <summary>Reads the first line of <c>/proc/stat</c>.</summary>
+    /// <summary>Parses the busy time from the first line of <c>/proc/stat</c>.</summary>
     internal static TimeSpan BusyIn(string line)
     {
-        // user, nice, system, idle, waiting for disks, interrupts of both kinds; the rest is counted in these.
+        // The fields are user, nice, system, idle, iowait, irq and softirq. Guest time is included in user and nice.
         var jiffies = line.Split(' ', StringSplitOptions.RemoveEmptyEntries).Skip(1)
             .Select(field => long.Parse(field, CultureInfo.InvariantCulture)).ToArray();
         return new((jiffies[0] + jiffies[1] + jiffies[2] + jiffies[5] + jiffies[6]) * TicksPerJiffy);
@@ -63,7 +67,7 @@ internal sealed record MachineSample(
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
-            // It has ended meanwhile.
+            // The process has exited.
             return null;
         }
     }
@@ -75,8 +79,8 @@ internal sealed record MachineSample(
         (MachineFacts.MemoryKibibytes() - MachineFacts.MemoryAvailableKibibytes()) * 1024;
 }
 
-/// <param name="Cpu">Time of all its processes together.</param>
-/// <param name="Started">When its first living process started, since the machine did.</param>
+/// <param name="Cpu">The CPU time of all processes in the session.</param>
+/// <param name="Started">The start time of its oldest live process, relative to boot.</param>
 internal readonly record struct SessionSample(TimeSpan Cpu, long MemoryBytes, TimeSpan Started)
 {
     public static SessionSample operator +(SessionSample left, SessionSample right) => new(

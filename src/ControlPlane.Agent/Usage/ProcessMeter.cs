@@ -6,10 +6,10 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Agent.Usage;
 
-/// <summary>Measures the processes of this machine: each container is a session of its own.</summary>
+/// <summary>Measures the usage of this host and its containers, each of which is a separate session.</summary>
 internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
 {
-    // As often as Kubernetes measures. A window is between one and two of these long.
+    // The same interval as in Kubernetes. A measurement window spans one to two intervals.
     private static readonly TimeSpan SampleInterval = TimeSpan.FromSeconds(15);
 
     private readonly PodRunner _runner;
@@ -52,7 +52,7 @@ internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
 
     public ValueTask DisposeAsync() => _timer.DisposeAsync();
 
-    /// <summary>The use of one session between two samples. One that began in between counts from its start.</summary>
+    /// <summary>Returns a session's usage between two samples, or since its start if it started in between.</summary>
     internal static ResourceUsage UsageOf(int session, MachineSample before, MachineSample now)
     {
         var used = now.Sessions[session];
@@ -64,7 +64,7 @@ internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
 
     private static ResourceUsage Average(TimeSpan cpu, TimeSpan window, long memoryBytes)
     {
-        // A process that ended takes its time along when no parent counts it.
+        // The delta can be negative: an exited process's CPU time is lost unless a parent in the session reaps it.
         var nanoCores = window > TimeSpan.Zero && cpu > TimeSpan.Zero ? (long)(cpu / window * 1e9) : 0;
         return new(Quantity.Parse($"{nanoCores}n").ToString(), Quantity.FromBytes(memoryBytes).ToString(),
             window.TotalSeconds);

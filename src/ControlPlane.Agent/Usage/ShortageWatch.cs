@@ -8,19 +8,21 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Usage;
 
-/// <summary>Ends one pod at a time while the machine's memory or disk is about to run out, so that the others and the
-/// agent go on.</summary>
-/// <param name="data">The agent's folder.</param>
-/// <param name="freeMinBytes">With less than this free, a pod ends.</param>
+/// <summary>
+/// Node-pressure eviction: evicts one pod at a time while the host is low on memory or disk, to protect the other pods
+/// and the agent.
+/// </summary>
+/// <param name="data">The agent's data directory.</param>
+/// <param name="freeMinBytes">The eviction thresholds.</param>
 internal sealed class ShortageWatch(PodRunner runner, IUsageMeter meter, string data,
     (long Memory, long Disk) freeMinBytes, TimeProvider time, ILogger logger)
 {
-    // The end of a pod that holds less would not help: something else fills the machine.
+    // Evicting a pod with less excess usage would not help, since something else is filling the host.
     private const long ExcessMinBytes = 32 << 20;
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
 
-    /// <summary>Runs until the token is cancelled.</summary>
+    /// <summary>Runs until canceled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         using var timer = new PeriodicTimer(Interval, time);
@@ -33,14 +35,14 @@ internal sealed class ShortageWatch(PodRunner runner, IUsageMeter meter, string 
             }
             catch (Exception refusal) when (refusal is IOException or UnauthorizedAccessException)
             {
-                logger.LogWarning("cannot see what pods use of memory and disk: {Reason}", refusal.Message);
+                logger.LogWarning("cannot measure the memory and disk usage of pods: {Reason}", refusal.Message);
             }
         }
     }
 
     private void Look()
     {
-        // The last one has not given its room back yet.
+        // Wait until the previous victim has released its resources.
         if (runner.Actors.Any(actor => actor.State is { IsEvicted: true, IsOver: false })) return;
         if (MachineFacts.MemoryAvailableKibibytes() < freeMinBytes.Memory / 1024)
         {
@@ -54,7 +56,7 @@ internal sealed class ShortageWatch(PodRunner runner, IUsageMeter meter, string 
         }
     }
 
-    // Among the pods that use more than they asked for: the least important, then the one that is furthest above.
+    // Among pods that exceed their request, pick the lowest priority, then the largest excess.
     private void Evict(string resource, StopCause cause, Func<string, long> usedBytes)
     {
         var (victim, excessBytes) = runner.Actors.Where(actor => actor.State is { IsOver: false, Stop: null })
@@ -64,7 +66,7 @@ internal sealed class ShortageWatch(PodRunner runner, IUsageMeter meter, string 
             .OrderBy(excess => excess.Actor.Pod.Spec.Priority ?? 0).ThenByDescending(excess => excess.Bytes)
             .FirstOrDefault();
         if (victim is null) return;
-        logger.LogWarning("{Resource} runs out: pod {Namespace}/{Name} ends, which uses {Size} MiB above its request",
+        logger.LogWarning("low on {Resource}: evicting pod {Namespace}/{Name}, {Size} MiB over its request",
             resource, victim.Pod.Metadata.Namespace, victim.Pod.Metadata.Name, excessBytes >> 20);
         runner.Evict(victim, cause);
     }

@@ -6,7 +6,7 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Agent.Usage;
 
-/// <summary>Simulated pods use what they request.</summary>
+/// <summary>Reports the usage of simulated pods as equal to their requests.</summary>
 internal sealed class SimulatedMeter(PodRunner runner, IReadOnlyCollection<string> nodes) : IUsageMeter
 {
     private const double WindowSeconds = 15;

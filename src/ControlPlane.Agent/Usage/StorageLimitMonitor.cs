@@ -9,9 +9,11 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Usage;
 
-/// <summary>Evicts pods that exceed an <c>emptyDir.sizeLimit</c> or an <c>ephemeral-storage</c> limit, with the
-/// kubelet's messages. Pods without such limits are not measured.</summary>
-/// <param name="data">The agent's directory, absolute.</param>
+/// <summary>
+/// Evicts pods that exceed an <c>emptyDir.sizeLimit</c> or an <c>ephemeral-storage</c> limit, with the kubelet's
+/// messages. Pods without such limits are not measured.
+/// </summary>
+/// <param name="data">The absolute path of the agent's data directory.</param>
 internal sealed class StorageLimitMonitor(
     PodRunner runner, IMachineRuntime runtime, string data, TimeProvider time, ILogger logger)
 {
@@ -22,7 +24,7 @@ internal sealed class StorageLimitMonitor(
 
     private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(2);
 
-    /// <summary>Runs until the token is cancelled.</summary>
+    /// <summary>Runs until canceled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         try

@@ -5,23 +5,25 @@ namespace ControlPlane.Agent.Volumes;
 /// <summary>One file of a ConfigMap, Secret, downward API or projected volume.</summary>
 internal sealed record VolumeFile(byte[] Content, UnixFileMode Mode);
 
-/// <summary>Replaces all files of a volume at once, in the kubelet's layout. Reloaders watch for the rename of
-/// <c>..data</c>. Callers serialize the calls for one volume.
+/// <summary>
+/// Atomically replaces all files of a volume, using the kubelet's layout. Config reloaders watch for the rename of
+/// <c>..data</c>. Calls for one volume must be serialized.
 /// <code>
 /// ..ID/KEY   the files
 /// ..data     a symlink to ..ID
 /// KEY        a symlink to ..data/KEY
-/// </code></summary>
+/// </code>
+/// </summary>
 internal static class AtomicWriter
 {
     private const string Data = "..data";
     private const string Temporary = "..data_tmp";
     private const UnixFileMode DirectoryMode = (UnixFileMode)0x1ed;
 
-    /// <summary>Changes with every write. Null: nothing has been written.</summary>
+    /// <summary>Returns a value that changes with every write, or null if nothing has been written.</summary>
     public static string? VersionOf(string volume) => new FileInfo(Path.Combine(volume, Data)).LinkTarget;
 
-    /// <summary>The current files by relative path.</summary>
+    /// <summary>Returns the current files by relative path.</summary>
     public static Dictionary<string, VolumeFile> Read(string volume)
     {
         if (VersionOf(volume) is not { } version) return [];
@@ -30,15 +32,15 @@ internal static class AtomicWriter
             File.ReadAllBytes(Path.Combine(root, path)), File.GetUnixFileMode(Path.Combine(root, path))));
     }
 
-    /// <summary>Whether the volume holds exactly these files.</summary>
+    /// <summary>Returns whether the volume contains exactly these files.</summary>
     public static bool IsCurrent(string volume, IReadOnlyDictionary<string, VolumeFile> files) =>
         VersionOf(volume) is { } version
             && files.All(file => Holds(Path.Combine(volume, version, file.Key), file.Value))
             && PathsIn(Path.Combine(volume, version)).All(
                 path => files.ContainsKey(path) || IsMountPoint(volume, version, path));
 
-    /// <summary>Makes the volume hold exactly these files. Touches nothing if it does already.</summary>
-    /// <param name="files">By normalized relative path.</param>
+    /// <summary>Replaces the volume's files, unless they are already current.</summary>
+    /// <param name="files">The files by normalized relative path.</param>
     /// <param name="group">The pod's <c>fsGroup</c>, or null.</param>
     public static void Write(string volume, IReadOnlyDictionary<string, VolumeFile> files, long? group)
     {
@@ -52,14 +54,15 @@ internal static class AtomicWriter
             Link(volume, Data, version);
         }
 
-        // Also after no change: a crash may have interrupted the previous write here.
+        // Run this even if nothing changed, since a crash may have interrupted the previous write here.
         var visible = files.Keys.Select(path => path.Split('/')[0]).ToHashSet();
         foreach (var entry in new DirectoryInfo(volume).GetFileSystemInfos())
         {
             if (entry.Name == Data || entry.Name == version) continue;
             var isLink = entry.LinkTarget is not null;
 
-            // Plain entries are mount points of nested volumes, or the files of an agent that did not use this layout.
+            // Entries that are not symlinks are mount points of nested volumes, or files from an agent that did not use
+            // this layout.
             var isStale = entry.Name.StartsWith("..", StringComparison.Ordinal)
                 || (isLink ? !visible.Remove(entry.Name) : previous is null);
             if (isStale) FolderRemoval.Delete(entry.FullName);
@@ -98,7 +101,8 @@ internal static class AtomicWriter
     private static IEnumerable<string> PathsIn(string root) => Directory
         .EnumerateFiles(root, "*", SearchOption.AllDirectories).Select(path => Path.GetRelativePath(root, path));
 
-    // The mount point of a file, in a directory that the volume's items define. A rewrite would detach the mount.
+    // The sticky bit marks a file mount point inside one of the volume's directories. Rewriting it would detach the
+    // mount.
     private static bool IsMountPoint(string volume, string version, string path) =>
         File.GetUnixFileMode(Path.Combine(volume, version, path)).HasFlag(UnixFileMode.StickyBit);
 

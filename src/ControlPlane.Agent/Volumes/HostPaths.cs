@@ -7,7 +7,7 @@ namespace ControlPlane.Agent.Volumes;
 internal static class HostPaths
 {
     /// <returns>The path.</returns>
-    /// <exception cref="VolumeMountException">It is missing, or is of another type.</exception>
+    /// <exception cref="VolumeMountException">The path is missing or has the wrong type.</exception>
     public static string Prepare(string volume, HostPathSource host)
     {
         var type = host.Type ?? "";

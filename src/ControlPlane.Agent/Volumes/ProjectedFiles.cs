@@ -10,15 +10,15 @@ internal static class ProjectedFiles
 {
     private const int DefaultMode = 0x1a4;
 
-    /// <summary>Whether the volume's files come from API objects.</summary>
+    /// <summary>Returns whether the volume's files come from API objects.</summary>
     public static bool Covers(Volume volume) =>
         volume is not { ConfigMap: null, Secret: null, DownwardAPI: null, Projected: null };
 
     public static IEnumerable<SourceName> SourcesOf(Volume volume) =>
         ProjectionsOf(volume).Select(KeysOf).OfType<Keys>().Select(keys => keys.Source);
 
-    /// <summary>The files by relative path. Of two sources with the same path, the later wins.</summary>
-    /// <param name="sources">Those of <see cref="SourcesOf"/>; null for one that does not exist.</param>
+    /// <summary>Returns the files by relative path. If two sources have the same path, the later wins.</summary>
+    /// <param name="sources">The objects from <see cref="SourcesOf"/>, with null for those not found.</param>
     /// <exception cref="ConfigurationMissingException">A required object, key or field is missing.</exception>
     public static Dictionary<string, VolumeFile> Of(
         Pod pod, Volume volume, HostFacts node, IReadOnlyDictionary<SourceName, SourceData?> sources)

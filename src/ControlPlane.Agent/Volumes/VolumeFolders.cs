@@ -3,18 +3,20 @@ using ControlPlane.Api.Kinds.PersistentVolumes;
 
 namespace ControlPlane.Agent.Volumes;
 
-/// <summary>The folders of volumes: <c>&lt;data&gt;/volumes/&lt;volume&gt;/</c>. They outlive pods, agents and the
-/// machine's restarts, until their claim is deleted.</summary>
-/// <param name="data">The agent's data folder.</param>
+/// <summary>
+/// Manages the directories of local persistent volumes, <c>&lt;data&gt;/volumes/&lt;volume&gt;/</c>. They survive pod,
+/// agent and host restarts, until their claim is deleted.
+/// </summary>
+/// <param name="data">The agent's data directory.</param>
 internal sealed class VolumeFolders(string data)
 {
-    /// <summary>The folder of a volume of this node, made when it is not there yet.</summary>
+    /// <summary>Returns the directory of a volume on this node, creating it if necessary.</summary>
     public string Make(PersistentVolume volume)
     {
         var path = PathOf(volume);
         if (Directory.Exists(path)) return path;
         Directory.CreateDirectory(path);
-        // Containers may run as any user, as with an emptyDir.
+        // World-writable like an emptyDir, since containers may run as any user.
         File.SetUnixFileMode(path, (UnixFileMode)0x1ff);
         return path;
     }
@@ -23,14 +25,14 @@ internal sealed class VolumeFolders(string data)
     {
         var path = PathOf(volume);
 
-        // A container with Bidirectional propagation may have left a mount of other files here.
+        // A container with Bidirectional propagation may have left other file systems mounted here.
         MountTable.UnmountBelow(path);
         if (Directory.Exists(path)) Directory.Delete(path, recursive: true);
     }
 
     private string PathOf(PersistentVolume volume)
     {
-        // The server has checked the name: it does not lead elsewhere.
+        // The server has validated the name, so it cannot escape the directory.
         var name = volume.Spec.Csi!.VolumeHandle;
         Invariant.That(name.Length > 0 && name[0] != '.' && !name.Contains('/'));
         return Path.Combine(Path.GetFullPath(data), "volumes", name);

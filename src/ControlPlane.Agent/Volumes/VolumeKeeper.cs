@@ -8,8 +8,10 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Agent.Volumes;
 
-/// <summary>Removes the folders of deleted volumes of this agent's nodes and says so in their status; the control plane
-/// then lets the volumes go.</summary>
+/// <summary>
+/// Deletes the directories of deleted volumes on this agent's nodes and reports that in their status, which lets the
+/// control plane finish the deletion.
+/// </summary>
 internal sealed class VolumeKeeper
 {
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(10);
@@ -21,11 +23,11 @@ internal sealed class VolumeKeeper
     private readonly ILogger _logger;
     private readonly Informer _volumes;
 
-    // One signal is enough: a look takes in everything.
+    // One pending signal suffices, since each pass reads the whole cache.
     private readonly Channel<bool> _changes = Channel.CreateBounded<bool>(
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
 
-    /// <param name="folders">Null: the nodes are simulated and have none.</param>
+    /// <param name="folders">Null if the nodes are simulated.</param>
     public VolumeKeeper(IResourceClient client, IReadOnlySet<string> nodes, VolumeFolders? folders, TimeProvider time,
         Random chance, ILogger logger)
     {
@@ -56,13 +58,13 @@ internal sealed class VolumeKeeper
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
         {
-            // The agent stops; the next one looks again.
+            // Shutting down. Pending deletions are handled after the restart.
         }
 
         await watching;
     }
 
-    /// <returns>False when some must be tried again.</returns>
+    /// <returns>False if any deletion must be retried.</returns>
     private async Task<bool> RemoveDeletedAsync(CancellationToken cancellationToken)
     {
         var isDone = true;
@@ -78,14 +80,14 @@ internal sealed class VolumeKeeper
             }
             catch (ApiException refusal) when (refusal.IsNotFound)
             {
-                // Let go meanwhile.
+                // The volume is already deleted.
                 continue;
             }
             catch (Exception exception)
                 when (exception is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
             {
                 isDone = false;
-                _logger.LogWarning("volume {Volume}: {Reason}; trying again in {Seconds} s",
+                _logger.LogWarning("volume {Volume}: {Reason}; retrying in {Seconds} s",
                     item.Name, exception.Message, RetryInterval.TotalSeconds);
             }
         }
@@ -93,7 +95,7 @@ internal sealed class VolumeKeeper
         return isDone;
     }
 
-    // Never the data of a claim that is there, nor what an administrator wants to keep.
+    // Never delete the data of a bound volume, or of one whose reclaim policy is not Delete.
     private bool IsToBeRemoved(PersistentVolume volume) =>
         volume.Metadata.IsBeingDeleted && volume.FolderNode is { } node && _nodes.Contains(node)
             && volume.Status.Phase != "Bound" && volume.Status.Reason != PersistentVolume.FolderRemoved

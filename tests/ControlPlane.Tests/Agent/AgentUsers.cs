@@ -5,7 +5,9 @@ using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Agent;
 
-/// <summary>What users and the scheduler do to the pods of an agent, in namespace <c>default</c>.</summary>
+/// <summary>
+/// Helpers that act on an agent's pods as a user or the scheduler would, in namespace <c>default</c>.
+/// </summary>
 internal static class AgentUsers
 {
     /// <summary>Creates a pod and binds it.</summary>
@@ -27,7 +29,7 @@ internal static class AgentUsers
         return pod;
     }
 
-    /// <summary>Deletes a pod as <c>kubectl delete --grace-period</c> does. With 0 seconds it is gone at once.</summary>
+    /// <summary>Deletes a pod like <c>kubectl delete --grace-period</c>. Zero seconds removes it immediately.</summary>
     public static void DeletePod(this TestApi api, string name, long graceSeconds) =>
         api.Delete(new(Pod.Resource, "default", name), new(GracePeriodSeconds: graceSeconds));
 

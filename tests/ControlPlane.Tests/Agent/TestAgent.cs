@@ -6,7 +6,7 @@ using ControlPlane.Tests.InMemory;
 
 namespace ControlPlane.Tests.Agent;
 
-/// <summary>An agent for one test, its folder, and waits that end with a dump.</summary>
+/// <summary>An agent for one test, with its data directory and wait helpers that dump state on timeout.</summary>
 internal sealed class TestAgent : IAsyncDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
@@ -41,13 +41,15 @@ internal sealed class TestAgent : IAsyncDisposable
 
     public string Data { get; }
 
-    /// <summary>A folder that pods see as well: neither below <c>/tmp</c>, where each has its own, nor the
-    /// agent's.</summary>
+    /// <summary>
+    /// A directory that pods can also see. It is neither under <c>/tmp</c>, which is private to each pod, nor in the
+    /// data directory.
+    /// </summary>
     public string Shared { get; } = NewFolder();
 
     public AgentHost Host { get; }
 
-    /// <summary>A pod that runs a script in <c>sh</c>.</summary>
+    /// <summary>Builds a pod spec that runs a script in <c>sh</c>.</summary>
     public static JsonObject Sh(string script, string restartPolicy = "Never", Action<JsonObject>? container = null,
         Action<JsonObject>? spec = null)
     {
@@ -68,7 +70,7 @@ internal sealed class TestAgent : IAsyncDisposable
         return pod;
     }
 
-    /// <summary>A fresh folder that is not below <c>/tmp</c>. It is removed when the tests have ended.</summary>
+    /// <summary>Creates a directory outside <c>/tmp</c> that is removed after the test run.</summary>
     public static string NewFolder() =>
         Directory.CreateDirectory(Path.Combine(Folders.Value, Guid.NewGuid().ToString("n"))).FullName;
 
@@ -79,7 +81,7 @@ internal sealed class TestAgent : IAsyncDisposable
     public Task<JsonObject> UntilAsync(string pod, string phase) =>
         UntilAsync(pod, status => (string?)status["phase"] == phase, phase);
 
-    /// <summary>Waits for a status and answers it.</summary>
+    /// <summary>Waits for a matching status and returns it.</summary>
     public async Task<JsonObject> UntilAsync(string pod, Func<JsonObject, bool> holds, string what)
     {
         await UntilAsync(() => Pod(pod)?["status"] is JsonObject status && holds(status), () => $"{what}: {Dump(pod)}");
@@ -97,21 +99,21 @@ internal sealed class TestAgent : IAsyncDisposable
         }
     }
 
-    /// <summary>All bytes a container wrote in one run.</summary>
+    /// <summary>Returns the output of one container run.</summary>
     public string Log(string pod, int attempt = 0, string container = "main")
     {
         var uid = (string)Pod(pod)!["metadata"]!["uid"]!;
         return File.ReadAllText(Path.Combine(Data, "pods", uid, "logs", container, $"{attempt}.log"));
     }
 
-    /// <summary>Empty before the agent told of the container.</summary>
+    /// <summary>Returns a container's state, which is empty until the agent has reported it.</summary>
     public static JsonObject State(JsonObject status, int container = 0) =>
         status["containerStatuses"]?[container]?["state"] as JsonObject ?? [];
 
     public static string? Condition(JsonObject status, string type) =>
         (string?)status["conditions"]!.AsArray().First(condition => (string?)condition!["type"] == type)!["status"];
 
-    /// <summary>Ends the agent; what it left running is ended too.</summary>
+    /// <summary>Stops the agent and any processes that it left running.</summary>
     public async ValueTask DisposeAsync()
     {
         await Host.StopAsync(killPods: true, CancellationToken.None);

@@ -15,7 +15,7 @@ using static ControlPlane.Tests.Agent.TestAgent;
 
 namespace ControlPlane.Tests.Agent.Containers;
 
-/// <summary>Real containers, of an image from a registry on loopback, against an API in memory.</summary>
+/// <summary>Runs real containers from a loopback registry against an in-memory API.</summary>
 [Collection(ImageSupport.OneAtATime)]
 public sealed class ContainerPodTests : IAsyncLifetime
 {
@@ -145,7 +145,7 @@ public sealed class ContainerPodTests : IAsyncLifetime
         await agent.UntilAsync("folder", "Succeeded");
         Assert.StartsWith("own\n/part tmpfs", agent.Log("folder"));
         var link = await agent.UntilAsync("link", "Failed");
-        Assert.Contains("leads through a symbolic link", (string?)State(link)["terminated"]!["message"]);
+        Assert.Contains("contains a symbolic link", (string?)State(link)["terminated"]!["message"]);
         Assert.DoesNotContain(agent.Data, File.ReadAllText("/proc/mounts"));
     }
 
@@ -174,26 +174,26 @@ public sealed class ContainerPodTests : IAsyncLifetime
 
         static TarEntry Link(string name, string target) => TestImage.Link(TarEntryType.SymbolicLink, name, target);
 
-        // The working folder is one that the start has open: the machine's root, or a volume (CVE-2024-21626).
+        // The working directory is a descriptor left open during startup: the host's root or a volume (CVE-2024-21626).
         foreach (var descriptor in Enumerable.Range(8, 12).Append(43))
         {
             Attack($"cat .{outside}/secret ../secret", $"/proc/self/fd/{descriptor}");
         }
 
-        // The start makes a file to mount on, behind a link: above the root, or in a volume that is to be read-only.
+        // A mount point is created through a symlink, above the root or in a volume that should be read-only.
         Attack("", "/", Link("etc/hosts", $"/..{outside}/made"));
         Attack("", "/", Link("etc/hosts", "/proc/self/fd/43/made"));
 
-        // A volume lands on the root, where it hides the machine's root from the unmount, and stays writable.
+        // A volume is mounted on the root, where it shields the host's root from the unmount and stays writable.
         Attack($"cat /..{outside}/secret; touch /../made", "/", Link("lent", "/"));
 
-        // The volume breaks the way to /proc, and its protection is lost.
+        // The volume redirects the path to /proc, so that its protection is lost.
         Attack("test -w /real/sys/kernel/core_pattern && echo ESCAPED", "/",
             TestImage.Folder("real"), Link("lent/way", "/real"), Link("proc", "/lent/way"));
         Attack("cat /null && echo ESCAPED", "/",
             new PaxTarEntry(TarEntryType.CharacterDevice, "null") { DeviceMajor = 1, DeviceMinor = 3 });
 
-        // An honest image with links in these places runs.
+        // A benign image with symlinks at these paths still runs.
         Attack("cat /etc/hostname; ls /lent/ && ! touch /lent/made", "/", TestImage.Folder("real"),
             Link("lent", "real"), Link("etc/hostname", "../real-name"));
         await agent.UntilAsync(pods[^1], "Succeeded");
@@ -210,7 +210,7 @@ public sealed class ContainerPodTests : IAsyncLifetime
         Assert.Equal("", string.Join(' ', escaped.Concat(
             Directory.EnumerateFileSystemEntries(outside, "made", SearchOption.AllDirectories))));
 
-        // By #!/proc/self/exe a container can get hold of the start program (CVE-2019-5736).
+        // With #!/proc/self/exe, a container can obtain the syscall interpreter (CVE-2019-5736).
         Assert.NotNull(Record.Exception(() => File.AppendAllText(StartProgram.Path, "x")));
         Assert.Equal(StartProgram.Executable(), File.ReadAllBytes(StartProgram.Path));
     }
@@ -357,7 +357,7 @@ public sealed class ContainerPodTests : IAsyncLifetime
         Assert.All(cgroups, cgroup => Assert.False(cgroup.Exists));
         Assert.Equal(0, RuleCount());
 
-        // A process of a container would hold its namespaces, and so would a thread or a file of the agent.
+        // A container process, or a thread or descriptor of the agent, would keep the namespaces alive.
         await UntilAsync(() => !HeldNamespaces().Any(spaces.Contains),
             () => string.Join(' ', HeldNamespaces().Where(spaces.Contains)));
         Assert.Single(new ImageShelf(data, TimeProvider.System).Prune());
@@ -366,7 +366,9 @@ public sealed class ContainerPodTests : IAsyncLifetime
         Assert.DoesNotContain(table, RuleQueries.Tables(kernel));
     }
 
-    /// <summary>The namespaces of all processes, and of this one's threads and open files: <c>net:[4026531840]</c>.
+    /// <summary>
+    /// Returns the namespaces of all processes and of this process's threads and descriptors, such as
+    /// <c>net:[4026531840]</c>.
     /// </summary>
     private static IEnumerable<string> HeldNamespaces()
     {
@@ -378,7 +380,7 @@ public sealed class ContainerPodTests : IAsyncLifetime
             }
             catch (Exception gone) when (gone is IOException or UnauthorizedAccessException)
             {
-                // It has ended meanwhile.
+                // The process has exited.
                 return [];
             }
         }
@@ -387,7 +389,7 @@ public sealed class ContainerPodTests : IAsyncLifetime
             .Select(process => $"{process}/ns").Append("/proc/self/fd").SelectMany(Targets);
     }
 
-    /// <summary>The keepers of an agent's containers, by their command lines.</summary>
+    /// <summary>Finds an agent's shims by their command lines.</summary>
     private static IEnumerable<string> ProcessesOf(string data)
     {
         foreach (var process in Directory.EnumerateDirectories("/proc").Where(name => char.IsAsciiDigit(name[6])))
@@ -399,7 +401,7 @@ public sealed class ContainerPodTests : IAsyncLifetime
             }
             catch (IOException)
             {
-                // It has ended meanwhile.
+                // The process has exited.
                 continue;
             }
 

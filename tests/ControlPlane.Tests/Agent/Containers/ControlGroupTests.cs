@@ -3,7 +3,7 @@ using ControlPlane.Agent.Oci;
 
 namespace ControlPlane.Tests.Agent.Containers;
 
-/// <summary>The files written for cgroup v1 and v2, in a directory instead of the kernel's.</summary>
+/// <summary>Checks the files written for cgroup v1 and v2, using a plain directory instead of cgroupfs.</summary>
 public sealed class ControlGroupTests : IDisposable
 {
     private static readonly CgroupLimits Limits = CgroupLimits.Of(64 << 20, cpuLimitMilli: 150, cpuRequestMilli: 100);

@@ -14,11 +14,11 @@ using static ControlPlane.Tests.Agent.TestAgent;
 
 namespace ControlPlane.Tests.Agent.Containers;
 
-/// <summary>Real containers whose programs talk with each other, with this machine and with one beyond it.</summary>
+/// <summary>Tests connectivity between real containers, this host and an external host.</summary>
 [Collection(ImageSupport.OneAtATime)]
 public sealed class PodNetworkTests : IAsyncLifetime
 {
-    // No module is needed, so the program alone is an image. It answers with its name and the asker's address.
+    // The server needs no modules, so the binary alone is an image. It responds with its name and the client's address.
     private const string Server =
         """
         socket(S, 2, 1, 6); setsockopt(S, 1, 2, pack("i", 1));
@@ -82,7 +82,7 @@ public sealed class PodNetworkTests : IAsyncLifetime
         var range = IPNetwork.Parse(agent.Api.Find<Node>(null, "n1")!.Spec.PodCIDR!);
         Assert.True(range.Contains(IPAddress.Parse(a)) && range.Contains(IPAddress.Parse(b)) && a != b);
 
-        // A machine beyond this one: it is in no range of the cluster, and knows no way to a pod.
+        // An external host, outside the cluster's ranges and with no route to pods.
         var folder = Path.Combine(agent.Data, "beyond");
         var beyond = new PodNetworks().Make(folder, IPNetwork.Parse("198.51.100.0/24"));
         using var listener = NetworkThread.Run(() => ListenIn(beyond));
@@ -94,7 +94,7 @@ public sealed class PodNetworkTests : IAsyncLifetime
         await UntilAsync(() => asked.IsCompleted, () => "nothing was asked beyond");
         Assert.False(range.Contains(await asked));
 
-        // A pod of this node sees the address of a client from beyond.
+        // A pod on this node sees the external client's address.
         using (var outside = beyond.OpenSocket())
         {
             await outside.ConnectAsync(await asked, 8_043);
@@ -105,10 +105,10 @@ public sealed class PodNetworkTests : IAsyncLifetime
 
         PodNetworks.Remove(folder);
 
-        // From this machine: a pod's address, a port of the machine that leads to it, and its loopback.
+        // From the host: a pod's address, its host port, and that port on loopback.
         Assert.StartsWith("b ", await AskAsync("127.0.0.1", 8_043));
 
-        // The sender is an address that a machine has when it is offline too.
+        // The source address is one that the host has even when offline.
         Assert.Equal($"a {range.BaseAddress}", await AskAsync(a, 80));
     }
 
@@ -187,7 +187,7 @@ public sealed class PodNetworkTests : IAsyncLifetime
         var own = (string)agent.Pod("client")!["status"]!["podIP"]!;
         Assert.Equal($"a {own}\na {own}\n", agent.Log("client"));
 
-        // A pod that asks itself by a service: with its own address as the sender's it would answer itself.
+        // Hairpin: without masquerading, a pod that reaches itself through a Service would reply to itself.
         using (var inside = PodNetworks.Find($"{agent.Data}/pods/{agent.Pod("a")!["metadata"]!["uid"]}/network")!
             .OpenSocket())
         {
@@ -200,7 +200,7 @@ public sealed class PodNetworkTests : IAsyncLifetime
         });
         await UntilAnswerAsync("b ", nodePort);
 
-        // With affinity, the client 127.0.0.1 stays with one of two.
+        // With session affinity, the client 127.0.0.1 sticks to one of the two pods.
         var sticky = new Forward(null, Forward.Tcp, 80, [IPEndPoint.Parse($"{a}:80"), IPEndPoint.Parse($"{b}:80")]);
         var isA = sticky.TargetFor(1).Address.ToString() == a;
         agent.Api.Patch(new(Service.Resource, "default", "web"),
@@ -222,7 +222,7 @@ public sealed class PodNetworkTests : IAsyncLifetime
         ["conditions"] = new JsonObject { ["ready"] = isReady },
     };
 
-    /// <summary>Asks a port of this machine until the right pod answers.</summary>
+    /// <summary>Polls a host port until the expected pod responds.</summary>
     private static async Task UntilAnswerAsync(string answer, int port)
     {
         var said = "";
@@ -270,7 +270,7 @@ public sealed class PodNetworkTests : IAsyncLifetime
         return listener;
     }
 
-    /// <returns>The address of the asker.</returns>
+    /// <returns>The client's address.</returns>
     private static async Task<IPAddress> AnswerOnceAsync(Socket listener)
     {
         using var client = await listener.AcceptAsync();

@@ -16,7 +16,7 @@ using static ControlPlane.Tests.Agent.TestAgent;
 
 namespace ControlPlane.Tests.Agent.Environments;
 
-/// <summary>An agent works from its disk while no server responds.</summary>
+/// <summary>Tests that an agent works from its on-disk caches while the API is unavailable.</summary>
 [Collection(ImageSupport.OneAtATime)]
 public sealed class OutageTests
 {
@@ -64,7 +64,7 @@ public sealed class OutageTests
             return (string)(await first.UntilAsync(name, "Running"))["podIP"]!;
         }
 
-        // So that the server's address is not the one that a new agent would give out first or second.
+        // Ensures that the server's address is not among the first two that a restarted agent would allocate.
         await StartAsync("filler", "sleep 1000");
         await StartAsync("client", "while :; do wget -qO- http://web.default.svc.cluster.local./hostname; "
             + "wget -qO- http://10.96.0.8; sleep 0.1; done 2>&1");
@@ -92,7 +92,7 @@ public sealed class OutageTests
         api.IsAway = false;
     }
 
-    /// <summary>Leaves of a pod what a reboot leaves: its files.</summary>
+    /// <summary>Simulates a reboot, which leaves only a pod's files.</summary>
     private static async Task CutPowerAsync(string pod)
     {
         var stem = Path.Combine(pod, "logs", "main", "0");

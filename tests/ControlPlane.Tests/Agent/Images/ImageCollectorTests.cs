@@ -23,7 +23,7 @@ public sealed class ImageCollectorTests : IDisposable
         var note = Path.Combine(_data, "note");
         Assert.True(_store.TryUse(Find("used"), note));
 
-        // Every image is a tenth of this disk.
+        // Each image uses a tenth of this disk.
         var others = 0.4;
         var collector = new ImageCollector(_store, () => [note],
             () => 1 - others - (_store.All().Count / 10.0), _time, NullLogger.Instance);

@@ -12,7 +12,7 @@ using static ControlPlane.Tests.Agent.Images.TestImage;
 
 namespace ControlPlane.Tests.Agent.Images;
 
-/// <summary>Image documents and archives as other programs write them.</summary>
+/// <summary>Tests image documents and archives as other tools write them.</summary>
 public sealed class ImageLoadTests : IDisposable
 {
     private static readonly TestImage Image = Of([], [Layer(Text("a", "1"))]);

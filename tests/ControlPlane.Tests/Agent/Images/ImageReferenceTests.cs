@@ -51,7 +51,7 @@ public sealed class ImageReferenceTests
             """u8);
         Assert.Equal("c", index.CandidatesFor(new("linux", "amd64")).Single().Digest);
         Assert.Equal("b", index.CandidatesFor(new("linux", "arm64")).Single().Digest);
-        Assert.Equal("no image for linux/s390x; there are images for linux/arm64/v8, linux/amd64",
+        Assert.Equal("no image for linux/s390x; available platforms: linux/arm64/v8, linux/amd64",
             (await Assert.ThrowsAsync<InvalidDataException>(
                 () => index.ResolveAsync(new("linux", "s390x"), _ => Task.FromResult(index)))).Message);
     }

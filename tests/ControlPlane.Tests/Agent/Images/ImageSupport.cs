@@ -6,11 +6,13 @@ namespace ControlPlane.Tests.Agent.Images;
 
 internal static class ImageSupport
 {
-    /// <summary>The collection of tests that run images. Every API in memory gives out the same uids and addresses,
-    /// and the machine has only one set of control groups and rules.</summary>
+    /// <summary>
+    /// The collection of tests that run containers. They must run serially: every in-memory API allocates the same UIDs
+    /// and addresses, and cgroups and nftables rules are host-wide.
+    /// </summary>
     public const string OneAtATime = "images";
 
-    /// <summary>The reason why this machine cannot run the tests, or null. It may be a container itself.</summary>
+    /// <summary>Returns why this host cannot run the tests, or null. It may itself be a container.</summary>
     public static string? Missing()
     {
         if (Native.EffectiveUserId() != 0) return "containers need root";
@@ -27,7 +29,7 @@ internal static class ImageSupport
             })!;
             var why = trial.StandardError.ReadToEnd();
             trial.WaitForExit();
-            if (trial.ExitCode != 0) return $"this machine does not allow to make namespaces and mount in them: {why}";
+            if (trial.ExitCode != 0) return $"this host does not allow creating namespaces and mounting in them: {why}";
             var group = new ControlGroup($"trial-{Guid.NewGuid():n}");
             group.Create(CgroupLimits.Of(memoryLimitBytes: 1 << 30, 0, 0));
             group.Remove();
@@ -35,7 +37,7 @@ internal static class ImageSupport
         }
         catch (Exception refused) when (refused is IOException or UnauthorizedAccessException)
         {
-            return $"this machine does not allow to limit memory: {refused.Message}";
+            return $"this host does not allow memory limits: {refused.Message}";
         }
         finally
         {

@@ -7,7 +7,7 @@ using ControlPlane.Agent.Images;
 
 namespace ControlPlane.Tests.Agent.Images;
 
-/// <summary>An image made in memory.</summary>
+/// <summary>An image built in memory.</summary>
 internal sealed class TestImage
 {
     private TestImage(JsonObject manifest, byte[] config, IReadOnlyList<byte[]> layers)
@@ -20,14 +20,14 @@ internal sealed class TestImage
 
     public byte[] Config { get; }
 
-    /// <summary>As they are transferred.</summary>
+    /// <summary>The layers as they are transferred.</summary>
     public IReadOnlyList<byte[]> Layers { get; }
 
     public string Digest => ContentDigest.Of(Manifest).ToString();
 
-    /// <param name="program">The part <c>config</c> of its configuration.</param>
-    /// <param name="layers">Archives, from the lowest to the highest.</param>
-    /// <param name="pack">How layers are compressed; null: not at all.</param>
+    /// <param name="program">The <c>config</c> section of the image configuration.</param>
+    /// <param name="layers">The tar archives, from the lowest to the highest.</param>
+    /// <param name="pack">Compresses a layer. Null for no compression.</param>
     public static TestImage Of(JsonObject program, IReadOnlyList<byte[]> layers, Func<byte[], byte[]>? pack = null)
     {
         program["Env"] ??= new JsonArray("PATH=/usr/sbin:/usr/bin:/sbin:/bin");
@@ -59,7 +59,7 @@ internal sealed class TestImage
         }
     }
 
-    /// <summary>This machine's nginx, which serves <c>/www</c> with one page.</summary>
+    /// <summary>Builds an image of this host's nginx, which serves one page from <c>/www</c>.</summary>
     public static TestImage Nginx(string page)
     {
         const string Settings = """
@@ -74,7 +74,7 @@ internal sealed class TestImage
     public static JsonObject Descriptor(byte[] content) =>
         new() { ["digest"] = ContentDigest.Of(content).ToString(), ["size"] = content.Length };
 
-    /// <summary>An archive of these entries.</summary>
+    /// <summary>Builds a tar archive of these entries.</summary>
     public static byte[] Layer(params ReadOnlySpan<TarEntry> entries)
     {
         var bytes = new MemoryStream();
@@ -107,12 +107,13 @@ internal sealed class TestImage
 
     public static byte[] Zstd(byte[] plain) => new ZstdSharp.Compressor().Wrap(plain).ToArray();
 
-    /// <summary>The path of a program of this machine, or null.</summary>
+    /// <summary>Returns the path of a binary on this host, or null.</summary>
     public static string? FindProgram(string name) => ((string[])["/usr/bin", "/bin", "/usr/sbin", "/sbin"])
         .Select(folder => Path.Combine(folder, name)).FirstOrDefault(File.Exists);
 
-    /// <summary>A layer with programs of this machine and the libraries they need: nothing has to be installed or
-    /// downloaded.</summary>
+    /// <summary>
+    /// Builds a layer from this host's binaries and their libraries, so that nothing has to be downloaded.
+    /// </summary>
     public static byte[] Programs(params ReadOnlySpan<string> names)
     {
         var files = new SortedSet<string>(StringComparer.Ordinal);

@@ -7,7 +7,7 @@ using static ControlPlane.Tests.Agent.Images.TestImage;
 
 namespace ControlPlane.Tests.Agent.Layers;
 
-/// <summary>Archives as .NET writes them, and as an attacker would.</summary>
+/// <summary>Tests archives written by .NET and malicious ones.</summary>
 public sealed class LayerTests : IDisposable
 {
     private readonly string _folder = Directory.CreateTempSubdirectory("layer-").FullName;
@@ -50,7 +50,7 @@ public sealed class LayerTests : IDisposable
         var end = whole.AsSpan().LastIndexOfAnyExcept((byte)0);
         for (var length = 1; length <= end; length += 97)
         {
-            // Between two entries an archive may end.
+            // An archive may end between two entries.
             if (length % 512 == 0) continue;
             Assert.Throws<InvalidDataException>(() => ReadAll(whole[..length]));
         }
@@ -83,7 +83,7 @@ public sealed class LayerTests : IDisposable
         ];
         foreach (var attack in attacks)
         {
-            // A link to nothing is no folder: such an archive is refused.
+            // A dangling symlink is not a directory, so such an archive is rejected.
             if (Record.Exception(() => Unpack(attack)) is { } refused) Assert.IsAssignableFrom<IOException>(refused);
         }
 
@@ -126,7 +126,7 @@ public sealed class LayerTests : IDisposable
     [Fact]
     public void Folders_are_removed_however_deep_and_with_any_name()
     {
-        // Deeper than a path may be long, and with a name that is no text.
+        // Deeper than PATH_MAX allows, with a name that is not valid UTF-8.
         var at = FileCalls.Open(_folder, FileCalls.IsFolder);
         var name = "victim";
         for (var depth = 0; depth < 60; depth++)
@@ -219,7 +219,7 @@ public sealed class LayerTests : IDisposable
         var reader = new LayerReader(new MemoryStream(archive));
         while (reader.Next() is not null)
         {
-            // Each entry passes over the content of the one before.
+            // Each call skips the content of the previous entry.
         }
     }
 
@@ -232,7 +232,7 @@ public sealed class LayerTests : IDisposable
         return text;
     }
 
-    /// <summary>Gives seven bytes at a time, as a slow connection may.</summary>
+    /// <summary>Returns at most seven bytes per read, like a slow connection.</summary>
     private sealed class Dripping(byte[] content) : MemoryStream(content)
     {
         public override int Read(Span<byte> buffer) => base.Read(buffer[..Math.Min(buffer.Length, 7)]);

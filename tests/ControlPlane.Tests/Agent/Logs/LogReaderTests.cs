@@ -14,7 +14,7 @@ public sealed class LogReaderTests
     [Fact]
     public void Tail_since_limit_and_timestamps_agree_with_splitting_the_whole_text()
     {
-        // Lines of few letters, so that empty and long ones are frequent, each with the second it came in.
+        // Short lines, so that empty and maximal ones are frequent, each with its timestamp in seconds.
         var lines = Gen.Select(Gen.String[Gen.Char["ab"], 0, 20], Gen.Int[0, 2]).List[0, 60];
         Gen.Select(lines, Gen.Bool, Gen.Long[0, 70].Nullable(), Gen.Int[0, 60].Nullable(),
             Gen.Long[0, 400].Nullable(), Gen.Bool)
@@ -50,7 +50,7 @@ public sealed class LogReaderTests
         var waits = 0;
         var text = Read(source, LineSelection.Everything, () => waits >= 2, _ =>
         {
-            // The last bytes come together with the end.
+            // The last bytes arrive together with the exit.
             if (++waits == 2) source.Append("two\n", Start);
             return Task.CompletedTask;
         });
@@ -147,7 +147,7 @@ public sealed class LogReaderTests
 
         public override int Read(long offset, Span<byte> buffer)
         {
-            // Few bytes at a time, so that every boundary is met.
+            // Return few bytes at a time, to exercise every boundary.
             var count = (int)Math.Min(Math.Min(7, buffer.Length), _bytes.Count - offset);
             for (var i = 0; i < count; i++) buffer[i] = _bytes[(int)offset + i];
             return Math.Max(0, count);

@@ -62,7 +62,7 @@ public sealed class NameTests
     {
         await using var outside = new NameServer(Resolver(), 0, 0, TimeProvider.System);
 
-        // Refuses both protocols: it never listens, and its UDP side is connected elsewhere.
+        // Refuses both protocols: it never listens, and its UDP socket is connected elsewhere.
         using var refusing =
             new Socket(AddressFamily.InterNetwork, isTcp ? SocketType.Stream : SocketType.Dgram, default);
         refusing.Bind(new IPEndPoint(IPAddress.Loopback, 0));

@@ -5,8 +5,10 @@ using ControlPlane.Tests.Agent.Images;
 
 namespace ControlPlane.Tests.Agent.Networks;
 
-/// <summary>The real iptables sets up a firewall and reads it again, in a network that ends with the test.
-/// <c>TutorialTests</c> sends packets through one.</summary>
+/// <summary>
+/// Uses the real iptables to set up and inspect a firewall in a temporary network namespace. <c>TutorialTests</c> sends
+/// packets through one.
+/// </summary>
 [Collection(ImageSupport.OneAtATime)]
 public sealed class MachineFirewallTests
 {
@@ -34,7 +36,7 @@ public sealed class MachineFirewallTests
         first.Open(isAgain: true);
         Assert.Equal(Opened, Shell("iptables-nft -S"));
 
-        // Docker's calls go on working, and so does a firewall that is saved and restored.
+        // Docker's commands still work, and so does saving and restoring the firewall.
         Shell("iptables-nft -N DOCKER; iptables-nft -I FORWARD -j DOCKER; iptables-nft -C FORWARD -j DOCKER;"
             + "iptables-nft -D FORWARD -j DOCKER; iptables-nft -X DOCKER; iptables-nft-save | iptables-nft-restore");
         var second = new MachineFirewall();
@@ -61,7 +63,7 @@ public sealed class MachineFirewallTests
         Assert.Null(firewall.Limit);
         Shell("iptables-legacy -w -P FORWARD DROP; iptables-legacy -w -P INPUT DROP");
         firewall.Open(isAgain: true);
-        Shell(firewall.Limit!.Split("Type as root: ")[1]);
+        Shell(firewall.Limit!.Split("Run as root: ")[1]);
         Assert.Equal(Opened, Shell("iptables-legacy -w -S"));
         firewall.Open(isAgain: true);
         Assert.Null(firewall.Limit);
@@ -80,7 +82,7 @@ public sealed class MachineFirewallTests
         });
     }
 
-    // A child has the network of the thread that starts it.
+    // A child process inherits the network namespace of the thread that starts it.
     private static string Shell(string script)
     {
         var start = new ProcessStartInfo("sh", ["-ec", $"PATH=$PATH:/usr/sbin; {script}"])

@@ -6,7 +6,7 @@ using ControlPlane.Harness;
 
 namespace ControlPlane.Tests.Agent.Networks;
 
-/// <summary>The kernel with the agent's rules, in a network namespace that has nothing but loopback.</summary>
+/// <summary>Tests the agent's nftables rules against the kernel, in a network namespace with only loopback.</summary>
 public sealed class PacketRulesTests
 {
     private const int TimeoutMilliseconds = 30_000;
@@ -45,7 +45,7 @@ public sealed class PacketRulesTests
                 Assert.Equal([number], backend.Receive(ref sender));
             }
 
-            // This flow is tracked before the service exists, and so is not translated.
+            // This flow is tracked before the Service exists, so it is not translated.
             rules.Set("other", Range, [new(null, Forward.Tcp, 1, [AddressOf(first)])]);
             client.Send([0], new IPEndPoint(ClusterIp, 8125));
 

@@ -8,7 +8,7 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Tests.Agent.Networks;
 
-/// <summary>The rules for packets that services ask for.</summary>
+/// <summary>Tests the DNAT rules generated for Services.</summary>
 public sealed class ServiceForwardsTests
 {
     [Fact]
@@ -62,7 +62,8 @@ public sealed class ServiceForwardsTests
             Texts([service with { Spec = spec }], slice));
     }
 
-    // | n1's pod | n2's pod | policy | targets, or what happens without any |; r ready, t terminating and serving
+    // Columns: the states of the pods on n1 and n2 (r: ready, t: terminating and serving), the policy, and the targets
+    // or the behavior without any.
     [Theory]
     [InlineData("tr", "Cluster", "10.244.0.2")]
     [InlineData("t-", "Cluster", "10.244.0.1")]

@@ -16,7 +16,7 @@ public sealed class NodeKeeperTests
     private readonly FakeTimeProvider _time = new(new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero));
     private readonly List<(NodeKeeper Keeper, WatchedClock Clock)> _living = [];
 
-    // On the machine's clock: it gathers writes of leases for a moment, and the test's clock waits for these writes.
+    // The API uses the real clock: it batches Lease writes briefly, and the fake clock waits for those writes.
     private readonly TestApi _api = new();
 
     [Fact]
@@ -26,7 +26,7 @@ public sealed class NodeKeeperTests
         keeper.Start();
         await PassAsync(() => keeper.WhenRegistered.IsCompletedSuccessfully);
 
-        // Punctual renewals say nothing about the status.
+        // On-time renewals cause no status writes.
         await PassAsync(() => Renewals() >= 4);
         Assert.Equal(0, StatusWrites());
 
@@ -60,7 +60,7 @@ public sealed class NodeKeeperTests
         var (start, before) = (_time.GetUtcNow(), Renewals());
         await PassAsync(() => Renewals() == before + 4);
 
-        // Time moves by whole seconds here, whenever nothing else does: a renewal may be seen one late.
+        // Time advances in whole seconds whenever everything is idle, so a renewal can appear one second late.
         Assert.InRange((_time.GetUtcNow() - start).TotalSeconds, 6, 12);
     }
 
@@ -136,7 +136,8 @@ public sealed class NodeKeeperTests
         return keeper;
     }
 
-    /// <summary>Lets time pass second by second while all keepers wait, so that a busy machine makes none late.
+    /// <summary>
+    /// Advances time by one second whenever all updaters are idle, so that a busy host cannot make one late.
     /// </summary>
     private Task PassAsync(Func<bool> holds) => TestAgent.UntilAsync(
         () =>
@@ -156,12 +157,12 @@ public sealed class NodeKeeperTests
     private int StatusWrites() =>
         _api.Asked.Count(write => write.StartsWith("patch status of nodes/"));
 
-    /// <summary>The test's clock, as one keeper uses it.</summary>
+    /// <summary>Wraps the fake clock to track one updater's timers.</summary>
     private sealed class WatchedClock(FakeTimeProvider time) : TimeProvider
     {
         private long _dueTicks;
 
-        /// <summary>The keeper's last timer is still to come.</summary>
+        /// <summary>Whether the updater's last timer is still pending.</summary>
         public bool IsAwaited => Volatile.Read(ref _dueTicks) > time.GetUtcNow().UtcTicks;
 
         public override long TimestampFrequency => time.TimestampFrequency;

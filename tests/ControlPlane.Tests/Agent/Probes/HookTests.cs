@@ -47,7 +47,7 @@ public sealed class HookTests
         var note = Path.Combine(agent.Shared, "99", "note");
         agent.Api.AddPod("a", Sh($"until test -e {note}; do sleep 0.05; done", container: main =>
         {
-            // So many take a while; the note belongs into the last.
+            // This many mounts take a while to set up. The hook writes to the last one.
             main["volumeMounts"] = new JsonArray([.. Enumerable.Range(50, 50)
                 .Select(number => Given.Parse($"{{'name':'v','mountPath':'{agent.Shared}/{number}'}}"))]);
             main["lifecycle"] = new JsonObject { ["postStart"] = Hook($"touch {note}") };
@@ -81,7 +81,7 @@ public sealed class HookTests
         }
 
         await UntilAsync(() => agent.Api.Find<Pod>("default", "up")!.IsReady, () => agent.Dump("up"));
-        await UntilToldAsync(agent, "did not answer SERVING");
+        await UntilToldAsync(agent, "did not return SERVING");
     }
 
     private static Task UntilToldAsync(TestAgent agent, string text) => UntilAsync(

@@ -7,8 +7,9 @@ using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Tests.Agent.Probes;
 
-/// <summary>Probes and hooks against a single-threaded server that keeps each connection until its client closes
-/// it.</summary>
+/// <summary>
+/// Runs probes and hooks against a single-threaded server that keeps each connection open until the client closes it.
+/// </summary>
 public sealed class HttpProbeTests : IAsyncDisposable
 {
     private static readonly Pod Pod = new() { Spec = new() { Containers = [new() { Name = "main" }] } };
@@ -84,7 +85,7 @@ public sealed class HttpProbeTests : IAsyncDisposable
     private Task<string?> ProbeAsync(string path, params HttpHeader[] headers) => _prober.AskAsync(Pod, 0, 0,
         new() { HttpGet = ActionOf(path) with { HttpHeaders = [.. headers] }, TimeoutSeconds = 60 }, default);
 
-    // The path is the status code, and the query the target of a redirect.
+    // The path gives the status code, and the query gives the redirect target.
     private async Task ServeAsync()
     {
         while (true)

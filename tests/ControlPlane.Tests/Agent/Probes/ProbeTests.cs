@@ -6,7 +6,7 @@ namespace ControlPlane.Tests.Agent.Probes;
 
 public sealed class ProbeTests
 {
-    // | results | successes needed | failures needed | verdicts: + well, - unwell, . open |
+    // | results | success threshold | failure threshold | verdicts: + healthy, - unhealthy, . undecided |
     [Theory]
     [InlineData("++", 1, 3, "++")]
     [InlineData("---", 1, 3, "..-")]
@@ -35,12 +35,12 @@ public sealed class ProbeTests
         }));
         var status = await agent.UntilAsync("a", "Running");
         Assert.Equal("False", Condition(status, "Ready"));
-        // Ready only once the program has cleared its mark: else it could clear the one that is set below.
+        // Wait until the process has cleared its marker file. Otherwise it could clear the one that is set below.
         File.WriteAllText(ready, "");
         await agent.UntilAsync("a", status => Condition(status, "Ready") == "True", "ready");
         File.WriteAllText(dead, "");
-        // At least once: on a busy machine the new run is probed before it has taken the mark away, and is restarted as
-        // well.
+        // At least one restart: on a busy host, the new run can be probed before it removes the marker, and restart
+        // again.
         var restarted = await agent.UntilAsync(
             "a", status => (int)status["containerStatuses"]![0]!["restartCount"]! >= 1
                 && status["containerStatuses"]![0]!["lastState"]?["terminated"] is not null, "restarted");

@@ -5,7 +5,7 @@ using static ControlPlane.Tests.Agent.TestAgent;
 
 namespace ControlPlane.Tests.Agent.Processes;
 
-/// <summary>Host processes of an agent that runs as root.</summary>
+/// <summary>Tests host processes under an agent that runs as root.</summary>
 public sealed class ProcessCgroupTests
 {
     [Fact]

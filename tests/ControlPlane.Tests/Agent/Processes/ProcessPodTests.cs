@@ -15,10 +15,10 @@ using static ControlPlane.Tests.Agent.TestAgent;
 
 namespace ControlPlane.Tests.Agent.Processes;
 
-/// <summary>Real processes against an API in memory.</summary>
+/// <summary>Runs real host processes against an in-memory API.</summary>
 public sealed class ProcessPodTests
 {
-    // In a manifest "$$" means one dollar, as Kubernetes has it; so "$$$$" is what the shell reads as its own pid.
+    // In a manifest, "$$" is an escaped dollar sign, so "$$$$" reaches the shell as its PID variable.
     [Fact]
     public async Task A_job_pod_runs_to_completion_and_leaves_its_log()
     {
@@ -56,7 +56,7 @@ public sealed class ProcessPodTests
         agent.Api.Create(ConfigMap.Resource, Object("settings", new() { ["data"] = new JsonObject { ["colour"] = "blue", ["SIZE"] = "9" } }));
         agent.Api.Create(Secret.Resource, Object("keys", new() { ["data"] = new JsonObject { ["token"] = Convert.ToBase64String("s3"u8) } }));
         await agent.Host.StartAsync(default);
-        // The container's own shell drops odd names as well; its environment as it was started still has them.
+        // The container's shell also drops unusual names, but its initial environment still has them.
         agent.Api.AddPod("a", Sh("echo $COLOUR $TOKEN $NODE $LABEL $BOTH $PRE_SIZE $MISSING-; tr '\\0' '\\n' </proc/$$$$/environ | grep odd; echo \"$@\"", container: main =>
         {
             main["args"] = new JsonArray("$(BOTH)", "$$(BOTH)", "$(UNKNOWN)");
@@ -183,7 +183,7 @@ public sealed class ProcessPodTests
         await UntilAsync(() => first.Log("runs").Length > 0, () => "no pid");
         await first.Host.StopAsync(killPods: false, default);
 
-        // One ends while no agent is there.
+        // One pod exits while no agent is running.
         File.WriteAllText(gate + "2", "");
         var exitFile = Path.Combine(data, "pods", (string)first.Pod("ends")!["metadata"]!["uid"]!, "logs", "main", "0.exit");
         await UntilAsync(() => File.Exists(exitFile), () => "no exit code was kept");
@@ -231,7 +231,7 @@ public sealed class ProcessPodTests
     {
         var first = new TestAgent();
         await first.Host.StartAsync(default);
-        // The line comes last, so that the mark is there when it is seen.
+        // Print the line last, so that the marker file exists once the line is visible.
         first.Api.AddPod("a", Sh("[ -e again ] && exit 0; touch again; echo $$$$; sleep 1000"));
         await UntilAsync(() => IsUp(first, "a"), () => first.Dump("a"));
         var pid = int.Parse(first.Log("a"), CultureInfo.InvariantCulture);
@@ -241,7 +241,7 @@ public sealed class ProcessPodTests
         Assert.Equal(("Running", "AgentStopped"),
             ((string?)stopped["phase"], (string?)State(stopped)["waiting"]!["reason"]));
 
-        // The restart policy is Never: what the agent did to the pod for its own sake is not the pod's failure.
+        // Even with restart policy Never, an agent shutdown does not count as a pod failure.
         await using var second = new TestAgent(first.Api, first.Data);
         await second.Host.StartAsync(default);
         var status = await second.UntilAsync("a", "Succeeded");
@@ -257,7 +257,7 @@ public sealed class ProcessPodTests
         agent.Api.AddPod("a", Sh("echo fine; printf 'bad \\tthing\\n\\n'; exit 3", restartPolicy: "OnFailure"));
         await UntilAsync(() => Failures().Any(happened => happened.Count == 2), () => string.Join('\n', Failures()));
         var told = Assert.Single(Failures());
-        Assert.Equal(("Warning", "Container main ended with exit code 3: bad  thing"), (told.Type, told.Message));
+        Assert.Equal(("Warning", "Container main exited with code 3: bad  thing"), (told.Type, told.Message));
         Assert.Equal("spec.containers{main}", told.InvolvedObject.FieldPath);
 
         List<Event> Failures() =>
@@ -312,7 +312,7 @@ public sealed class ProcessPodTests
         }));
         agent.Api.AddPod("a", Using($"echo kept >{place}/x"));
         await agent.UntilAsync("a", status => (string?)State(status)["waiting"]?["message"]
-            == "persistentvolumeclaim \"data\" has no volume yet", "waits for the volume");
+            == "persistentvolumeclaim \"data\" is not bound yet", "waits for the volume");
 
         var volume = new ResourceKey(PersistentVolume.Resource, null, "pv");
         agent.Api.Create(PersistentVolume.Resource, new()
@@ -469,7 +469,7 @@ public sealed class ProcessPodTests
             }
             catch (IOException)
             {
-                // It has just ended.
+                // The process has just exited.
                 return "";
             }
         }
@@ -484,7 +484,7 @@ public sealed class ProcessPodTests
         var path = $"/proc/{pid.ToString(CultureInfo.InvariantCulture)}/stat";
         try
         {
-            // A zombie has ended; it waits until its parent asks.
+            // A zombie has exited and is only waiting to be reaped.
             return !File.ReadAllText(path, Encoding.UTF8).Contains(") Z");
         }
         catch (IOException)

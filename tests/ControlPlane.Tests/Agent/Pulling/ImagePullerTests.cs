@@ -11,7 +11,7 @@ using static ControlPlane.Tests.Agent.Images.TestImage;
 
 namespace ControlPlane.Tests.Agent.Pulling;
 
-/// <summary>From a registry in memory to layers on disk.</summary>
+/// <summary>Pulls from an in-memory registry to layers on disk.</summary>
 public sealed class ImagePullerTests : IDisposable
 {
     private static readonly ImageReference Name = ImageReference.Parse("registry.example/team/web:1");
@@ -56,7 +56,7 @@ public sealed class ImagePullerTests : IDisposable
         Assert.Equal($"registry.example/team/web@{ContentDigest.Of(index)}", stored.Id);
         Assert.Equal("top", File.ReadAllText(Path.Combine(_store.Layers, stored.Layers[1], "tmp", "own")));
 
-        // The upper layer does not describe /tmp: every user may go on writing there.
+        // The upper layer has no entry for /tmp, so it must stay world-writable.
         Assert.Equal((UnixFileMode)0x3ff, File.GetUnixFileMode(Path.Combine(_store.Layers, stored.Layers[1], "tmp")));
         Assert.Empty(Directory.EnumerateFileSystemEntries(_store.Incoming));
     }
@@ -98,11 +98,11 @@ public sealed class ImagePullerTests : IDisposable
         damaged[600] ^= 1;
         _registry.Add($"team/web/blobs/{ContentDigest.Of(image.Layers[0])}", damaged);
         var refused = await Assert.ThrowsAsync<RegistryException>(() => _puller.PullAsync(Name, null, default));
-        Assert.Contains("arrived damaged", refused.Message);
+        Assert.Contains("is corrupt: got", refused.Message);
         Assert.Empty(_store.All());
         Assert.Empty(Directory.EnumerateFileSystemEntries(_store.Incoming));
 
-        // The registry is consistent, and the image is not what its configuration says.
+        // The registry is consistent, but the layer does not match the image configuration.
         var lying = Of([], [Base]);
         var config = JsonNode.Parse(lying.Config)!;
         config["rootfs"]!["diff_ids"]![0] = ContentDigest.Of("other"u8).ToString();
@@ -113,7 +113,7 @@ public sealed class ImagePullerTests : IDisposable
         _registry.Add($"team/web/blobs/{ContentDigest.Of(lying.Layers[0])}", lying.Layers[0]);
         _registry.Add("team/web/manifests/1", Encoding.UTF8.GetBytes(manifest.ToJsonString()));
         var wrong = await Assert.ThrowsAsync<InvalidDataException>(() => _puller.PullAsync(Name, null, default));
-        Assert.Contains("it is damaged", wrong.Message);
+        Assert.Contains("is corrupt: its content has digest", wrong.Message);
         Assert.Empty(_store.All());
     }
 
@@ -123,7 +123,7 @@ public sealed class ImagePullerTests : IDisposable
         _registry.Add("team/web:1", Of([], [Base]));
         _registry.WantsToken = true;
         var anonymous = await Assert.ThrowsAsync<RegistryException>(() => _puller.PullAsync(Name, null, default));
-        Assert.Contains("name a secret in imagePullSecrets", anonymous.Message);
+        Assert.Contains("add a Secret to imagePullSecrets", anonymous.Message);
         var wrong = await Assert.ThrowsAsync<RegistryException>(
             () => _puller.PullAsync(Name, new("user", "guess"), default));
         Assert.Contains("rejects user user", wrong.Message);

@@ -10,7 +10,9 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Agent.Pulling;
 
-/// <summary>Pull policies, pauses and words are a kubelet's. The clock stands still unless the test moves it.</summary>
+/// <summary>
+/// Checks that pull policies, backoff and messages match the kubelet's. Time advances only when the test advances it.
+/// </summary>
 public sealed class PodImagesTests : IAsyncDisposable
 {
     private const string Image = "registry.example/web:1";

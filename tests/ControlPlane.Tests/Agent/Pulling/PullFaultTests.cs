@@ -8,7 +8,7 @@ using static ControlPlane.Tests.Agent.Images.TestImage;
 
 namespace ControlPlane.Tests.Agent.Pulling;
 
-/// <summary>A registry that fails in each way at each step of a pull.</summary>
+/// <summary>Injects each kind of registry fault at each step of a pull.</summary>
 public sealed class PullFaultTests
 {
     private static readonly TestImage Image =
@@ -44,7 +44,7 @@ public sealed class PullFaultTests
         await using var rig = new PullRig();
         registry.Push("web", Image);
 
-        // Without a body, HEAD has nothing to break off; a HEAD that is rejected falls back to GET.
+        // HEAD has no body to interrupt, and a rejected HEAD falls back to GET.
         var isHarmless = step == "head" && fault == "redirect";
         var injector = new Injector(rig, fault, step) { Remaining = int.MaxValue };
         registry.Intercept = injector.InterceptAsync;
@@ -141,7 +141,7 @@ public sealed class PullFaultTests
 
         public int Injected { get; private set; }
 
-        /// <summary>Lets the idle timeout pass while a response stalls.</summary>
+        /// <summary>Advances time past the idle timeout while a response stalls.</summary>
         public bool AdvanceUntilFailure(ImageMissingException missing)
         {
             if (missing.Reason == "ErrImagePull") return true;

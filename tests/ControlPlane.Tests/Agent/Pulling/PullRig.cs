@@ -13,8 +13,10 @@ using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Agent.Pulling;
 
-/// <summary>The agent's whole pull path, over real HTTP to a mock registry. Pauses between retries
-/// pass at once; an idle timeout passes only when the test advances <see cref="Time"/>.</summary>
+/// <summary>
+/// The agent's complete pull path, over real HTTP to a mock registry. Retry delays are skipped, and an idle timeout
+/// expires only when the test advances <see cref="Time"/>.
+/// </summary>
 internal sealed class PullRig : IAsyncDisposable
 {
     private readonly string _data = Directory.CreateTempSubdirectory("pull-").FullName;
@@ -39,10 +41,10 @@ internal sealed class PullRig : IAsyncDisposable
 
     public PodImages Images { get; }
 
-    /// <summary>By name: the secret's one key, and its value.</summary>
+    /// <summary>The Secrets by name, each with its single key and value.</summary>
     public Dictionary<string, (string Key, string Value)> Secrets { get; } = [];
 
-    /// <summary><c>reason: message</c>.</summary>
+    /// <summary>The recorded events, as <c>reason: message</c>.</summary>
     public ConcurrentQueue<string> Events { get; } = new();
 
     public static Pod PodOf(string image, string uid = "u1", params string[] secrets) => new()
@@ -55,8 +57,10 @@ internal sealed class PullRig : IAsyncDisposable
         },
     };
 
-    /// <summary>Asks as the pod's worker does, until the image is here or <paramref name="stop"/> says so.</summary>
-    /// <returns>Null: stopped.</returns>
+    /// <summary>
+    /// Polls as the pod's worker does, until the image is available or <paramref name="stop"/> returns true.
+    /// </summary>
+    /// <returns>Null if stopped.</returns>
     public async Task<StoredImage?> PollAsync(Pod pod, Func<ImageMissingException, bool> stop)
     {
         using var deadline = new CancellationTokenSource(TimeSpan.FromMinutes(1));
@@ -76,7 +80,7 @@ internal sealed class PullRig : IAsyncDisposable
         return null;
     }
 
-    /// <summary>The outcome of one pull. Null: it failed.</summary>
+    /// <summary>Runs one pull. Returns null if it failed.</summary>
     public Task<StoredImage?> PullAsync(Pod pod) => PollAsync(pod, missing => missing.Reason == "ErrImagePull");
 
     public async ValueTask DisposeAsync()
@@ -88,7 +92,7 @@ internal sealed class PullRig : IAsyncDisposable
 
     internal sealed class PauselessTime : FakeTimeProvider
     {
-        /// <summary>The pauses that were skipped.</summary>
+        /// <summary>The delays that were skipped.</summary>
         public ConcurrentQueue<TimeSpan> Pauses { get; } = new();
 
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)

@@ -8,7 +8,7 @@ using static ControlPlane.Tests.Agent.Images.TestImage;
 
 namespace ControlPlane.Tests.Agent.Pulling;
 
-/// <summary>Quotas, credentials, mirrors and indexes, as real registries have them.</summary>
+/// <summary>Tests rate limits, credentials, mirrors and indexes as real registries implement them.</summary>
 public sealed class RegistryProtocolTests
 {
     private static readonly TestImage Image = Of([], [Layer(Text("a", "1"))]);

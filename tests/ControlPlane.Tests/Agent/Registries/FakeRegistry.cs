@@ -10,18 +10,18 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Tests.Agent.Registries;
 
-/// <summary>A registry that answers in memory, or on loopback for an agent.</summary>
+/// <summary>A registry that serves in memory, or on loopback for an agent.</summary>
 internal sealed class FakeRegistry : HttpMessageHandler
 {
     private readonly ConcurrentDictionary<string, byte[]> _content = new();
 
-    /// <summary>Each request: its path, and the login or token it came with.</summary>
+    /// <summary>The path and credentials of each request.</summary>
     public ConcurrentQueue<string> Requests { get; } = new();
 
-    /// <summary>Only with <c>Bearer good</c>, which <c>user:secret</c> gets at <c>/token</c>.</summary>
+    /// <summary>Whether to require <c>Bearer good</c>, which <c>/token</c> issues to <c>user:secret</c>.</summary>
     public bool WantsToken { get; set; }
 
-    /// <summary>The number of bytes after which each answer breaks off.</summary>
+    /// <summary>The number of bytes after which each response is cut off.</summary>
     public int? BreaksAfter { get; set; }
 
     /// <summary>Makes an image available.</summary>
@@ -37,14 +37,14 @@ internal sealed class FakeRegistry : HttpMessageHandler
         }
     }
 
-    /// <summary>The digest of the manifest behind a tag.</summary>
+    /// <summary>Returns the digest of a tag's manifest.</summary>
     public string DigestOf(string name) =>
         ContentDigest.Of(_content[$"/v2/{name.Replace(":", "/manifests/")}"]).ToString();
 
     public void Add(string path, byte[] content) => _content[$"/v2/{path}"] = content;
 
     /// <summary>Serves on a free port until disposed.</summary>
-    /// <param name="address">Null: loopback.</param>
+    /// <param name="address">Null for loopback.</param>
     public async Task<(WebApplication Server, string Address)> ServeAsync(IPAddress? address = null)
     {
         var builder = WebApplication.CreateSlimBuilder();

@@ -11,11 +11,13 @@ using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Tests.Agent.Registries;
 
-/// <summary>A registry on loopback that behaves like Docker Hub (tokens, an index, HEAD, ranges, a required
-/// User-Agent), and whose every response a test can replace.</summary>
+/// <summary>
+/// A loopback registry that behaves like Docker Hub (tokens, an index, HEAD, ranges, a required User-Agent). A test can
+/// override any response.
+/// </summary>
 internal sealed class ScriptedRegistry : IAsyncDisposable
 {
-    /// <summary>Paths with this prefix serve the same as those without, as targets of redirects.</summary>
+    /// <summary>Paths with this prefix serve the same content as without it, for use as redirect targets.</summary>
     public const string Moved = "/moved";
 
     private readonly WebApplication _server;
@@ -29,13 +31,15 @@ internal sealed class ScriptedRegistry : IAsyncDisposable
     /// <summary>Method, path and query of each request.</summary>
     public ConcurrentQueue<string> Requests { get; } = new();
 
-    /// <summary>Sees each request first, with the content at its path. True: it has responded.</summary>
+    /// <summary>
+    /// Called first for each request, with the content at its path. Returns true if it has responded.
+    /// </summary>
     public Func<HttpContext, byte[], Task<bool>> Intercept { get; set; } = (_, _) => Task.FromResult(false);
 
-    /// <summary>The scope that challenges name, and that the token request must have.</summary>
+    /// <summary>The scope in challenges, which the token request must include.</summary>
     public string Scope { get; set; } = "repository:other/name:pull";
 
-    /// <summary>The password or refresh token that the token service wants. Null: none.</summary>
+    /// <summary>The password or refresh token that the token service requires, or null.</summary>
     public string? Secret { get; set; }
 
     public static async Task<ScriptedRegistry> StartAsync()

@@ -14,9 +14,9 @@ public sealed class PodRunnerTests
         await agent.UntilAsync("a", "Running");
         var obstacle = Directory.CreateDirectory($"{agent.Data}/pods/{pod.Metadata.Uid}/state.json.new");
         File.WriteAllText($"{agent.Shared}/end", "");
-        await TestAgent.UntilAsync(() => agent.Dump("a").Contains("is tried again"), () => agent.Dump("a"));
+        await TestAgent.UntilAsync(() => agent.Dump("a").Contains("failed to sync pod"), () => agent.Dump("a"));
         obstacle.Delete();
-        // Any change brings the next try forward.
+        // Any change triggers the retry early.
         agent.Api.Patch(new(Pod.Resource, "default", "a"),
             new() { ["status"] = new JsonObject { ["message"] = "look again" } }, "status");
         await agent.UntilAsync("a", "Succeeded");

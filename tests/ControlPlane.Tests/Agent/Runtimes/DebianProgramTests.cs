@@ -12,8 +12,7 @@ public sealed class BuiltInDebianProgramTests() : DebianProgramTests(AgentRuntim
 [Collection(ImageSupport.OneAtATime)]
 public sealed class ContainerdDebianProgramTests() : DebianProgramTests(AgentRuntime.Oci);
 
-/// <summary>This machine's Debian packages run from images, as a user other than root and with a read-only root.
-/// </summary>
+/// <summary>Runs this host's Debian packages as containers, as a non-root user with a read-only root.</summary>
 [Trait("Speed", "Slow")]
 [Trait("Suite", "Long")]
 public abstract class DebianProgramTests(AgentRuntime runtime) : RuntimeTests(runtime)
@@ -45,7 +44,7 @@ public abstract class DebianProgramTests(AgentRuntime runtime) : RuntimeTests(ru
             """);
         await Node.UntilLogAsync("p", "first page");
 
-        // The pod's restartPolicy is Never, so it is the same nginx.
+        // The pod's restartPolicy is Never, so this is the same nginx process.
         Node.Patch(ConfigMap.Resource, "site", "data: {index.html: second page}");
         await Node.UntilLogAsync("p", "second page");
     }
@@ -120,7 +119,7 @@ public abstract class DebianProgramTests(AgentRuntime runtime) : RuntimeTests(ru
         return data;
     }
 
-    /// <summary>A layer with files and directories of this machine.</summary>
+    /// <summary>Builds a layer from files and directories on this host.</summary>
     private static byte[] Tree(params string[] paths) => TestImage.Layer(
     [
         .. paths.SelectMany(

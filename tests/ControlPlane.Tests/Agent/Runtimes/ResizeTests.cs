@@ -65,7 +65,7 @@ public abstract class ResizeTests(AgentRuntime runtime) : RuntimeTests(runtime)
         var status = await UntilPendingAsync("Infeasible");
         Assert.Equal("100m", status.Items("containerStatuses").Single().Text("allocatedResources", "cpu"));
 
-        // The node counts what it has allocated, not what the spec asks for.
+        // The node accounts for allocated resources, not for those in the spec.
         await Node.RunAsync("small", "containers: [{script: 'true', resources: {requests: {cpu: 100m}}}]");
         Resize("p", $"{{requests: {{cpu: '{all}'}} }}");
         await UntilPendingAsync("Deferred");

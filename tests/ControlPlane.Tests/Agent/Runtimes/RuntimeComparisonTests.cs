@@ -5,13 +5,13 @@ using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Tests.Agent.Runtimes;
 
-/// <summary>Compares all that a program can see under the built-in runtime and under containerd.</summary>
+/// <summary>Compares everything that a process can observe under the built-in runtime and under containerd.</summary>
 [Collection(ImageSupport.OneAtATime)]
 [Trait("Speed", "Slow")]
 [Trait("Suite", "Long")]
 public sealed class RuntimeComparisonTests
 {
-    // One fact a line. Addresses, sizes, times and the host's paths are left out.
+    // Prints one fact per line. Omits addresses, sizes, times and host paths.
     private const string Script = """
         stat -c 'file %n %F %a %u:%g' /* /dev/* /etc/* /config/k /config/..data /data/ /scratch/
         awk '{ split($6, o, ","); print "mount", $5, o[1] }' /proc/self/mountinfo
@@ -35,7 +35,7 @@ public sealed class RuntimeComparisonTests
         var (ours, theirs) = (await ObserveAsync(AgentRuntime.Images), await ObserveAsync(AgentRuntime.Oci));
         Assert.True(ours.Intersect(theirs).Count() > 100, string.Join('\n', ours));
 
-        // The first column of the table in the manual has the beginnings of the lines that may differ.
+        // The first column of the table in the docs lists the prefixes of the lines that may differ.
         var documented = Repository.Read("docs/containerd.md").Split("## Differences")[1].Split('\n')
             .Where(line => line.StartsWith("| `")).SelectMany(line => line.Split('|')[1].Split('`').Where(
                 (_, index) => index % 2 == 1)).ToList();

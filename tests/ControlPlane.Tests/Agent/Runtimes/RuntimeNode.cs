@@ -12,8 +12,10 @@ using ControlPlane.Tests.Agent.Streams;
 
 namespace ControlPlane.Tests.Agent.Runtimes;
 
-/// <summary>An agent that runs images from a registry on loopback, with the built-in runtime or with a containerd of
-/// its own. Pods are given as the YAML of their spec.</summary>
+/// <summary>
+/// An agent that runs images from a loopback registry, with the built-in runtime or a private containerd. Pods are
+/// specified as the YAML of their spec.
+/// </summary>
 internal sealed class RuntimeNode : IAsyncDisposable
 {
     private static readonly Lazy<byte[][]> BusyboxLayers = new(() =>
@@ -47,7 +49,7 @@ internal sealed class RuntimeNode : IAsyncDisposable
     /// <summary>A port on which something listens on the host's loopback.</summary>
     public string RegistryPort => _address.Split(':')[1];
 
-    /// <summary>Why this machine cannot run such a node, or null.</summary>
+    /// <summary>Returns why this host cannot run such a node, or null.</summary>
     public static string? Missing(AgentRuntime runtime) => ImageSupport.Missing()
         ?? (TestImage.FindProgram("busybox") is null ? "busybox is not installed" : null)
         ?? (runtime == AgentRuntime.Oci ? TestContainerd.Missing : null);
@@ -69,13 +71,13 @@ internal sealed class RuntimeNode : IAsyncDisposable
         return node;
     }
 
-    /// <summary>An image of this machine's busybox, with the user <c>web</c> and further layers.</summary>
+    /// <summary>Builds an image of this host's busybox, with the user <c>web</c> and additional layers.</summary>
     public static TestImage Busybox(JsonObject config, params byte[][] layers) =>
         TestImage.Of(config, [.. BusyboxLayers.Value, .. layers]);
 
     public static JsonObject Parse(string yaml) => YamlDocuments.Read(yaml, "test")[0].Root.AsObject();
 
-    /// <returns>The image's full name. Pods name it by <paramref name="name"/> alone.</returns>
+    /// <returns>The image's full name. Pods refer to it by <paramref name="name"/> alone.</returns>
     public string AddImage(string name, TestImage image)
     {
         _registry.Add($"test/{name}:1", image);
@@ -120,7 +122,7 @@ internal sealed class RuntimeNode : IAsyncDisposable
         return Log(name);
     }
 
-    /// <summary>Empty until the container has started.</summary>
+    /// <summary>Returns a container's log, which is empty until it has started.</summary>
     public string Log(string pod, int attempt = 0, string container = "main") =>
         File.Exists(Path.Combine(DirectoryOf(pod), "logs", container, $"{attempt}.log"))
             ? Agent.Log(pod, attempt, container) : "";

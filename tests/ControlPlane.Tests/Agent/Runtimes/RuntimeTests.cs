@@ -2,8 +2,7 @@ using ControlPlane.Agent;
 
 namespace ControlPlane.Tests.Agent.Runtimes;
 
-/// <summary>The base of suites that run once with the built-in runtime and once with containerd, and expect the same.
-/// </summary>
+/// <summary>The base class of suites that expect the same behavior from the built-in runtime and containerd.</summary>
 public abstract class RuntimeTests(AgentRuntime runtime) : IAsyncLifetime
 {
     private RuntimeNode? _node;

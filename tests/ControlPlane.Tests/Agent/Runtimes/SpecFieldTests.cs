@@ -20,7 +20,7 @@ public sealed class BuiltInSpecFieldTests() : SpecFieldTests(AgentRuntime.Images
 [Trait("Suite", "Long")]
 public sealed class ContainerdSpecFieldTests() : SpecFieldTests(AgentRuntime.Oci);
 
-/// <summary>The plain fields of a pod, as the program inside sees them.</summary>
+/// <summary>Tests how ordinary pod spec fields appear inside a container.</summary>
 [Trait("Speed", "Slow")]
 public abstract class SpecFieldTests(AgentRuntime runtime) : RuntimeTests(runtime)
 {

@@ -6,7 +6,7 @@ using static ControlPlane.Tests.Agent.TestAgent;
 
 namespace ControlPlane.Tests.Agent.Sessions;
 
-/// <summary>Programs in running containers, as a server asks an agent for them.</summary>
+/// <summary>Tests exec sessions as an API server requests them from an agent.</summary>
 public sealed class SessionTests : IAsyncLifetime
 {
     private readonly FakeStreams _streams = new();

@@ -8,7 +8,7 @@ using ControlPlane.Api.Wire;
 
 namespace ControlPlane.Tests.Agent.Streams;
 
-/// <summary>The server's end of an agent's log streams: WebSockets over loopback, without HTTP in front.</summary>
+/// <summary>The server's end of an agent's streams: WebSockets over loopback, without the HTTP upgrade.</summary>
 internal sealed class FakeStreams : IDisposable
 {
     private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
@@ -20,21 +20,21 @@ internal sealed class FakeStreams : IDisposable
 
     public FakeStreams() => _listener.Start();
 
-    /// <summary>The number of times that the agent dialled.</summary>
+    /// <summary>The number of times that the agent has connected.</summary>
     public int DialCount { get; private set; }
 
-    /// <summary>Makes the agent dial here.</summary>
+    /// <summary>Configures the agent to connect here.</summary>
     public AgentOptions Attach(AgentOptions options) =>
         options with { Servers = [new("http://server.invalid:1")], ConnectStreamAsync = ConnectAsync };
 
-    /// <summary>The next stream the agent opened.</summary>
+    /// <summary>Returns the next stream that the agent opens.</summary>
     public async Task<WebSocket> NextAsync()
     {
         Assert.True(await _accepted.WaitAsync(Patience), "the agent opened no stream");
         lock (_gate) return _sockets.Dequeue();
     }
 
-    /// <summary>Reads one whole message: its text, or the bytes of a log behind the request's id.</summary>
+    /// <summary>Reads one complete message: JSON, or the log bytes that follow a request ID.</summary>
     public static async Task<(AgentStreamMessage? Message, byte[] Bytes)> ReceiveAsync(WebSocket socket)
     {
         using var patience = new CancellationTokenSource(Patience);
@@ -52,7 +52,7 @@ internal sealed class FakeStreams : IDisposable
         }
     }
 
-    /// <summary>Asks for a log and reads it to its end.</summary>
+    /// <summary>Requests a log and reads it to the end.</summary>
     public static async Task<(string Text, AgentRefusal? Refusal)> ReadLogAsync(WebSocket socket, LogRequest request)
     {
         await SendAsync(socket, new() { OpenLog = request });
@@ -65,9 +65,9 @@ internal sealed class FakeStreams : IDisposable
         }
     }
 
-    /// <summary>Asks for a session as a server does.</summary>
+    /// <summary>Requests a session as a server does.</summary>
     /// <param name="stream">The agent's stream, after its hello.</param>
-    /// <returns>The session's socket, and the refusal or null.</returns>
+    /// <returns>The session's socket, and the rejection or null.</returns>
     public async Task<(WebSocket Session, AgentRefusal? Refusal)> OpenSessionAsync(
         WebSocket stream, SessionRequest request)
     {
@@ -89,8 +89,8 @@ internal sealed class FakeStreams : IDisposable
         (byte[])[channel, .. Encoding.UTF8.GetBytes(text)], WebSocketMessageType.Binary, endOfMessage: true,
         CancellationToken.None);
 
-    /// <summary>Reads a session until a text has come, or else to its end.</summary>
-    /// <returns>The text of each channel.</returns>
+    /// <summary>Reads a session until the given string arrives or the session ends.</summary>
+    /// <returns>The output of each channel.</returns>
     public static async Task<string[]> ReadSessionAsync(WebSocket session, string until = "\0")
     {
         var texts = new[] { "", "", "", "" };

@@ -33,7 +33,7 @@ public sealed class StreamTests
         await using var agent = new TestAgent(change: options => streams.Attach(options) with
         {
             Runtime = AgentRuntime.Simulated,
-            // With its number a name has 63 characters, the most that a server takes.
+            // With its index suffix, a name has 63 characters, the most that a server accepts.
             NodeName = new string('n', 57),
             SimulatedNodes = NodeCount,
         });
@@ -60,7 +60,7 @@ public sealed class StreamTests
         await agent.Host.StartAsync(default);
         using var stream = await streams.NextAsync();
         Assert.NotNull((await FakeStreams.ReceiveAsync(stream)).Message!.Hello);
-        // So long that no beat comes by the clock.
+        // Long enough that no periodic heartbeat is sent.
         await FakeStreams.SendAsync(stream, new() { Settings = new(NodeGraceSeconds: 100_000) });
         Assert.NotNull((await FakeStreams.ReceiveAsync(stream)).Message!.Beat);
 

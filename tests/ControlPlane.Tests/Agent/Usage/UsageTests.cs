@@ -9,7 +9,7 @@ using static ControlPlane.Tests.Agent.TestAgent;
 
 namespace ControlPlane.Tests.Agent.Usage;
 
-/// <summary>An agent tells what its node and pods use.</summary>
+/// <summary>Tests the resource usage that an agent reports for its node and pods.</summary>
 public sealed class UsageTests
 {
     private static readonly TimeSpan Minute = TimeSpan.FromMinutes(1);
@@ -38,7 +38,7 @@ public sealed class UsageTests
         var now = Sample(16 * Minute, new(3 * Minute, 2048, started));
         Assert.Equal(new("500m", "2Ki", 240) { CpuSeconds = 180 }, ProcessMeter.UsageOf(7, before, now));
 
-        // Another process has got the number meanwhile.
+        // The PID has been reused by another process.
         var successor = Sample(16 * Minute, new(Minute, 2048, 12 * Minute));
         Assert.Equal(new("250m", "2Ki", 240) { CpuSeconds = 60 }, ProcessMeter.UsageOf(7, before, successor));
         Assert.Equal("0", ProcessMeter.UsageOf(7, now, now).Cpu);
@@ -52,7 +52,7 @@ public sealed class UsageTests
         await agent.Host.StartAsync(default);
         agent.Api.AddPod("a", Sh("echo up; sleep 600"));
         await agent.UntilAsync("a", "Running");
-        // A process that has not had its turn yet holds no memory.
+        // A process that has not been scheduled yet uses no memory.
         await UntilAsync(() => agent.Log("a").Contains("up", StringComparison.Ordinal), () => agent.Dump("a"));
         using var stream = await streams.NextAsync();
         _ = await FakeStreams.ReceiveAsync(stream);
