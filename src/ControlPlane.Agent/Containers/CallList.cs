@@ -10,10 +10,12 @@ namespace ControlPlane.Agent.Containers;
 /// fork.
 /// </summary>
 /// <remarks>
-/// <code>header   16 bytes: the address and result of the last record that failed
+/// <code>
+/// header   16 bytes: the address and result of the last record that failed
 /// records  88 bytes each: syscall number, six arguments, result address, and the next record
-/// for a negative, zero and positive result
-/// data     strings and values that the arguments point to</code>
+///          for a negative, zero and positive result
+/// data     strings and values that the arguments point to
+/// </code>
 /// </remarks>
 internal sealed class CallList
 {

@@ -147,6 +147,6 @@ internal sealed class ContainerStartException(FailedCall failure) : Exception(fa
             ? " (the agent cannot create namespaces: it runs in a container or lacks CAP_SYS_ADMIN)"
         : call == SystemCall.Mount
             ? " (containers require permission to mount, and a --data directory on a file system that supports an "
-            + "overlayfs upper directory, such as ext4 or xfs)"
+                + "overlayfs upper directory, such as ext4 or xfs)"
         : "";
 }

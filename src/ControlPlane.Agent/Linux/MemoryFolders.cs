@@ -15,7 +15,7 @@ internal static class MemoryFolders
         if (Native.Mount("tmpfs", folder, "tmpfs", noSetUserOrDevices | remount, options) == 0
             || Native.Mount("tmpfs", folder, "tmpfs", noSetUserOrDevices, options) == 0) return;
         throw new IOException($"mount a tmpfs for {Path.GetFileName(folder)} (the agent must run as "
-        + $"root): {Marshal.GetLastPInvokeErrorMessage()}");
+            + $"root): {Marshal.GetLastPInvokeErrorMessage()}");
     }
 
     /// <summary>Unmounts the tmpfs. Does nothing if the directory is not a mount point.</summary>

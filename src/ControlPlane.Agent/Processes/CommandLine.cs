@@ -32,10 +32,10 @@ internal static class CommandLine
 
         throw new CannotRunException(container.Command.IsEmpty
             ? $"container {container.Name} has args but no command, and \"{words[0]}\" is not an executable "
-            + $"on this host: the process runtime does not read images, so the entrypoint of {Image(container)} "
-            + "is unknown; set command in the manifest"
+                + $"on this host: the process runtime does not read images, so the entrypoint of {Image(container)} "
+                + "is unknown; set command in the manifest"
             : $"exec: \"{words[0]}\": executable file not found in $PATH: install it on the node, or use "
-            + "another command");
+                + "another command");
     }
 
     /// <summary>Returns the absolute path of an executable, or null if it is not found.</summary>

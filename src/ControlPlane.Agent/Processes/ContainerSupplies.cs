@@ -42,7 +42,7 @@ internal sealed class ContainerSupplies(string data, ISourceReader reader)
                 _ when volume.ClaimNameIn(pod.Metadata.Name) is { } claim =>
                     await ClaimFolderAsync(pod, claim, node.Name, cancellationToken),
                 _ => throw new CannotRunException($"volume {volume.Name} has an unsupported type; supported types: "
-                + "emptyDir, hostPath, configMap, secret, downwardAPI, projected, persistentVolumeClaim "
+                    + "emptyDir, hostPath, configMap, secret, downwardAPI, projected, persistentVolumeClaim "
                     + "and ephemeral"),
             };
         }
@@ -72,7 +72,7 @@ internal sealed class ContainerSupplies(string data, ISourceReader reader)
         throw new CannotRunException(volume.FolderNode is { } other
             ? $"persistentvolumeclaim \"{claim}\" is on node {other}, not on {node}: remove spec.nodeName"
             : $"volume {volume.Metadata.Name} of persistentvolumeclaim \"{claim}\" has an unsupported type; "
-            + "supported are storage class local, and hostPath and local volumes");
+                + "supported are storage class local, and hostPath and local volumes");
     }
 }
 

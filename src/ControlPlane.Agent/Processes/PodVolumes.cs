@@ -180,7 +180,7 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
         {
             if (new FileInfo(part).LinkTarget is null) continue;
             throw new CannotRunException($"volume mount {mount.Target}: subPath {subPath} contains a "
-            + "symbolic link, which could escape the volume; use the link's target instead");
+                + "symbolic link, which could escape the volume; use the link's target instead");
         }
 
         if (!Path.Exists(source)) MakeBelow(volume, subPath);

@@ -11,8 +11,8 @@ namespace ControlPlane.Scheduler.Packing;
 /// The cost of placing a pod is the increase in the node's value, in milli-GPUs, rounded down to tens:
 /// <code>
 /// value = − value of the gaps (priced by the tightest packing of the mix)
-/// + 0.3 · GPUs stranded without CPU
-/// + 0.2 · fragmentation (preserves whole nodes for multi-GPU pods)
+///         + 0.3 · GPUs stranded without CPU
+///         + 0.2 · fragmentation (preserves whole nodes for multi-GPU pods)
 /// </code>
 /// The lowest cost wins, then the lowest row, which keeps other nodes empty. See docs/figures.md for results on
 /// recorded cluster traces.
