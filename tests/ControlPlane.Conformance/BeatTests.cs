@@ -25,7 +25,7 @@ public sealed class BeatTests
             seen => seen.Age > Grace * 1.25 && seen.Lost == 0, Patience);
 
         await using var namesake = await StartAgentAsync("second", 1);
-        await namesake.WaitForLineAsync("belongs to another agent, on another machine", Patience);
+        await namesake.WaitForLineAsync("is in use by another agent, on another host", Patience);
         agent.KillHard();
         await Eventually.BecomesAsync(LostCountAsync, count => count == NodeCount, Patience);
 

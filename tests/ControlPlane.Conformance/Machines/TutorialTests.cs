@@ -110,7 +110,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         _kubectl = await Kubectl.FindAsync(Kubectl.Newest, _pool.KubeConfig, _pool.Scratch);
         await _pool.StartAsync("without-networks", "without-root", "without-containerd");
         await ApplyAsync("tutorial.yaml");
-        string[] sentences = ["Pods share this machine's ports", "started without root", "containerd does not answer"];
+        string[] sentences = ["Pods share the host's network", "started without root", "containerd is not responding"];
         foreach (var (index, words) in sentences.Index())
         {
             await UntilAsync($"describe node machine-{index + 1}", words);
@@ -119,7 +119,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
 
         await UntilAsync("get pods -l app=client --field-selector spec.nodeName=machine-1", "Running");
         await UntilAsync("get pods -l app=client --field-selector spec.nodeName=machine-2", "Running");
-        await UntilAsync("get events", "not its images (tools). This agent cannot run images: it was started without");
+        await UntilAsync("get events", "its images (tools). This agent cannot run images: it was started without");
     }
 
     [SlowFact(budgetSeconds: 400)]

@@ -125,7 +125,7 @@ public sealed class StrangerTests : IDisposable
                 .GetManifestAsync("1", CancellationToken.None));
 
         Assert.Contains("certificate is invalid", Assert.IsType<RegistryException>(refusal).Message);
-        Assert.Contains("must trust the registry's authority", refusal.Message);
+        Assert.Contains("must trust the registry's CA", refusal.Message);
     }
 
     /// <returns>The exception that the call threw.</returns>
