@@ -59,7 +59,7 @@ internal static class NemesisCommand
         {
             Console.WriteLine($"case {each.Name} against {target.Name}: {each.Proves}");
             var broken = await PlayAsync(target, options with { MemberCount = each.MemberCount }, each);
-            outcomes.Add($"{(broken switch { null => "skipped", 0 => "passed", _ => "FAILED" }),-9} {each.Name}");
+            outcomes.Add($"{(broken switch { null => "skipped", 0 => "passed", _ => "BROKEN" }),-9} {each.Name}");
         }
 
         foreach (var outcome in outcomes) Console.WriteLine(outcome);

@@ -12,7 +12,7 @@ internal static class DamageCases
     public static IEnumerable<Case> All =>
     [
         new("file-truncated", "each file of a member's data loses its last half: the member recovers fully "
-            + "or refuses", 3, false, stage => DamageEachAsync(stage, "truncated to half", Halve)),
+            + "or fails to start", 3, false, stage => DamageEachAsync(stage, "truncated to half", Halve)),
         new("file-flipped", "in each file one bit is flipped: the member recovers or fails to start",
             3, false, stage => DamageEachAsync(stage, "one bit flipped", Flip)),
         new("file-deleted", "each file is deleted: the member recovers or fails to start",
