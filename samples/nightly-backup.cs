@@ -19,7 +19,7 @@ public sealed record NightlyBackupStatus(
 
 public sealed class NightlyBackups : IReconciler<NightlyBackup>
 {
-    public static Interest Interest => Interest.In<NightlyBackup>().AndOwned<CronJob>();
+    public static Interest Interest => Interest.For<NightlyBackup>().Owns<CronJob>();
 
     public Plan Reconcile(NightlyBackup backup, World world)
     {
@@ -27,8 +27,8 @@ public sealed class NightlyBackups : IReconciler<NightlyBackup>
         var (target, today) = (backup.Spec.Target, $"{world.Now:yyyy-MM-dd}");
         var plan = new Plan()
             .Call("address", $"{target} on {today}", cancelled => AddressOfAsync(target, cancelled))
-            .ReconcileAgain(world.Now.Date.AddDays(1) - world.Now.UtcDateTime);
-        if (world.Answer("address", $"{target} on {today}") is not { } address) return plan;
+            .RequeueAfter(world.Now.Date.AddDays(1) - world.Now.UtcDateTime);
+        if (world.CallResult("address", $"{target} on {today}") is not { } address) return plan;
 
         var job = Manifest.Of<CronJob>($$"""
             spec:

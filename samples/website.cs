@@ -14,7 +14,7 @@ public sealed record WebsiteStatus([Column] bool Ready);
 public sealed class Websites : IReconciler<Website>
 {
     public static Interest Interest =>
-        Interest.In<Website>().AndOwned<ConfigMap>().AndOwned<Deployment>().AndOwned<Service>();
+        Interest.For<Website>().Owns<ConfigMap>().Owns<Deployment>().Owns<Service>();
 
     // Called after each change of a website or of what belongs to it. Says what shall exist; the rest is done for you.
     public Plan Reconcile(Website site, World world)

@@ -36,25 +36,25 @@ public sealed class AgentHost : IAsyncDisposable
     private readonly AgentOptions _options;
     private readonly ImmutableArray<NodeIdentity> _nodes;
     private readonly ImmutableHashSet<string> _nodeNames;
-    private readonly Deadlines _deadlines;
+    private readonly DeadlineQueue _deadlines;
     private readonly IContainerRuntime _runtime;
 
     // The same object as _runtime, or null if the runtime is simulated.
-    private readonly IMachineRuntime? _machine;
+    private readonly IHostRuntime? _hostRuntime;
     private readonly StatusWriter _status;
-    private readonly IPodJournal _journal;
-    private readonly ProbeKeeper? _probes;
+    private readonly IPodEventRecorder _journal;
+    private readonly ProbeRunner? _probes;
     private readonly PodRunner _runner;
-    private readonly NodeKeeper _keeper;
+    private readonly NodeStatusUpdater _nodeStatus;
     private readonly Informer _pods;
     private readonly AgentStreams _streams;
     private readonly IUsageMeter _meter;
-    private readonly VolumeKeeper _volumes;
+    private readonly VolumeCleaner _volumes;
     private readonly ImageCollector? _collector;
-    private readonly ShortageWatch? _shortages;
+    private readonly EvictionManager? _evictions;
     private readonly StorageLimitMonitor? _storageLimits;
     private readonly VolumeRefresher? _refresher;
-    private readonly NetworkWatch? _networkWatch;
+    private readonly NetworkController? _networkController;
     private readonly PodTrimmer _trimmer = new();
     private readonly CancellationTokenSource _stopping = new();
 
@@ -74,40 +74,41 @@ public sealed class AgentHost : IAsyncDisposable
         var address = _nodes[0].Address;
         _deadlines = new(options.Time, options.Logger);
         _journal = isSimulated
-            ? new SilentJournal()
-            : new EventJournal(options.Client, options.Time, _nodes[0].Name, options.Logger);
+            ? new NullPodEventRecorder()
+            : new PodEventRecorder(options.Client, options.Time, _nodes[0].Name, options.Logger);
         var network = isSimulated ? null
-            : new MachineNetwork(options.DataDirectory, IPAddress.Parse(address), _nodes[0].Name, _journal,
+            : new HostNetworking(options.DataDirectory, IPAddress.Parse(address), _nodes[0].Name, _journal,
                 options.Time);
         var sources = new CachingSourceReader(new ApiSourceReader(options.Client),
             pod => Path.Combine(PodDirectory.Root(options.DataDirectory), pod.Metadata.Uid, "sources"), options.Time);
-        _machine = network is null ? null : RuntimeOf(options, network, sources);
-        _runtime = (IContainerRuntime?)_machine
+        _hostRuntime = network is null ? null : CreateRuntime(options, network, sources);
+        _runtime = (IContainerRuntime?)_hostRuntime
             ?? new SimulatedRuntime(_deadlines, options.Time, options.SimulatedRunTime);
-        _collector = isSimulated ? null : CollectorOf(options);
+        _collector = isSimulated ? null : CreateImageCollector(options);
         _status = new(options.Client,
             _deadlines, options.Time, _runtime.Scheme, address, _runtime.AddressOf,
-            Math.Clamp(_nodes.Length, PodReports.CountMax, 16 * PodReports.CountMax), options.Logger, options.Chance);
-        _probes = _machine is null ? null : new(new ProcessProber(_machine.Entry, options.Time), options.Time);
+            Math.Clamp(_nodes.Length, PodReports.CountMax, 16 * PodReports.CountMax), options.Logger, options.Random);
+        _probes = _hostRuntime is null ? null : new(new ProcessProber(_hostRuntime.Access, options.Time), options.Time);
         var admitter = isSimulated ? null : new PodAdmitter(options.Client, _nodes[0].Name);
         _runner = new(_runtime, _status, _journal, _deadlines, options.Time, options.Logger, _probes, admitter);
-        void Learn(Node node)
+        void OnNodeChanged(Node node)
         {
-            network?.Learn(node);
-            admitter?.Learn(node);
+            network?.OnNodeChanged(node);
+            admitter?.OnNodeChanged(node);
         }
 
         NodePressure Pressure() =>
-            _machine is null ? default : NodePressure.Of(options.DataDirectory) with { Limits = _machine.Limits };
-        _keeper = new(options.Client, options.Time,
+            _hostRuntime is null
+                ? default : NodePressure.Of(options.DataDirectory) with { Limitations = _hostRuntime.Limitations };
+        _nodeStatus = new(options.Client, options.Time,
             new(AgentId(options.DataDirectory), options.NodeGracePeriod, options.NodeStatusInterval,
-                options.Logger, options.Chance), _nodes, Pressure, Learn);
+                options.Logger, options.Random), _nodes, Pressure, OnNodeChanged);
 
         // One watch serves all nodes: an agent with many simulated nodes watches every bound pod and filters locally.
-        var ours = _nodes.Length == 1 ? $"spec.nodeName={_nodes[0].Name}" : "spec.nodeName!=";
+        var fieldSelector = _nodes.Length == 1 ? $"spec.nodeName={_nodes[0].Name}" : "spec.nodeName!=";
         _pods = new(
-            options.Client, Pod.Resource, new(FieldSelector: ours), indexes: [], time: options.Time,
-            chance: options.Chance)
+            options.Client, Pod.Resource, new(FieldSelector: fieldSelector), indexes: [], time: options.Time,
+            chance: options.Random)
         {
             KeepsNamesOnly = true,
             OnInterrupted = interruption => options.Logger.LogWarning(
@@ -119,20 +120,21 @@ public sealed class AgentHost : IAsyncDisposable
             },
         };
         _volumes = new(options.Client, _nodeNames, isSimulated ? null : new(options.DataDirectory), options.Time,
-            options.Chance, options.Logger);
-        _networkWatch = network is null ? null
-            : new(options.Client, network, options.Time, options.Chance, options.Logger);
-        _meter = _machine is not null
-            ? new ProcessMeter(_runner, _machine, _nodes[0].Name, options.Time)
+            options.Random, options.Logger);
+        _networkController = network is null ? null
+            : new(options.Client, network, options.Time, options.Random, options.Logger);
+        _meter = _hostRuntime is not null
+            ? new ProcessMeter(_runner, _hostRuntime, _nodes[0].Name, options.Time)
             : new SimulatedMeter(_runner, _nodeNames);
-        _shortages = isSimulated ? null
+        _evictions = isSimulated ? null
             : new(_runner, _meter, options.DataDirectory, options.FreeMinBytes, options.Time, options.Logger);
         var data = Path.GetFullPath(options.DataDirectory);
-        _storageLimits = _machine is null ? null : new(_runner, _machine, data, options.Time, options.Logger);
+        _storageLimits = _hostRuntime is null ? null : new(_runner, _hostRuntime, data, options.Time, options.Logger);
         _refresher = isSimulated ? null
-            : new(() => _runner.Actors, data, sources, () => Facts(_nodes[0]), _journal, options.Time);
-        _streams = new(StreamsOf(options), [.. _nodes.Select(node => node.Name)], new(_runner, _runtime, options.Time),
-            new(_runner, _machine?.Entry, options.Time), _meter, _keeper.SetGracePeriod);
+            : new(() => _runner.Actors, data, sources, () => GetHostInfo(_nodes[0]), _journal, options.Time);
+        _streams = new(CreateStreamSettings(options), [.. _nodes.Select(node => node.Name)],
+            new(_runner, _runtime, options.Time),
+            new(_runner, _hostRuntime?.Access, options.Time), _meter, _nodeStatus.SetGracePeriod);
     }
 
     /// <summary>The names of the nodes that this agent manages.</summary>
@@ -142,7 +144,7 @@ public sealed class AgentHost : IAsyncDisposable
     /// Completes when all nodes are registered. Fails with <see cref="NodeNameTakenException"/> if another live agent
     /// owns one of them.
     /// </summary>
-    public Task WhenRegistered => _keeper.WhenRegistered;
+    public Task WhenRegistered => _nodeStatus.WhenRegistered;
 
     /// <summary>The number of pods that the agent tracks, including finished ones.</summary>
     public int PodCount => _runner.Count;
@@ -154,16 +156,16 @@ public sealed class AgentHost : IAsyncDisposable
     public Task StartAsync(CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        foreach (var pod in _runtime.Remembered())
+        foreach (var pod in _runtime.PersistedPods())
         {
             _unconfirmed[pod.Metadata.Uid] = true;
             _runner.Observe(pod);
         }
 
-        _pods.OnChange(Apply);
-        _keeper.Start();
+        _pods.OnChange(OnPodChanged);
+        _nodeStatus.Start();
         _watching = Task.WhenAll(ServeAsync(), _collector?.RunAsync(_stopping.Token) ?? Task.CompletedTask,
-            _shortages?.RunAsync(_stopping.Token) ?? Task.CompletedTask,
+            _evictions?.RunAsync(_stopping.Token) ?? Task.CompletedTask,
             _storageLimits?.RunAsync(_stopping.Token) ?? Task.CompletedTask,
             _refresher?.RunAsync(_stopping.Token) ?? Task.CompletedTask);
         return Task.CompletedTask;
@@ -180,12 +182,12 @@ public sealed class AgentHost : IAsyncDisposable
     public async Task StopAsync(bool killPods, CancellationToken cancellationToken)
     {
         if (_isDisposed) return;
-        if (killPods && _machine is not null)
+        if (killPods && _hostRuntime is not null)
         {
             try
             {
                 await _runner.StopAllAsync(cancellationToken);
-                _machine.ReleaseAll();
+                _hostRuntime.ReleaseAll();
             }
             catch (OperationCanceledException)
             {
@@ -205,12 +207,12 @@ public sealed class AgentHost : IAsyncDisposable
         await _watching;
         await _streams.DisposeAsync();
         if (_meter is ProcessMeter meter) await meter.DisposeAsync();
-        await _keeper.DisposeAsync();
+        await _nodeStatus.DisposeAsync();
         await _runner.DisposeAsync();
         if (_probes is not null) await _probes.DisposeAsync();
         await _status.DisposeAsync();
-        if (_journal is EventJournal journal) await journal.DisposeAsync();
-        if (_machine is not null) await _machine.DisposeAsync();
+        if (_journal is PodEventRecorder journal) await journal.DisposeAsync();
+        if (_hostRuntime is not null) await _hostRuntime.DisposeAsync();
         _deadlines.Dispose();
         _stopping.Dispose();
     }
@@ -221,7 +223,7 @@ public sealed class AgentHost : IAsyncDisposable
         {
             // Wait until the node is ours. Otherwise two agents with the same node name would both run its pods and
             // serve their logs.
-            await _keeper.WhenAccepted.WaitAsync(_stopping.Token);
+            await _nodeStatus.WhenAccepted.WaitAsync(_stopping.Token);
         }
         catch (Exception exception) when (exception is OperationCanceledException or NodeNameTakenException)
         {
@@ -230,14 +232,14 @@ public sealed class AgentHost : IAsyncDisposable
         }
 
         _streams.Start();
-        if (_networkWatch is not null) await _networkWatch.ReadRangesAsync(_stopping.Token);
+        if (_networkController is not null) await _networkController.ReadRangesAsync(_stopping.Token);
         await WatchAsync();
     }
 
     private async Task WatchAsync()
     {
         var running = Task.WhenAll(_pods.RunAsync(_stopping.Token), _volumes.RunAsync(_stopping.Token),
-            _networkWatch?.RunAsync(_stopping.Token) ?? Task.CompletedTask);
+            _networkController?.RunAsync(_stopping.Token) ?? Task.CompletedTask);
         try
         {
             await _pods.WhenSynced(_stopping.Token);
@@ -258,7 +260,7 @@ public sealed class AgentHost : IAsyncDisposable
         await running;
     }
 
-    private void Apply(CacheChange change)
+    private void OnPodChanged(CacheChange change)
     {
         // Compare UIDs: a deleted pod may have been recreated under the same name.
         if (change.Old is { } old && old.Uid != change.New?.Uid) _runner.ObserveGone(old.Uid);
@@ -268,20 +270,22 @@ public sealed class AgentHost : IAsyncDisposable
 
         // Skip pods that finished before this agent started, unless their deletion has to be confirmed.
         if (pod.IsFinished && !pod.Metadata.IsBeingDeleted && _runner.Find(pod.Metadata.Uid) is null) return;
-        _runner.Observe(_machine is null && _runner.Find(pod.Metadata.Uid) is { State: not null } actor
+        _runner.Observe(_hostRuntime is null && _runner.Find(pod.Metadata.Uid) is { State: not null } actor
             ? _trimmer.Trim(pod, actor.Pod) : pod);
     }
 
-    private IMachineRuntime RuntimeOf(AgentOptions options, MachineNetwork network, ISourceReader sources)
+    private IHostRuntime CreateRuntime(AgentOptions options, HostNetworking network, ISourceReader sources)
     {
         return options.Runtime == AgentRuntime.Oci
-            ? new OciRuntime(options.ContainerdSocket, options.DataDirectory, () => Facts(_nodes[0]), sources, _journal,
+            ? new OciRuntime(
+                options.ContainerdSocket, options.DataDirectory, () => GetHostInfo(_nodes[0]), sources, _journal,
                 network, options.Time, options.LogSizeMaxBytes)
-            : new ProcessRuntime(options.DataDirectory, options.HiddenFolders, () => Facts(_nodes[0]), sources,
-                options.Time, options.LogSizeMaxBytes, ImagesOf(options, sources, _journal), network);
+            : new ProcessRuntime(
+                options.DataDirectory, options.HiddenDirectories, () => GetHostInfo(_nodes[0]), sources,
+                options.Time, options.LogSizeMaxBytes, CreateImageContainers(options, sources, _journal), network);
     }
 
-    private HostFacts Facts(NodeIdentity node)
+    private HostInfo GetHostInfo(NodeIdentity node)
     {
         var server = _streams.AnyServer;
         var allocatable = node.Capacity.Resources.ToDictionary(pair => pair.Key, pair => Quantity.Parse(pair.Value));
@@ -289,26 +293,28 @@ public sealed class AgentHost : IAsyncDisposable
     }
 
     // Generated once per data directory, so that the agent keeps its identity across restarts.
-    private static string AgentId(string folder)
+    private static string AgentId(string directory)
     {
-        var path = Path.Combine(folder, "agent-id");
+        var path = Path.Combine(directory, "agent-id");
         if (File.Exists(path) && File.ReadAllText(path).Trim() is { Length: > 0 } known) return known;
-        var drawn = Guid.NewGuid().ToString();
-        File.WriteAllText(path, drawn);
-        return drawn;
+        var generated = Guid.NewGuid().ToString();
+        File.WriteAllText(path, generated);
+        return generated;
     }
 
-    private static ImageCollector CollectorOf(AgentOptions options)
+    private static ImageCollector CreateImageCollector(AgentOptions options)
     {
         var disk = new DriveInfo(Path.GetFullPath(options.DataDirectory));
-        return new(new(options.DataDirectory, options.Time), () => PodDirectory.LayerNotes(options.DataDirectory),
+        return new(
+            new(options.DataDirectory, options.Time), () => PodDirectory.LayerReferenceFiles(options.DataDirectory),
             () => (double)disk.AvailableFreeSpace / disk.TotalSize, options.Time, options.Logger);
     }
 
-    private static ImageContainers ImagesOf(AgentOptions options, ISourceReader sources, IPodJournal journal)
+    private static NativeContainers CreateImageContainers(
+        AgentOptions options, ISourceReader sources, IPodEventRecorder journal)
     {
         var store = new ImageStore(options.DataDirectory, options.Time);
-        store.Tidy();
+        store.CleanUpStaging();
         var http = new HttpMessageInvoker(RegistryClient.CreateHandler());
         var puller = new ImagePuller(store, new(http, options.Registries, options.Time));
         var use = options.Runtime switch
@@ -317,26 +323,28 @@ public sealed class AgentHost : IAsyncDisposable
             AgentRuntime.Auto => ImageUse.WherePossible,
             _ => ImageUse.Never,
         };
-        return new(new(use, new(ImageAbility.Missing)), store, new(puller, sources, journal, options.Time), journal);
+        return new(new(use, new(ContainerSupport.UnsupportedReason)),
+            store, new(puller, sources, journal, options.Time), journal);
     }
 
-    private StreamSettings StreamsOf(AgentOptions options) => new()
+    private StreamSettings CreateStreamSettings(AgentOptions options) => new()
     {
         Client = options.Client,
         Servers = options.Servers,
         OnServersKnown = options.OnServersKnown,
-        WhenRegistered = _keeper.WhenRegistered,
-        OnHeard = _keeper.Heed,
+        WhenRegistered = _nodeStatus.WhenRegistered,
+        OnHeartbeatAck = _nodeStatus.OnHeartbeatAck,
         ConnectAsync = options.ConnectStreamAsync,
         Time = options.Time,
-        Chance = options.Chance,
+        Random = options.Random,
         Logger = options.Logger,
     };
 
     private static ImmutableDictionary<string, string> LabelsOf(AgentOptions options)
     {
         var runtime = options.Runtime == AgentRuntime.Oci ? "oci"
-            : options.Runtime is AgentRuntime.Auto or AgentRuntime.Images && ImageAbility.Missing() is null ? "images"
+            : options.Runtime is AgentRuntime.Auto or AgentRuntime.Images
+                && ContainerSupport.UnsupportedReason() is null ? "images"
             : "process";
 
         // Set the rootless label even if false: labels that the agent omits are not removed from the node.
@@ -347,18 +355,18 @@ public sealed class AgentHost : IAsyncDisposable
     private static ImmutableArray<NodeIdentity> Identities(AgentOptions options)
     {
         var version = typeof(AgentHost).Assembly.GetName().Version?.ToString(3) ?? "0.0.0";
-        var name = options.NodeName ?? MachineFacts.NodeName();
-        var address = options.NodeAddress?.ToString() ?? MachineFacts.Address();
+        var name = options.NodeName ?? HostInspector.NodeName();
+        var address = options.NodeAddress?.ToString() ?? HostInspector.Address();
         if (options.Runtime != AgentRuntime.Simulated)
         {
             var runtime = options.Runtime == AgentRuntime.Oci ? "oci" : "process";
-            return [new(name, address, options.Capacity ?? MachineFacts.Capacity(options.DataDirectory),
-                MachineFacts.SystemInfo(runtime, version), LabelsOf(options)) { Taints = options.Taints }];
+            return [new(name, address, options.Capacity ?? HostInspector.Capacity(options.DataDirectory),
+                HostInspector.SystemInfo(runtime, version), LabelsOf(options)) { Taints = options.Taints }];
         }
 
-        var info = MachineFacts.SystemInfo("simulated", version);
+        var info = HostInspector.SystemInfo("simulated", version);
         return [.. Enumerable.Range(0, options.SimulatedNodes).Select(index => new NodeIdentity(
-            $"{name}-{index:d5}", address, options.SimulatedCapacity, info, SimulatedPlaces.LabelsOf(index)
+            $"{name}-{index:d5}", address, options.SimulatedCapacity, info, SimulatedTopology.LabelsOf(index)
                 .SetItems(options.Labels))
         {
             Taints = options.Taints,

@@ -42,7 +42,7 @@ public sealed record AgentOptions
     public required string DataDirectory { get; init; }
 
     /// <summary>The default node name: the hostname, normalized as the kubelet does.</summary>
-    public static string DefaultNodeName => MachineFacts.NodeName();
+    public static string DefaultNodeName => HostInspector.NodeName();
 
     /// <summary>
     /// The node name, or null for <see cref="DefaultNodeName"/>. Simulated nodes use it as a prefix: <c>name-00042</c>.
@@ -118,15 +118,15 @@ public sealed record AgentOptions
     /// Directories to hide from pods in addition to <see cref="DataDirectory"/>, such as the data directory of a server
     /// on this host. Requires root.
     /// </summary>
-    public ImmutableArray<string> HiddenFolders { get; init; } = [];
+    public ImmutableArray<string> HiddenDirectories { get; init; } = [];
 
     /// <summary>Registry mirrors and insecure registries.</summary>
-    public RegistryAddresses Registries { get; init; } = RegistryAddresses.Usual;
+    public RegistryAddresses Registries { get; init; } = RegistryAddresses.Default;
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <summary>The source of retry jitter. Must be thread-safe.</summary>
-    public Random Chance { get; init; } = Random.Shared;
+    public Random Random { get; init; } = Random.Shared;
 
     /// <summary>The agent's logger.</summary>
     public ILogger Logger { get; init; } = NullLogger.Instance;

@@ -51,7 +51,8 @@ public static class Rootless
         {
             lines.Add($"No images and no volumes, only host processes: {whyNoNamespace}.");
         }
-        else if (runtime is AgentRuntime.Auto or AgentRuntime.Images && ImageAbility.Missing() is { } missing)
+        else if (runtime is AgentRuntime.Auto or AgentRuntime.Images
+            && ContainerSupport.UnsupportedReason() is { } missing)
         {
             lines.Add(missing);
         }

@@ -28,7 +28,7 @@ public sealed record ControllerOptions
     public string? CaCertificate { get; init; }
 
     /// <summary>The source of retry jitter. Must be thread-safe.</summary>
-    public Random Chance { get; init; } = Random.Shared;
+    public Random Random { get; init; } = Random.Shared;
 
     /// <summary>
     /// The number of concurrent reconciles per kind. Workers mostly wait for Raft commits and are not CPU-bound.

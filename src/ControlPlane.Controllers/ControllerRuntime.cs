@@ -32,7 +32,7 @@ public sealed class ControllerRuntime(
     public bool HasBuiltIns { get; init; } = true;
 
     /// <summary>An optional callback invoked at the start of each term, before any controller is created.</summary>
-    public Action<ControllerContext>? OnTerm { get; init; }
+    public Action<ControllerContext>? OnTermStarted { get; init; }
 
     private readonly TimeProvider _time = time ?? TimeProvider.System;
     private readonly ILogger _logger = logger ?? NullLogger.Instance;
@@ -46,7 +46,7 @@ public sealed class ControllerRuntime(
         while (!cancellationToken.IsCancellationRequested)
         {
             if (await RunTermAsync(cancellationToken) is not { } fault) return;
-            _logger.ControllerFell(fault, RestartDelay.TotalSeconds);
+            _logger.ControllerCrashed(fault, RestartDelay.TotalSeconds);
             await Task.Delay(RestartDelay, _time, cancellationToken)
                 .ContinueWith(static _ => { }, TaskScheduler.Default);
         }
@@ -57,11 +57,11 @@ public sealed class ControllerRuntime(
         using var term = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var settings = options ?? new();
         var events = new EventRecorder(client, _time, _logger);
-        var informers = new InformerSet(client, _time, _logger, settings.Chance) { Events = events };
-        var context = new ControllerContext(client, informers, events, _time, _logger) { Chance = settings.Chance };
-        OnTerm?.Invoke(context);
+        var informers = new InformerSet(client, _time, _logger, settings.Random) { Events = events };
+        var context = new ControllerContext(client, informers, events, _time, _logger) { Random = settings.Random };
+        OnTermStarted?.Invoke(context);
         ImmutableArray<IController> controllers =
-            [.. HasBuiltIns ? BuiltIns.For(context, settings) : [], .. others.Select(make => make(context))];
+            [.. HasBuiltIns ? BuiltInControllers.For(context, settings) : [], .. others.Select(make => make(context))];
 
         Exception? fault = null;
         var tasks = controllers.Select(controller => controller.RunAsync(term.Token))

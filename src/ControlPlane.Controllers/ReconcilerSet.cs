@@ -12,15 +12,15 @@ namespace ControlPlane.Controllers;
 /// </summary>
 public sealed class ReconcilerSet
 {
-    private readonly ImmutableArray<Make> _reconcilers;
+    private readonly ImmutableArray<ControllerFactory> _reconcilers;
 
-    private ReconcilerSet(ImmutableArray<Make> reconcilers, ImmutableArray<ResourceDescriptor> kinds)
+    private ReconcilerSet(ImmutableArray<ControllerFactory> reconcilers, ImmutableArray<ResourceDescriptor> kinds)
     {
         _reconcilers = reconcilers;
         Kinds = kinds;
     }
 
-    private delegate IController Make(ControllerContext context, int workers);
+    private delegate IController ControllerFactory(ControllerContext context, int workers);
 
     /// <summary>The kinds that the reconcilers handle.</summary>
     public ImmutableArray<ResourceDescriptor> Kinds { get; }
@@ -40,7 +40,8 @@ public sealed class ReconcilerSet
              let kind = contract.GenericTypeArguments[0]
              select (Kind: kind, Reconciler: wrapper?.MakeGenericType(kind, type) ?? type)).ToList();
         return new(
-            [.. found.Select(pair => Generic(nameof(Run), pair.Kind, pair.Reconciler).CreateDelegate<Make>())],
+            [.. found.Select(
+                pair => Generic(nameof(Run), pair.Kind, pair.Reconciler).CreateDelegate<ControllerFactory>())],
             [.. found.Select(pair => (ResourceDescriptor)Generic(nameof(KindOf), pair.Kind).Invoke(null, null)!)]);
     }
 

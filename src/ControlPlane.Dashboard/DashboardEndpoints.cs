@@ -49,7 +49,7 @@ public static class DashboardEndpoints
         {
             routes.MapGet(path, async context =>
             {
-                Protect(context);
+                AddSecurityHeaders(context);
                 var address = context.Request.Path + context.Request.QueryString;
                 if (PageView.Find(address, sources.Kinds()) is not { } view)
                 {
@@ -66,7 +66,7 @@ public static class DashboardEndpoints
 
         routes.MapPost("/login", async context =>
         {
-            Protect(context);
+            AddSecurityHeaders(context);
             using var reader = new StreamReader(context.Request.Body, Encoding.UTF8);
             var buffer = new char[256];
             var count = await reader.ReadBlockAsync(buffer, context.RequestAborted);
@@ -75,13 +75,13 @@ public static class DashboardEndpoints
         });
         routes.MapPost("/logout", context =>
         {
-            login.End(SessionOf(context));
+            login.LogOut(SessionOf(context));
             context.Response.StatusCode = StatusCodes.Status204NoContent;
             return Task.CompletedTask;
         });
         routes.MapPost("/do", async context =>
         {
-            Protect(context);
+            AddSecurityHeaders(context);
             if (!login.IsSession(SessionOf(context)))
             {
                 context.Response.StatusCode = StatusCodes.Status401Unauthorized;
@@ -104,7 +104,7 @@ public static class DashboardEndpoints
             var bytes = Asset(name);
             routes.MapGet("/" + name, async context =>
             {
-                Protect(context);
+                AddSecurityHeaders(context);
                 context.Response.ContentType = type;
                 await context.Response.Body.WriteAsync(bytes, context.RequestAborted);
             });
@@ -117,7 +117,7 @@ public static class DashboardEndpoints
         void MapStream(string path, Func<HttpContext, PageView, Func<bool>, CancellationToken, Task?> send) =>
             routes.MapGet(path, async context =>
             {
-                Protect(context);
+                AddSecurityHeaders(context);
                 var session = SessionOf(context);
                 if (!login.IsSession(session))
                 {
@@ -125,21 +125,21 @@ public static class DashboardEndpoints
                     return;
                 }
 
-                using var ending = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
+                using var linked = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
                 try
                 {
-                    await cluster.WhenListedAsync(ending.Token);
+                    await cluster.WhenListedAsync(linked.Token);
                     var address = context.Request.Query["at"].FirstOrDefault() ?? "/";
                     var view = PageView.Find(address, sources.Kinds());
                     var sending = view is null
-                        ? null : send(context, view, () => login.IsSession(session), ending.Token);
+                        ? null : send(context, view, () => login.IsSession(session), linked.Token);
                     if (sending is null) context.Response.StatusCode = StatusCodes.Status404NotFound;
                     else await sending;
                 }
-                catch (ApiException refusal)
+                catch (ApiException rejection)
                 {
                     // The store has no leader or has just compacted that revision. The page retries.
-                    if (!context.Response.HasStarted) context.Response.StatusCode = refusal.Status.Code;
+                    if (!context.Response.HasStarted) context.Response.StatusCode = rejection.Status.Code;
                 }
                 catch (OperationCanceledException)
                 {
@@ -155,7 +155,7 @@ public static class DashboardEndpoints
         return authorization.StartsWith(Prefix, StringComparison.Ordinal) ? authorization[Prefix.Length..] : "";
     }
 
-    private static void Protect(HttpContext context)
+    private static void AddSecurityHeaders(HttpContext context)
     {
         var headers = context.Response.Headers;
         headers.ContentSecurityPolicy =

@@ -13,7 +13,7 @@ namespace ControlPlane.Plugin;
 internal sealed class DefinitionInstaller(IResourceClient client, TimeProvider time)
 {
     // Kubernetes establishes a definition asynchronously, so poll. ControlPlane does it immediately.
-    private static readonly TimeSpan AcceptancePause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     private static readonly WriteQuery Write = new("plugin");
 
@@ -22,16 +22,16 @@ internal sealed class DefinitionInstaller(IResourceClient client, TimeProvider t
     public async Task InstallAsync(Manifest definition, CancellationToken cancellationToken)
     {
         var key = new ResourceKey(CustomResourceDefinition.Resource, null, definition.Metadata.Name);
-        var stored = await StoreAsync(key, definition.Document, cancellationToken);
+        var stored = await CreateOrUpdateAsync(key, definition.Document, cancellationToken);
         while (!stored.As<CustomResourceDefinition>().IsEstablished)
         {
-            await Task.Delay(AcceptancePause, time, cancellationToken);
+            await Task.Delay(PollInterval, time, cancellationToken);
             stored = await client.GetAsync(key, cancellationToken);
         }
     }
 
-    private async Task<ResourceObject> StoreAsync(
-        ResourceKey key, JsonObject wanted, CancellationToken cancellationToken)
+    private async Task<ResourceObject> CreateOrUpdateAsync(
+        ResourceKey key, JsonObject desired, CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -39,13 +39,13 @@ internal sealed class DefinitionInstaller(IResourceClient client, TimeProvider t
             {
                 var existing = await client.GetAsync(key, cancellationToken);
                 return await client.PatchAsync(
-                    key, null, PatchKind.Merge, Encode(Difference(existing, wanted)), Write, cancellationToken);
+                    key, null, PatchKind.Merge, Encode(PatchFor(existing, desired)), Write, cancellationToken);
             }
             catch (ApiException absent) when (absent.IsNotFound)
             {
                 try
                 {
-                    return await client.CreateAsync(key.Resource, null, Encode(wanted), Write, cancellationToken);
+                    return await client.CreateAsync(key.Resource, null, Encode(desired), Write, cancellationToken);
                 }
                 catch (ApiException raced) when (raced.IsAlreadyExists)
                 {
@@ -63,9 +63,9 @@ internal sealed class DefinitionInstaller(IResourceClient client, TimeProvider t
     /// Returns the patch that updates a definition. Versions that the plug-in no longer declares are retained, because
     /// objects may be stored in them.
     /// </summary>
-    internal static JsonObject Difference(ResourceObject existing, JsonObject wanted)
+    internal static JsonObject PatchFor(ResourceObject existing, JsonObject desired)
     {
-        var version = wanted.Items("spec", "versions").Single();
+        var version = desired.Items("spec", "versions").Single();
         var versions = new JsonArray(version.DeepClone());
         foreach (var other in existing.ToDocument().Items("spec", "versions"))
         {
@@ -75,14 +75,14 @@ internal sealed class DefinitionInstaller(IResourceClient client, TimeProvider t
             versions.Add(kept);
         }
 
-        var names = (JsonObject)wanted.Object("spec", "names")!.DeepClone();
+        var names = (JsonObject)desired.Object("spec", "names")!.DeepClone();
         foreach (var name in (ReadOnlySpan<string>)["shortNames", "categories"]) names.TryAdd(name, null);
         return new()
         {
             ["metadata"] = new JsonObject { ["resourceVersion"] = existing.ResourceVersion.ToString() },
             ["spec"] = new JsonObject
             {
-                ["scope"] = wanted.Text("spec", "scope"),
+                ["scope"] = desired.Text("spec", "scope"),
                 ["names"] = names,
                 ["versions"] = versions,
             },

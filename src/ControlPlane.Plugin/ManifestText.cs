@@ -39,16 +39,16 @@ public sealed partial class ManifestText
         {
             case JsonObject fields:
                 var filled = new JsonObject();
-                foreach (var (name, value) in fields) filled[FillText(name)] = Fill(value);
+                foreach (var (name, value) in fields) filled[FillString(name)] = Fill(value);
                 return filled;
             case JsonArray items:
                 return new JsonArray([.. items.Select(Fill)]);
             case JsonValue text when text.GetValueKind() == JsonValueKind.String:
                 var written = text.GetValue<string>();
-                var mark = Mark().Match(written);
-                if (!mark.Success) return text.DeepClone();
-                var (whole, _, isQuoted) = _values[IndexIn(mark)];
-                return mark.Length == written.Length && !isQuoted ? whole?.DeepClone() : FillText(written);
+                var placeholder = Mark().Match(written);
+                if (!placeholder.Success) return text.DeepClone();
+                var (whole, _, isQuoted) = _values[IndexIn(placeholder)];
+                return placeholder.Length == written.Length && !isQuoted ? whole?.DeepClone() : FillString(written);
             default:
                 return node?.DeepClone();
         }
@@ -68,10 +68,10 @@ public sealed partial class ManifestText
         _values.Add((node, text, isQuoted));
     }
 
-    private string FillText(string text) => Mark().Replace(text, mark => _values[IndexIn(mark)].Text);
+    private string FillString(string text) => Mark().Replace(text, placeholder => _values[IndexIn(placeholder)].Text);
 
-    private static int IndexIn(Match mark) =>
-        int.Parse(mark.Groups[1].ValueSpan, System.Globalization.CultureInfo.InvariantCulture);
+    private static int IndexIn(Match placeholder) =>
+        int.Parse(placeholder.Groups[1].ValueSpan, System.Globalization.CultureInfo.InvariantCulture);
 
     [GeneratedRegex("\uE000([0-9]+)\uE001")]
     private static partial Regex Mark();

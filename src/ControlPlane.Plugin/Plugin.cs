@@ -17,7 +17,7 @@ namespace ControlPlane.Plugin;
 /// <summary>The entry point of a plug-in, which runs its reconcilers against a cluster.</summary>
 public static class Plugin
 {
-    private static readonly TimeSpan ServerPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ServerRetryDelay = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// Runs a plug-in: <c>return await Plugin.RunAsync(args);</c>. Installs the custom kinds declared in the entry
@@ -49,7 +49,7 @@ public static class Plugin
                 OnWarning = text => Console.Error.WriteLine($"Warning: {text}"),
             };
             using var log = new ConsoleLog(Console.Out);
-            if (HostedGuards.IsHosted) HostedGuards.Start();
+            if (PluginWatchdog.IsHosted) PluginWatchdog.Start();
             await RunAsync(assembly, new HttpResourceClient(connection), log, Console.Out, stop.Token);
             return 0;
         }
@@ -57,9 +57,9 @@ public static class Plugin
         {
             return 0;
         }
-        catch (Exception mistake) when (mistake is KubeConfigException or ApiException or ArgumentException)
+        catch (Exception error) when (error is KubeConfigException or ApiException or ArgumentException)
         {
-            Console.Error.WriteLine($"error: {mistake.Message}");
+            Console.Error.WriteLine($"error: {error.Message}");
             return 1;
         }
 
@@ -78,8 +78,8 @@ public static class Plugin
     {
         while (!cancellationToken.IsCancellationRequested)
         {
-            using var edition = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, CodeChanges.Next);
-            var reconcilers = ReconcilerSet.Of(assembly, HostedGuards.IsHosted ? typeof(TimedReconciler<,>) : null);
+            using var untilReload = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, HotReload.Next);
+            var reconcilers = ReconcilerSet.Of(assembly, PluginWatchdog.IsHosted ? typeof(TimedReconciler<,>) : null);
             if (reconcilers.Kinds.IsEmpty)
             {
                 throw new ArgumentException(
@@ -90,7 +90,7 @@ public static class Plugin
             var definitions = RecordKinds.DefinitionsIn(assembly);
             try
             {
-                await InstallAsync(definitions, client, output, edition.Token);
+                await InstallAsync(definitions, client, output, untilReload.Token);
             }
             catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
             {
@@ -100,16 +100,16 @@ public static class Plugin
             output.WriteLine(definitions.IsEmpty
                 ? $"watching {string.Join(", ", reconcilers.Kinds)}"
                 : $"{string.Join(", ", definitions.Select(KindOf))} installed; watching");
-            var report = new StateReport(logger);
+            var report = new PluginStateReporter(logger);
             var controllers = reconcilers.With(new ControllerOptions().Workers);
             var runtime = new ControllerRuntime(client, logger: report, others: controllers)
             {
                 HasBuiltIns = false,
-                OnTerm = context => report.Informers = context.Informers,
+                OnTermStarted = context => report.Informers = context.Informers,
             };
-            var reporting = HostedGuards.IsHosted
-                ? report.RunAsync(reconcilers.Kinds, output, edition.Token) : Task.CompletedTask;
-            await runtime.RunAsync(edition.Token);
+            var reporting = PluginWatchdog.IsHosted
+                ? report.RunAsync(reconcilers.Kinds, output, untilReload.Token) : Task.CompletedTask;
+            await runtime.RunAsync(untilReload.Token);
             await reporting;
             if (!cancellationToken.IsCancellationRequested) output.WriteLine("the code has changed");
         }
@@ -130,12 +130,12 @@ public static class Plugin
                     await installer.InstallAsync(definition, cancellationToken);
                     break;
                 }
-                catch (ServerUnreachableException away)
+                catch (ServerUnreachableException unreachable)
                 {
                     // The server has not started yet or is restarting.
-                    if (!isWaiting) output.WriteLine($"waiting for the server: {away.Message}");
+                    if (!isWaiting) output.WriteLine($"waiting for the server: {unreachable.Message}");
                     isWaiting = true;
-                    await Task.Delay(ServerPause, cancellationToken);
+                    await Task.Delay(ServerRetryDelay, cancellationToken);
                 }
             }
         }

@@ -3,7 +3,7 @@ using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Plugin;
 
-/// <summary>Wraps a reconciler so that <see cref="HostedGuards"/> enforces a timeout on each call.</summary>
+/// <summary>Wraps a reconciler so that <see cref="PluginWatchdog"/> enforces a timeout on each call.</summary>
 internal sealed class TimedReconciler<T, TReconciler> : IReconciler<T>
     where T : class, IResource<T>
     where TReconciler : IReconciler<T>, new()
@@ -16,7 +16,7 @@ internal sealed class TimedReconciler<T, TReconciler> : IReconciler<T>
 
     public Plan Reconcile(T resource, World world)
     {
-        using var call = HostedGuards.Time($"{T.Resource.Singular} {resource.Metadata.Name}");
+        using var call = PluginWatchdog.Track($"{T.Resource.Singular} {resource.Metadata.Name}");
         return _reconciler.Reconcile(resource, world);
     }
 }

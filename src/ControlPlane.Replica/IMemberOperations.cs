@@ -58,7 +58,7 @@ public abstract record MembershipOutcome
     /// The change was rejected. <paramref name="Problem"/> is machine-readable, and <paramref name="Reason"/> states
     /// the cause and the remedy for the user.
     /// </summary>
-    public sealed record Refused(MembershipProblem Problem, string Reason) : MembershipOutcome;
+    public sealed record Rejected(MembershipProblem Problem, string Reason) : MembershipOutcome;
 
     /// <summary>The change may or may not take effect. List the members before retrying.</summary>
     public sealed record Unknown(string Reason) : MembershipOutcome;

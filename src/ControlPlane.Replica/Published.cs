@@ -7,33 +7,33 @@ namespace ControlPlane.Replica;
 public sealed class Published<T>(T initial)
     where T : class
 {
-    private volatile Edition _edition = new(initial);
+    private volatile Publication _current = new(initial);
 
-    public T Value => _edition.Value;
+    public T Value => _current.Value;
 
     /// <summary>Publishes a new value. Only the single writer may call this.</summary>
     public void Publish(T value)
     {
-        var replaced = _edition;
-        _edition = new Edition(value);
+        var replaced = _current;
+        _current = new Publication(value);
         replaced.Replaced.TrySetResult();
     }
 
     /// <summary>
-    /// Completes with the first observed value that satisfies <paramref name="isWanted"/>, immediately if the current
+    /// Completes with the first observed value that satisfies <paramref name="predicate"/>, immediately if the current
     /// one does.
     /// </summary>
-    public async ValueTask<T> WaitAsync(Func<T, bool> isWanted, CancellationToken cancellationToken)
+    public async ValueTask<T> WaitAsync(Func<T, bool> predicate, CancellationToken cancellationToken)
     {
         while (true)
         {
-            var edition = _edition;
-            if (isWanted(edition.Value)) return edition.Value;
-            await edition.Replaced.Task.WaitAsync(cancellationToken);
+            var current = _current;
+            if (predicate(current.Value)) return current.Value;
+            await current.Replaced.Task.WaitAsync(cancellationToken);
         }
     }
 
-    private sealed class Edition(T value)
+    private sealed class Publication(T value)
     {
         public T Value { get; } = value;
 

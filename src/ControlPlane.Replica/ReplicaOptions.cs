@@ -120,7 +120,7 @@ public sealed record ReplicaOptions
     /// <summary>
     /// The limit on the estimated memory for old revisions on this member. Above it, the oldest are discarded early.
     /// </summary>
-    public long HistoryBytes { get; init; } = StoreState.HistoryBytesMaxUsual;
+    public long HistoryBytes { get; init; } = StoreState.DefaultHistoryBytesMax;
 
     /// <summary>
     /// The interval between state hash checks. Each costs three small messages per member. A diverged member can serve

@@ -12,13 +12,13 @@ public static class Trust
     /// <summary>Trusts only these CAs, and makes no network requests.</summary>
     public static X509ChainPolicy Only(X509Certificate2Collection authorities)
     {
-        var policy = MachineRoots();
+        var policy = SystemRoots();
         policy.TrustMode = X509ChainTrustMode.CustomRootTrust;
         policy.CustomTrustStore.AddRange(authorities);
         return policy;
     }
 
     /// <summary>Trusts the system's root CAs, and makes no network requests.</summary>
-    public static X509ChainPolicy MachineRoots() =>
+    public static X509ChainPolicy SystemRoots() =>
         new() { RevocationMode = X509RevocationMode.NoCheck, DisableCertificateDownloads = true };
 }

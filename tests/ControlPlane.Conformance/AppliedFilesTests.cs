@@ -27,7 +27,7 @@ public sealed class AppliedFilesTests(DevServer server) : IClassFixture<DevServe
 
     [Theory]
     [MemberData(nameof(Kubectl.NewestAndOldestSlowly), MemberType = typeof(Kubectl))]
-    public async Task A_broken_version_is_taken_back_by_itself(string version)
+    public async Task A_broken_version_is_rolled_back_automatically(string version)
     {
         var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
         var space = "broken-" + version.Replace('.', '-');
@@ -50,7 +50,7 @@ public sealed class AppliedFilesTests(DevServer server) : IClassFixture<DevServe
 
     [Theory]
     [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
-    public async Task Apply_removes_what_the_files_no_longer_hold(string version)
+    public async Task Apply_prunes_objects_removed_from_the_files(string version)
     {
         var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
         var space = "prune-" + version.Replace('.', '-');

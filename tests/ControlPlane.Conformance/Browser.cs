@@ -5,7 +5,7 @@ namespace ControlPlane.Conformance;
 /// <summary>Drives the dashboard in a real Chromium. The commands are listed in <c>node/dashboard.mjs</c>.</summary>
 internal sealed class Browser(BinaryProcess script) : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
 
     private int _commandCount;
 
@@ -14,11 +14,11 @@ internal sealed class Browser(BinaryProcess script) : IAsyncDisposable
     {
         var node = NodeClient.Find("playwright-core");
         var chromium = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':')
-            .Select(folder => Path.Combine(folder, "chromium")).FirstOrDefault(File.Exists);
+            .Select(directory => Path.Combine(directory, "chromium")).FirstOrDefault(File.Exists);
         Assert.SkipWhen(chromium is null, "chromium is not on the PATH");
-        var link = (await server.WaitForLineAsync("Dashboard: ", Patience))["Dashboard: ".Length..].Trim();
-        var pictures = Environment.GetEnvironmentVariable("DASHBOARD_PICTURES") ?? scratch.Folder;
-        return new(node.Start(scratch.Folder, "dashboard.mjs", chromium, link, Path.GetFullPath(pictures)));
+        var link = (await server.WaitForLineAsync("Dashboard: ", Timeout))["Dashboard: ".Length..].Trim();
+        var pictures = Environment.GetEnvironmentVariable("DASHBOARD_PICTURES") ?? scratch.DirectoryPath;
+        return new(node.Start(scratch.DirectoryPath, "dashboard.mjs", chromium, link, Path.GetFullPath(pictures)));
     }
 
     public async Task DoAsync(params string[] commands)
@@ -26,8 +26,8 @@ internal sealed class Browser(BinaryProcess script) : IAsyncDisposable
         foreach (var command in commands)
         {
             script.WriteLine($"{++_commandCount} {command}");
-            var answer = await script.WaitForLineAsync($" {_commandCount} {command}", Patience);
-            Assert.True(answer.StartsWith("done "), answer);
+            var response = await script.WaitForLineAsync($" {_commandCount} {command}", Timeout);
+            Assert.True(response.StartsWith("done "), response);
         }
     }
 

@@ -7,7 +7,7 @@ public sealed class CronJobTests(DevServer server) : IClassFixture<DevServer>
 
     [Theory]
     [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
-    public async Task The_next_runs_stand_in_the_wide_table_and_in_describe(string version)
+    public async Task The_next_runs_appear_in_the_wide_table_and_in_describe(string version)
     {
         var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
         var space = "cron-" + version.Replace('.', '-');

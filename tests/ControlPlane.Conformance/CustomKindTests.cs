@@ -39,13 +39,13 @@ public sealed class CustomKindTests(DevServer server) : IClassFixture<DevServer>
         Assert.Contains("What is served.", explained);
         Assert.Matches(@"port\s+<integer>", explained);
 
-        var unknown = await kubectl.RefusedAsync(Website("""{html: x, prot: 1}"""), "-n", space, "apply", "-f", "-");
+        var unknown = await kubectl.RejectedAsync(Website("""{html: x, prot: 1}"""), "-n", space, "apply", "-f", "-");
         Assert.Contains("unknown field \"spec.prot\"", unknown);
-        var wrong = await kubectl.RefusedAsync(Website("""{html: "", port: 0}"""), "-n", space, "create", "-f", "-");
+        var wrong = await kubectl.RejectedAsync(Website("""{html: "", port: 0}"""), "-n", space, "create", "-f", "-");
         Assert.Contains("spec.port in body should be greater than or equal to 1", wrong);
         Assert.Contains("spec.html in body should be at least 1 chars long", wrong);
 
-        var broken = await kubectl.RefusedAsync(
+        var broken = await kubectl.RejectedAsync(
             Website("""{html: x, port: 443, replicas: 2}"""), "-n", space, "create", "-f", "-");
         Assert.Contains("spec: Invalid value: \"object\": port 443 is for one server", broken);
 
@@ -59,7 +59,7 @@ public sealed class CustomKindTests(DevServer server) : IClassFixture<DevServer>
         // Waits until the objects are deleted too.
         await kubectl.OkAsync("delete", "crd", "websites.example.dev");
         // kubectl's discovery cache still has the kind, so it sends the request.
-        Assert.Contains("(NotFound): Unable to list", await kubectl.RefusedAsync("", "-n", space, "get", "web"));
+        Assert.Contains("(NotFound): Unable to list", await kubectl.RejectedAsync("", "-n", space, "get", "web"));
 
         Task<string> In(string @namespace, params string[] arguments) =>
             kubectl.OkAsync(["-n", @namespace, .. arguments]);

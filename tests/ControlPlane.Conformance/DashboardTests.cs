@@ -9,7 +9,7 @@ namespace ControlPlane.Conformance;
 /// <summary>Tests the dashboard in a real Chromium.</summary>
 public sealed class DashboardTests(DevServer server, ITestOutputHelper output) : IClassFixture<DevServer>
 {
-    private const string Troubled = """
+    private const string FailingWorkloads = """
         apiVersion: apps/v1
         kind: Deployment
         metadata: {name: unset}
@@ -79,14 +79,14 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
     ];
 
     [SlowFact(budgetSeconds: 400)]
-    public async Task The_first_page_says_what_is_wrong_and_why_and_everything_can_be_reached_by_keyboard()
+    public async Task The_overview_shows_problems_with_their_causes_and_is_keyboard_accessible()
     {
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, server.KubeConfig, server.Scratch);
         await using var browser = await Browser.OpenAsync(server.Process, server.Scratch);
         await browser.DoAsync("see No problems");
         await ApplyExampleAsync("customresourcedefinition");
         await ApplyExampleAsync("nightly-cronjob");
-        await kubectl.OkWithInputAsync(Troubled, "apply", "-f", "-");
+        await kubectl.OkWithInputAsync(FailingWorkloads, "apply", "-f", "-");
         await SeeAsync(browser, Reasons);
         await ApplyExampleAsync("website");
         await browser.DoAsync("fits", "judged", "picture now",
@@ -125,26 +125,26 @@ public sealed class DashboardTests(DevServer server, ITestOutputHelper output) :
     }
 
     [SlowFact(budgetSeconds: 300)]
-    public async Task A_page_outlives_its_server_and_then_tells_of_a_container_that_ran_out_of_memory()
+    public async Task A_page_survives_a_server_restart_and_then_reports_an_OOM_kill()
     {
         if (ImageSupport.Missing() is { } missing) Assert.Skip(missing);
         using var scratch = new Scratch();
         using var registry = new FakeRegistry();
         var hoard = new JsonArray("sh", "-c", "x=x; while :; do x=$x$x; done");
-        registry.Add("greedy", TestImage.Of(new() { ["Cmd"] = hoard }, [TestImage.Programs("sh")]));
+        registry.Add("greedy", TestImage.Of(new() { ["Cmd"] = hoard }, [TestImage.Binaries("sh")]));
         var (serving, address) = await registry.ServeAsync();
         await using var served = serving;
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, scratch["kubeconfig"], scratch);
         string[] dev = ["dev", "--runtime", "auto", "--listen", "127.0.0.1:0", "--kubeconfig", scratch["kubeconfig"],
             "--dashboard-listen", $"127.0.0.1:{Scratch.FreePorts(1)[0]}"];
-        await using var first = BinaryProcess.Start(scratch.Folder, dev);
+        await using var first = BinaryProcess.Start(scratch.DirectoryPath, dev);
         await using var browser = await Browser.OpenAsync(first, scratch);
         await browser.DoAsync("see No problems");
 
         first.KillHard();
         await first.WaitForExitAsync(TimeSpan.FromSeconds(60));
         await browser.DoAsync("see connection lost", "see No problems");
-        await using var second = BinaryProcess.Start(scratch.Folder, dev);
+        await using var second = BinaryProcess.Start(scratch.DirectoryPath, dev);
         await second.WaitForLineAsync("Dashboard: ", TimeSpan.FromSeconds(60));
         await browser.DoAsync("find #state:text-is('live')");
 

@@ -6,7 +6,7 @@ namespace ControlPlane.Conformance;
 /// <summary>Interrupts <c>controlplane dev</c> and restarts it on the same data directory.</summary>
 public sealed class DevRestartTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     [SlowFact(budgetSeconds: 300)]
     public async Task Stopping_dev_fails_no_job_and_its_pods_run_again_after_the_next_start()
@@ -16,37 +16,37 @@ public sealed class DevRestartTests
         {
             await OkAsync(Job("never", "Never") + "---\n" + Job("on-failure", "OnFailure"), "apply", "-f", "-");
             await Eventually.BecomesAsync(PodsAsync,
-                pods => pods.Count(pod => (string?)pod["status"]?["phase"] == "Running") == 2, Patience);
+                pods => pods.Count(pod => (string?)pod["status"]?["phase"] == "Running") == 2, Timeout);
             // Running only means started. The process needs a moment to write its marker file.
             foreach (var job in new[] { "job/never", "job/on-failure" })
             {
-                await Eventually.BecomesAsync(() => OkAsync(null, "logs", job), log => log.Contains("begun"), Patience);
+                await Eventually.BecomesAsync(() => OkAsync(null, "logs", job), log => log.Contains("begun"), Timeout);
             }
 
             first.Interrupt();
-            Assert.Equal(0, await first.WaitForExitAsync(Patience));
+            Assert.Equal(0, await first.WaitForExitAsync(Timeout));
         }
 
         await using var second = await StartAsync();
         var ended = await Eventually.BecomesAsync(PodsAsync,
-            pods => pods.All(pod => (string?)pod["status"]?["phase"] == "Succeeded"), Patience);
+            pods => pods.All(pod => (string?)pod["status"]?["phase"] == "Succeeded"), Timeout);
         Assert.All(ended, pod => Assert.Equal(1, (int)pod["status"]!["containerStatuses"]![0]!["restartCount"]!));
         await Eventually.BecomesAsync(() => OkAsync(null, "get", "jobs"), jobs => jobs.Split("1/1").Length == 3,
-            Patience);
+            Timeout);
 
         async Task<BinaryProcess> StartAsync()
         {
             var dev = BinaryProcess.Start(
-                scratch.Folder, "dev", "--data",
+                scratch.DirectoryPath, "dev", "--data",
                     scratch["data"], "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0");
-            await dev.WaitForLineAsync("Ready: ", Patience);
+            await dev.WaitForLineAsync("Ready: ", Timeout);
             return dev;
         }
 
         async Task<string> OkAsync(string? input, params string[] command)
         {
             string[] all = [.. command, "--kubeconfig", scratch["data/kubeconfig"]];
-            var finished = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.Folder, null, all,
+            var finished = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.DirectoryPath, null, all,
                 input: input);
             Assert.True(finished.ExitCode == 0, finished.ToString());
             return finished.Output;

@@ -25,7 +25,7 @@ public sealed class DevServer : IAsyncLifetime
         Url = ready.Split("Ready: ")[1].Split(' ')[0];
     }
 
-    internal BinaryProcess Start(params string[] more) => BinaryProcess.Start(Scratch.Folder,
+    internal BinaryProcess Start(params string[] more) => BinaryProcess.Start(Scratch.DirectoryPath,
         ["dev", "--data", Scratch["data"], "--listen",
             "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0", "--kubeconfig", KubeConfig, .. OnEtcd(), .. more]);
 

@@ -10,7 +10,7 @@ namespace ControlPlane.Conformance;
 /// </summary>
 public sealed class DotNetClientTests(DevServer server) : IClassFixture<DevServer>
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     [Fact]
     public async Task Typed_objects_are_created_read_replaced_patched_and_deleted()
@@ -48,7 +48,7 @@ public sealed class DotNetClientTests(DevServer server) : IClassFixture<DevServe
     }
 
     [Fact]
-    public async Task Refusals_carry_their_status()
+    public async Task Rejections_carry_their_status()
     {
         using var client = Connect();
         var space = await NamespaceAsync(client, "refused");
@@ -76,14 +76,14 @@ public sealed class DotNetClientTests(DevServer server) : IClassFixture<DevServe
     }
 
     [Fact]
-    public async Task A_watch_tells_what_happens_in_order()
+    public async Task A_watch_delivers_events_in_order()
     {
         using var client = Connect();
         var space = await NamespaceAsync(client, "watched");
         var before =
             await client.CoreV1.ListNamespacedConfigMapAsync(space, labelSelector: "app=w", cancellationToken: Token);
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(Token);
-        deadline.CancelAfter(Patience);
+        deadline.CancelAfter(Timeout);
         var seen = new List<string>();
         var watching = Task.Run(async () =>
         {

@@ -49,11 +49,11 @@ public sealed class DrainTests(DevServer server) : IClassFixture<DevServer>
 
     [Theory]
     [MemberData(nameof(Kubectl.NewestAndOldestSlowly), MemberType = typeof(Kubectl))]
-    public async Task A_service_with_one_pod_goes_on_while_its_node_is_drained(string version)
+    public async Task A_service_with_one_pod_stays_available_while_its_node_is_drained(string version)
     {
         using var scratch = new Scratch();
         await using var dev = BinaryProcess.Start(
-            scratch.Folder, "dev", "--data", scratch["data"], "--listen", "127.0.0.1:0",
+            scratch.DirectoryPath, "dev", "--data", scratch["data"], "--listen", "127.0.0.1:0",
             "--dashboard-listen", "127.0.0.1:0", "--simulated-nodes", "2");
         await dev.WaitForLineAsync("Ready: ", Deadline);
         var kubectl = await Kubectl.FindAsync(version, scratch["data/kubeconfig"], scratch);

@@ -7,19 +7,19 @@ internal static class Eventually
 {
     private const int PauseMsMin = 150, PauseMsMax = 1000;
 
-    public static async Task<T> BecomesAsync<T>(Func<Task<T>> ask, Func<T, bool> wanted, TimeSpan deadline)
+    public static async Task<T> BecomesAsync<T>(Func<Task<T>> poll, Func<T, bool> wanted, TimeSpan deadline)
     {
         var clock = Stopwatch.StartNew();
         while (true)
         {
-            var askedAt = clock.Elapsed;
-            var state = await ask();
+            var polledAt = clock.Elapsed;
+            var state = await poll();
             if (wanted(state)) return state;
             Assert.True(
                 clock.Elapsed < deadline, $"not reached in {deadline.TotalSeconds} s; the last state was:\n{state}");
 
             // Most polls start a process. Without a long pause they would starve the other tests of CPU.
-            var pauseMs = Math.Clamp(2 * (clock.Elapsed - askedAt).TotalMilliseconds, PauseMsMin, PauseMsMax);
+            var pauseMs = Math.Clamp(2 * (clock.Elapsed - polledAt).TotalMilliseconds, PauseMsMin, PauseMsMax);
             // Poll for the last time exactly at the deadline, so that a pause does not extend it.
             var leftMs = Math.Max(1, (deadline - clock.Elapsed).TotalMilliseconds);
             using var pause = new PeriodicTimer(TimeSpan.FromMilliseconds(Math.Min(pauseMs, leftMs)));

@@ -8,14 +8,14 @@ namespace ControlPlane.Conformance;
 /// </summary>
 public sealed class ExecTests(DevServer server) : IClassFixture<DevServer>
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
 
     /// <summary>One kubectl version per protocol.</summary>
     public static TheoryData<string> Versions() => [.. Kubectl.NewestAndOldestSlowly(), Kubectl.Slow("1.30")];
 
     [Theory]
     [MemberData(nameof(Versions))]
-    public async Task A_user_runs_programs_copies_files_and_reaches_a_port(string version)
+    public async Task A_user_runs_commands_copies_files_and_forwards_a_port(string version)
     {
         var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
         var space = "exec-" + version.Replace('.', '-');
@@ -29,9 +29,9 @@ public sealed class ExecTests(DevServer server) : IClassFixture<DevServer>
         Assert.Equal(("a\n", 3), (failed.Output, failed.ExitCode));
         Assert.Contains("b\n", failed.Error);
         Assert.Contains("executable file not found in $PATH",
-            await kubectl.RefusedAsync("", "-n", space, "exec", "web", "--", "no-such-program"));
+            await kubectl.RejectedAsync("", "-n", space, "exec", "web", "--", "no-such-program"));
         Assert.Contains("container nope is not valid for pod web",
-            await kubectl.RefusedAsync("", "-n", space, "exec", "web", "-c", "nope", "--", "ls"));
+            await kubectl.RejectedAsync("", "-n", space, "exec", "web", "-c", "nope", "--", "ls"));
 
         var file = server.Scratch[$"sent-{version}"];
         await File.WriteAllBytesAsync(file, Enumerable.Range(0, 3_000_000).Select(i => (byte)(i * 7 >> 3)).ToArray());
@@ -43,17 +43,17 @@ public sealed class ExecTests(DevServer server) : IClassFixture<DevServer>
         program.Start();
         await using var forward = kubectl.Start(
             "-n", space, "port-forward", "pod/web", $":{((IPEndPoint)program.LocalEndpoint).Port}");
-        var line = await forward.WaitForLineAsync("Forwarding from 127.0.0.1:", Patience);
+        var line = await forward.WaitForLineAsync("Forwarding from 127.0.0.1:", Timeout);
         using var client = new TcpClient();
         await client.ConnectAsync(IPEndPoint.Parse(line.Split(' ')[2]));
-        using var accepted = await program.AcceptTcpClientAsync().WaitAsync(Patience);
+        using var accepted = await program.AcceptTcpClientAsync().WaitAsync(Timeout);
         var stream = client.GetStream();
         await stream.WriteAsync("question"u8.ToArray());
         client.Client.Shutdown(SocketShutdown.Send);
-        Assert.Equal("question", await new StreamReader(accepted.GetStream()).ReadToEndAsync().WaitAsync(Patience));
+        Assert.Equal("question", await new StreamReader(accepted.GetStream()).ReadToEndAsync().WaitAsync(Timeout));
         await accepted.GetStream().WriteAsync("answer"u8.ToArray());
         accepted.Close();
-        Assert.Equal("answer", await new StreamReader(stream).ReadToEndAsync().WaitAsync(Patience));
+        Assert.Equal("answer", await new StreamReader(stream).ReadToEndAsync().WaitAsync(Timeout));
         forward.Interrupt();
     }
 }

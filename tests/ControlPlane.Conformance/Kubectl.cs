@@ -10,13 +10,13 @@ internal sealed class Kubectl
 
     private readonly string _path;
     private readonly string _kubeconfig;
-    private readonly string _home;
+    private readonly string _homeDirectory;
 
     private Kubectl(string path, string kubeconfig, string home)
     {
         _path = path;
         _kubeconfig = kubeconfig;
-        _home = home;
+        _homeDirectory = home;
     }
 
     /// <summary>The newest version in every run, and older ones only with the slow tests.</summary>
@@ -33,11 +33,11 @@ internal sealed class Kubectl
     /// <summary>Finds this version of kubectl. Skips the test if it is missing.</summary>
     public static async Task<Kubectl> FindAsync(string version, string kubeconfig, Scratch scratch)
     {
-        foreach (var folder in (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':').SelectMany(WithTarget))
+        foreach (var directory in (Environment.GetEnvironmentVariable("PATH") ?? "").Split(':').SelectMany(WithTarget))
         {
             foreach (var name in new[] { $"kubectl.{version}", "kubectl" })
             {
-                var path = Path.Combine(folder, name);
+                var path = Path.Combine(directory, name);
                 if (File.Exists(path) && await IsVersionAsync(path, version))
                 {
                     return new(path, kubeconfig, scratch[$"kube-home-{version}"]);
@@ -59,7 +59,8 @@ internal sealed class Kubectl
     public Task<Finished> RunAsync(params string[] arguments) => RunAsync(arguments, null);
 
     public Task<Finished> RunAsync(string[] arguments, string? input, TimeSpan? deadline = null) =>
-        BinaryProcess.RunAsync(_path, _home, Surroundings(), arguments, deadline ?? TimeSpan.FromSeconds(90), input);
+        BinaryProcess.RunAsync(
+            _path, _homeDirectory, EnvironmentVariables(), arguments, deadline ?? TimeSpan.FromSeconds(90), input);
 
     /// <summary>Runs and expects success.</summary>
     /// <returns>Standard output.</returns>
@@ -73,14 +74,14 @@ internal sealed class Kubectl
     /// <summary>Runs with an editor command that takes the file name, and expects success.</summary>
     public async Task<string> OkWithEditorAsync(string editor, params string[] arguments)
     {
-        var environment = Surroundings();
+        var environment = EnvironmentVariables();
         environment["KUBE_EDITOR"] = editor;
-        return Succeeded(await BinaryProcess.RunAsync(_path, _home, environment, arguments), arguments);
+        return Succeeded(await BinaryProcess.RunAsync(_path, _homeDirectory, environment, arguments), arguments);
     }
 
     /// <summary>Runs and expects failure.</summary>
     /// <returns>Standard error.</returns>
-    public async Task<string> RefusedAsync(string input, params string[] arguments)
+    public async Task<string> RejectedAsync(string input, params string[] arguments)
     {
         var finished = await RunAsync(arguments, input);
         Assert.True(
@@ -90,11 +91,12 @@ internal sealed class Kubectl
 
     /// <summary>Starts a long-running command, such as <c>get -w</c>.</summary>
     public BinaryProcess Start(params string[] arguments) =>
-        BinaryProcess.Start(_path, _home, Surroundings(), arguments);
+        BinaryProcess.Start(_path, _homeDirectory, EnvironmentVariables(), arguments);
 
     /// <summary>Starts a command on a pseudo-terminal provided by util-linux's <c>script</c>.</summary>
     public BinaryProcess StartAtTerminal(string arguments) =>
-        BinaryProcess.Start("script", _home, Surroundings(), ["-qefc", $"'{_path}' {arguments}", "/dev/null"]);
+        BinaryProcess.Start(
+            "script", _homeDirectory, EnvironmentVariables(), ["-qefc", $"'{_path}' {arguments}", "/dev/null"]);
 
     private static string Succeeded(Finished finished, string[] arguments)
     {
@@ -102,13 +104,14 @@ internal sealed class Kubectl
         return finished.Output;
     }
 
-    private Dictionary<string, string> Surroundings() => new() { ["KUBECONFIG"] = _kubeconfig, ["HOME"] = _home };
+    private Dictionary<string, string> EnvironmentVariables() =>
+        new() { ["KUBECONFIG"] = _kubeconfig, ["HOME"] = _homeDirectory };
 
     // Other versions are often installed next to the symlink's target.
-    private static IEnumerable<string> WithTarget(string folder)
+    private static IEnumerable<string> WithTarget(string directory)
     {
-        yield return folder;
-        var link = new FileInfo(Path.Combine(folder, "kubectl"));
+        yield return directory;
+        var link = new FileInfo(Path.Combine(directory, "kubectl"));
         if (link.Exists && link.ResolveLinkTarget(returnFinalTarget: true) is { } target)
         {
             yield return Path.GetDirectoryName(target.FullName)!;
@@ -117,8 +120,8 @@ internal sealed class Kubectl
 
     private static async Task<bool> IsVersionAsync(string path, string version)
     {
-        var answer = await BinaryProcess.RunAsync(path, Path.GetTempPath(), null, ["version", "--client"]);
+        var result = await BinaryProcess.RunAsync(path, Path.GetTempPath(), null, ["version", "--client"]);
         // Up to 1.27, the version is embedded in longer output.
-        return answer.Output.Contains($"v{version}.");
+        return result.Output.Contains($"v{version}.");
     }
 }

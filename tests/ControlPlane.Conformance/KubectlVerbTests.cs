@@ -30,7 +30,7 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
 
     [Theory]
     [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
-    public async Task Discovery_explains_what_is_served(string version)
+    public async Task Discovery_lists_and_explains_the_served_kinds(string version)
     {
         var (kubectl, _) = await StartAsync(version, "discovery");
         Assert.Contains("jobs", await kubectl.OkAsync("api-resources", "--api-group=batch"));
@@ -62,7 +62,7 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
         Assert.Equal("job.batch/sleeper\n",
             await kubectl.OkAsync("-n", space, "get", "jobs", "-l", "a=b,q in (2,3)", "-o", "name"));
         Assert.Equal("", await kubectl.OkAsync("-n", space, "get", "jobs", "-l", "a!=b", "-o", "name"));
-        Assert.Contains("is invalid", await kubectl.RefusedAsync(
+        Assert.Contains("is invalid", await kubectl.RejectedAsync(
             "", "-n", space, "patch", "job", "sleeper", "-p", """{"spec":{"completions":-1}}"""));
     }
 
@@ -81,13 +81,13 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
         Assert.Matches(
             @"^\d{4}-\d\d-\d\dT\S+Z one\n", await kubectl.OkAsync("-n", space, "logs", "--timestamps", "talker"));
         Assert.Contains("container nope is not valid for pod talker",
-            await kubectl.RefusedAsync("", "-n", space, "logs", "talker", "-c", "nope"));
+            await kubectl.RejectedAsync("", "-n", space, "logs", "talker", "-c", "nope"));
         Assert.Contains("Exit Code:    0", await kubectl.OkAsync("-n", space, "describe", "pod", "talker"));
     }
 
     [Theory]
     [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
-    public async Task A_watch_shows_an_object_come_change_and_go(string version)
+    public async Task A_watch_shows_creation_update_and_deletion(string version)
     {
         var (kubectl, space) = await StartAsync(version, "watch");
         await using var watch = kubectl.Start("-n", space, "get", "jobs", "-w");
@@ -101,7 +101,7 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
 
     [Theory]
     [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
-    public async Task Edit_writes_back_what_the_editor_left(string version)
+    public async Task Edit_saves_the_edited_object(string version)
     {
         var (kubectl, space) = await StartAsync(version, "edit");
         await kubectl.OkAsync("-n", space, "create", "configmap", "words", "--from-literal=a=old");
@@ -113,7 +113,7 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
 
     [Theory]
     [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
-    public async Task Generators_send_what_the_server_understands(string version)
+    public async Task The_server_accepts_objects_from_kubectl_generators(string version)
     {
         var (kubectl, space) = await StartAsync(version, "create");
         Assert.Equal("job.batch/quick created\n",
@@ -130,13 +130,13 @@ public sealed class KubectlVerbTests(DevServer server) : IClassFixture<DevServer
         Assert.Contains("Completed", await kubectl.OkAsync("-n", space, "get", "events"));
         Assert.Contains("quick", await kubectl.OkAsync("-n", space, "get", "all"));
         Assert.Contains(
-            "already exists", await kubectl.RefusedAsync("", "-n", space, "create", "serviceaccount", "robot"));
-        Assert.Contains("NotFound", await kubectl.RefusedAsync("", "-n", space, "get", "job", "nobody"));
+            "already exists", await kubectl.RejectedAsync("", "-n", space, "create", "serviceaccount", "robot"));
+        Assert.Contains("NotFound", await kubectl.RejectedAsync("", "-n", space, "get", "job", "nobody"));
     }
 
     [Theory]
     [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
-    public async Task Deleting_a_namespace_takes_everything_in_it(string version)
+    public async Task Deleting_a_namespace_deletes_its_content(string version)
     {
         var (kubectl, space) = await StartAsync(version, "gone");
         await kubectl.OkWithInputAsync(Sleeper, "-n", space, "apply", "-f", "-");

@@ -15,7 +15,7 @@ public sealed class LiveHubTests(DevServer server) : IClassFixture<DevServer>
         await kubectl.OkAsync("-n", space, "create", "configmap", "before");
 
         var pki = server.Scratch["data/pki"];
-        await using var client = node.Start(server.Scratch.Folder, "watch-hub.mjs",
+        await using var client = node.Start(server.Scratch.DirectoryPath, "watch-hub.mjs",
             server.Url, $"{pki}/ca.crt", $"{pki}/admin.crt", $"{pki}/admin.key", space, protocol);
         await client.WaitForLineAsync("ADDED before ", TimeSpan.FromSeconds(30));
         await client.WaitForLineAsync("BOOKMARK - ", TimeSpan.FromSeconds(30));

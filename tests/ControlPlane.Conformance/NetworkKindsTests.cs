@@ -5,7 +5,7 @@ public sealed class NetworkKindsTests(DevServer server) : IClassFixture<DevServe
 {
     [Theory]
     [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
-    public async Task An_ingress_and_a_policy_are_kept_with_a_warning(string version)
+    public async Task An_ingress_and_a_policy_are_stored_with_a_warning(string version)
     {
         var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
         var space = "network-" + version.Replace('.', '-');

@@ -5,9 +5,9 @@ namespace ControlPlane.Conformance;
 /// <summary>Runs Node.js with the npm packages from this directory's package.json.</summary>
 internal sealed class NodeClient
 {
-    private readonly string _folder;
+    private readonly string _directory;
 
-    private NodeClient(string folder) => _folder = folder;
+    private NodeClient(string directory) => _directory = directory;
 
     /// <summary>
     /// Finds Node.js with a package installed (<c>npm ci</c> in tests/ControlPlane.Conformance). Skips the test if
@@ -16,11 +16,12 @@ internal sealed class NodeClient
     public static NodeClient Find(string package)
     {
         var path = (Environment.GetEnvironmentVariable("PATH") ?? "")
-            .Split(':').Any(folder => File.Exists(Path.Combine(folder, "node")));
+            .Split(':').Any(directory => File.Exists(Path.Combine(directory, "node")));
         Assert.SkipUnless(path, "node is not on the PATH");
-        for (var folder = new DirectoryInfo(AppContext.BaseDirectory); folder is not null; folder = folder.Parent)
+        for (var directory = new DirectoryInfo(
+            AppContext.BaseDirectory); directory is not null; directory = directory.Parent)
         {
-            var source = Path.Combine(folder.FullName, "tests", "ControlPlane.Conformance");
+            var source = Path.Combine(directory.FullName, "tests", "ControlPlane.Conformance");
             if (!File.Exists(Path.Combine(source, "package.json"))) continue;
             Assert.SkipUnless(Directory.Exists(Path.Combine(source, "node_modules", package)),
                 $"{package} is not installed: run `npm ci` in tests/ControlPlane.Conformance");
@@ -30,6 +31,6 @@ internal sealed class NodeClient
         throw new InvalidOperationException("tests/ControlPlane.Conformance not found above the test binary");
     }
 
-    public BinaryProcess Start(string workingFolder, string script, params string[] arguments) =>
-        BinaryProcess.Start("node", workingFolder, null, [Path.Combine(_folder, script), .. arguments]);
+    public BinaryProcess Start(string workingDirectory, string script, params string[] arguments) =>
+        BinaryProcess.Start("node", workingDirectory, null, [Path.Combine(_directory, script), .. arguments]);
 }

@@ -8,7 +8,7 @@ namespace ControlPlane.Conformance;
 public sealed class OnEtcdTests
 {
     [SlowFact(budgetSeconds: 240)]
-    public async Task Jobs_run_on_an_existing_etcd_through_its_restart_and_the_death_of_the_leading_server()
+    public async Task Jobs_run_on_an_external_etcd_through_its_restart_and_a_leader_crash()
     {
         if (EtcdServer.Binary is null) Assert.Skip("etcd is not on the PATH");
         using var scratch = new Scratch();

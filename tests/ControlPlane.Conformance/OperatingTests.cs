@@ -12,16 +12,16 @@ public sealed class OperatingTests
     public async Task A_cluster_grows_from_one_to_three_moves_its_leader_is_saved_restored_and_shrinks()
     {
         using var scratch = new Scratch();
-        await using var group = await Operator.BeginAsync(scratch, 4);
+        await using var group = await Operator.LaunchAsync(scratch, 4);
         await group.StartAsync("s1");
         Assert.Contains("controlplane server --name s2 --data DIR --listen HOST:PORT --peer-listen "
             + $"{group.PeerAddress("s2")} --join {group.List("s1")}",
             await group.OkAsync("s1", "member", "add", "s2", "--peer-address", group.PeerAddress("s2")));
-        Assert.Contains("s2 has not started yet", await group.RefusedAsync("s1", "member", "promote", "s2"));
+        Assert.Contains("s2 has not started yet", await group.RejectedAsync("s1", "member", "promote", "s2"));
         Assert.Contains("the name s2 belongs to",
-            await group.RefusedAsync("s1", "member", "add", "s2", "--peer-address", "127.0.0.1:1"));
+            await group.RejectedAsync("s1", "member", "add", "s2", "--peer-address", "127.0.0.1:1"));
         Assert.Contains("'nowhere' is not host:port",
-            await group.RefusedAsync("s1", "member", "add", "s9", "--peer-address", "nowhere"));
+            await group.RejectedAsync("s1", "member", "add", "s9", "--peer-address", "nowhere"));
         await group.StartAsync("s2", "--join", group.List("s1"));
         Assert.Contains("s2 promoted", await group.OkAsync("s1", "member", "promote", "s2", "--wait", "30"));
         await group.OkAsync("s2", "member", "add", "s3", "--peer-address", group.PeerAddress("s3"));
@@ -31,7 +31,7 @@ public sealed class OperatingTests
 
         Assert.Contains("s3 is now the leader", await group.OkAsync("s1", "move-leader", "s3"));
         Assert.Equal("leader", (await group.RolesAsync("s2"))["s3"]);
-        Assert.Contains("there is no member s9", await group.RefusedAsync("s1", "move-leader", "s9"));
+        Assert.Contains("there is no member s9", await group.RejectedAsync("s1", "move-leader", "s9"));
 
         Assert.Contains("checksums verified", await group.OkAsync("s2", "snapshot", "save", scratch["backup.snap"]));
         var inspected = await group.RunAsync("snapshot", "inspect", scratch["backup.snap"]);
@@ -55,10 +55,10 @@ public sealed class OperatingTests
     }
 
     [SlowFact(budgetSeconds: 300)]
-    public async Task A_wiped_server_is_refused_until_it_is_added_anew_and_a_lost_quorum_has_a_loud_way_back()
+    public async Task A_wiped_server_is_rejected_until_re_added_and_a_lost_quorum_is_recovered_by_force()
     {
         using var scratch = new Scratch();
-        await using var group = await Operator.BeginAsync(scratch, 4);
+        await using var group = await Operator.LaunchAsync(scratch, 4);
         var list = group.List("s1", "s2", "s3");
         foreach (var name in new[] { "s2", "s3" }) group.Start(name, "--initial-cluster", list);
         // Servers without data do not bootstrap a cluster while one of them is unreachable.

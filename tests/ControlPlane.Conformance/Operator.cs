@@ -6,7 +6,7 @@ namespace ControlPlane.Conformance;
 /// <summary>Starts the servers of one cluster individually and runs administrative commands against them.</summary>
 internal sealed class Operator : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
 
     private readonly Scratch _scratch;
     private readonly int[] _ports;
@@ -18,11 +18,11 @@ internal sealed class Operator : IAsyncDisposable
         _ports = Scratch.FreePorts(count * 2);
     }
 
-    public static async Task<Operator> BeginAsync(Scratch scratch, int count)
+    public static async Task<Operator> LaunchAsync(Scratch scratch, int count)
     {
         var begun = new Operator(scratch, count);
         var init = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath,
-            scratch.Folder, null, ["init", "--data", scratch["seed"], "--hosts", "127.0.0.1"]);
+            scratch.DirectoryPath, null, ["init", "--data", scratch["seed"], "--hosts", "127.0.0.1"]);
         Assert.True(init.ExitCode == 0, init.ToString());
         return begun;
     }
@@ -36,22 +36,22 @@ internal sealed class Operator : IAsyncDisposable
     public string List(params string[] names) => string.Join(',', names.Select(name => $"{name}={PeerAddress(name)}"));
 
     /// <summary>Starts a server on its copy of the seed directory and waits until it is ready.</summary>
-    public async Task StartAsync(string name, params string[] how)
+    public async Task StartAsync(string name, params string[] flags)
     {
-        Start(name, how);
-        await _servers[name].WaitForLineAsync("Ready: ", Patience);
+        Start(name, flags);
+        await _servers[name].WaitForLineAsync("Ready: ", Timeout);
     }
 
-    public void Start(string name, params string[] how)
+    public void Start(string name, params string[] flags)
     {
         if (!Directory.Exists(Path.Combine(Data(name), "pki")))
         {
-            CopyFolder(Path.Combine(_scratch["seed"], "pki"), Path.Combine(Data(name), "pki"));
+            CopyDirectory(Path.Combine(_scratch["seed"], "pki"), Path.Combine(Data(name), "pki"));
         }
 
-        _servers[name] = BinaryProcess.Start(_scratch.Folder,
+        _servers[name] = BinaryProcess.Start(_scratch.DirectoryPath,
             ["server", "--name", name,
-                "--data", Data(name), "--listen", ApiAddress(name), "--peer-listen", PeerAddress(name), .. how]);
+                "--data", Data(name), "--listen", ApiAddress(name), "--peer-listen", PeerAddress(name), .. flags]);
     }
 
     public async Task StopAsync(string name)
@@ -60,7 +60,7 @@ internal sealed class Operator : IAsyncDisposable
         _servers.Remove(name);
     }
 
-    public async Task<int> ExitAsync(string name) => await _servers[name].WaitForExitAsync(Patience);
+    public async Task<int> ExitAsync(string name) => await _servers[name].WaitForExitAsync(Timeout);
 
     /// <summary>Runs a command against a server and expects success.</summary>
     public async Task<string> OkAsync(string server, params string[] command)
@@ -71,7 +71,7 @@ internal sealed class Operator : IAsyncDisposable
     }
 
     /// <summary>Runs a command against a server, expects exit code 1 and returns the error output.</summary>
-    public async Task<string> RefusedAsync(string server, params string[] command)
+    public async Task<string> RejectedAsync(string server, params string[] command)
     {
         var finished = await RunAsync([.. command, "--kubeconfig", await KubeConfigAsync(server)]);
         Assert.True(finished.ExitCode == 1, $"{string.Join(' ', command)}: {finished}");
@@ -82,26 +82,26 @@ internal sealed class Operator : IAsyncDisposable
     public async Task ApplyAsync(string server, string manifest)
     {
         var applied = await BinaryProcess.RunAsync(
-            BinaryProcess.BinaryPath, _scratch.Folder,
+            BinaryProcess.BinaryPath, _scratch.DirectoryPath,
                 null, ["apply", "-f", "-", "--kubeconfig", await KubeConfigAsync(server)], input: manifest);
         Assert.True(applied.ExitCode == 0, applied.ToString());
     }
 
     /// <summary>Starts a long-running command, such as <c>watch</c>. The caller disposes it.</summary>
-    public async Task<BinaryProcess> BeginAsync(string server, params string[] command) =>
-        BinaryProcess.Start(_scratch.Folder, [.. command, "--kubeconfig", await KubeConfigAsync(server)]);
+    public async Task<BinaryProcess> LaunchAsync(string server, params string[] command) =>
+        BinaryProcess.Start(_scratch.DirectoryPath, [.. command, "--kubeconfig", await KubeConfigAsync(server)]);
 
     /// <summary>Starts an agent and waits until its node has registered. The caller disposes it.</summary>
-    public async Task<BinaryProcess> StartAgentAsync(string server, params string[] how)
+    public async Task<BinaryProcess> StartAgentAsync(string server, params string[] flags)
     {
-        var agent = await BeginAsync(server, ["agent", "--data", _scratch["agent"], .. how]);
-        await agent.WaitForLineAsync("Ready: ", Patience);
+        var agent = await LaunchAsync(server, ["agent", "--data", _scratch["agent"], .. flags]);
+        await agent.WaitForLineAsync("Ready: ", Timeout);
         return agent;
     }
 
     /// <summary>Runs a command that needs no server.</summary>
     public Task<Finished> RunAsync(params string[] command) =>
-        BinaryProcess.RunAsync(BinaryProcess.BinaryPath, _scratch.Folder, null, command);
+        BinaryProcess.RunAsync(BinaryProcess.BinaryPath, _scratch.DirectoryPath, null, command);
 
     /// <summary>Returns each member's role by name, as reported by a server.</summary>
     public async Task<Dictionary<string, string>> RolesAsync(string server)
@@ -128,7 +128,7 @@ internal sealed class Operator : IAsyncDisposable
         return path;
     }
 
-    private static void CopyFolder(string from, string to)
+    private static void CopyDirectory(string from, string to)
     {
         Directory.CreateDirectory(to);
         foreach (var file in Directory.EnumerateFiles(from)) File.Copy(file, Path.Combine(to, Path.GetFileName(file)));

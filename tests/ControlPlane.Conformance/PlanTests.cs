@@ -24,32 +24,32 @@ public sealed class PlanTests
                 resources: {requests: {cpu: 14}}
         """;
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
 
     [SlowFact(budgetSeconds: 300)]
-    public async Task A_plan_places_nothing_and_comes_true()
+    public async Task A_plan_changes_nothing_and_matches_the_actual_placement()
     {
         using var scratch = new Scratch();
         await using var dev = BinaryProcess.Start(
-            scratch.Folder, "dev", "--data", scratch["data"], "--listen", "127.0.0.1:0",
+            scratch.DirectoryPath, "dev", "--data", scratch["data"], "--listen", "127.0.0.1:0",
             "--dashboard-listen", "127.0.0.1:0", "--simulated-nodes", "2");
-        await dev.WaitForLineAsync("Ready: ", Patience);
+        await dev.WaitForLineAsync("Ready: ", Timeout);
         var file = scratch["web.yaml"];
         await File.WriteAllTextAsync(file, Web, TestContext.Current.CancellationToken);
 
         // Two fit on each of the two nodes.
-        await Eventually.BecomesAsync(PlanAsync, plan => plan == "2 2, 1 waits: Insufficient cpu", Patience);
+        await Eventually.BecomesAsync(PlanAsync, plan => plan == "2 2, 1 waits: Insufficient cpu", Timeout);
         Assert.Equal("", await RunAsync("get", "pods", "-o", "name"));
 
         // The server warns about the template and again about the dry-run pod. The user sees the warning once.
-        var before = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.Folder, null,
+        var before = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.DirectoryPath, null,
             ["plan", "-f", file, "--kubeconfig", scratch["data/kubeconfig"]]);
         Assert.Single(before.Error.Split('\n'), line => line.Contains(".hostUsers: has no effect"));
 
         await RunAsync("apply", "-f", file);
-        await Eventually.BecomesAsync(RunningAsync, nodes => nodes == "2 2", Patience);
+        await Eventually.BecomesAsync(RunningAsync, nodes => nodes == "2 2", Timeout);
         // Running pods stay. The pending pod is not counted as scheduled, and the plan explains why it is pending.
-        var plan = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.Folder, null,
+        var plan = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.DirectoryPath, null,
             ["plan", "-f", file, "--kubeconfig", scratch["data/kubeconfig"]]);
         Assert.Contains("4 pods already scheduled\n  1 pod would be pending (web-", plan.Output);
 
@@ -70,7 +70,7 @@ public sealed class PlanTests
 
         async Task<string> RunAsync(params string[] command)
         {
-            var finished = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.Folder, null,
+            var finished = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.DirectoryPath, null,
                 [.. command, "--kubeconfig", scratch["data/kubeconfig"]]);
             Assert.True(finished.ExitCode == 0, finished.Error);
             return finished.Output;
@@ -78,7 +78,7 @@ public sealed class PlanTests
     }
 
     [SlowFact(budgetSeconds: 300)]
-    public async Task A_plan_takes_its_file_as_a_whole_and_a_gang_that_waits_is_explained_in_amounts()
+    public async Task A_plan_considers_the_whole_file_and_quantifies_why_a_gang_is_pending()
     {
         const string Team = """
             apiVersion: batch/v1
@@ -110,25 +110,25 @@ public sealed class PlanTests
             """;
         using var scratch = new Scratch();
         await using var dev = BinaryProcess.Start(
-            scratch.Folder, "dev", "--data", scratch["data"], "--listen", "127.0.0.1:0",
+            scratch.DirectoryPath, "dev", "--data", scratch["data"], "--listen", "127.0.0.1:0",
             "--dashboard-listen", "127.0.0.1:0", "--simulated-nodes", "1");
-        await dev.WaitForLineAsync("export ", Patience);
+        await dev.WaitForLineAsync("export ", Timeout);
 
         // The node has 32 CPUs, and only the file's LimitRange makes a pod request 10.
         await Eventually.BecomesAsync(
-            () => RunAsync(3, "plan", "-f", "-"), plan => plan.Contains("3 pods would run on sim-00000"), Patience);
+            () => RunAsync(3, "plan", "-f", "-"), plan => plan.Contains("3 pods would run on sim-00000"), Timeout);
         Assert.Contains("4 pods would be pending", await RunAsync(4, "plan", "-f", "-"));
         Assert.DoesNotContain("team", await RunAsync(0, "get", "namespaces"));
 
         await RunAsync(4, "apply", "-f", "-");
         await Eventually.BecomesAsync(() => RunAsync(0, "explain-pending", "-A"),
-            text => text.Contains("Together they request cpu 40. 3 of 4 would fit now."), Patience);
+            text => text.Contains("Together they request cpu 40. 3 of 4 would fit now."), Timeout);
         Assert.StartsWith("No pod in namespace default is unscheduled.\n4 other pods are pending in team",
             await RunAsync(0, "explain-pending"));
 
         async Task<string> RunAsync(int podCount, params string[] command)
         {
-            var finished = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.Folder, null,
+            var finished = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.DirectoryPath, null,
                 [.. command, "--kubeconfig", scratch["data/kubeconfig"]],
                 input: podCount == 0 ? null : Team.Replace("COUNT", $"{podCount}"));
             Assert.True(finished.ExitCode == 0, finished.Error);

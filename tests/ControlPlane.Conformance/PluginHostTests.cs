@@ -5,10 +5,10 @@ namespace ControlPlane.Conformance;
 /// <summary>Runs plug-ins on a server, including one that misbehaves in every way.</summary>
 public sealed class PluginHostTests(DevServer server) : IClassFixture<DevServer>
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
 
     [SlowFact(budgetSeconds: 400)]
-    public async Task A_plugin_that_misbehaves_leaves_the_server_and_the_others_at_work()
+    public async Task A_misbehaving_plugin_does_not_affect_the_server_or_other_plugins()
     {
         await RunAsync(null, "plugin", "new", "website");
         await RunAsync(null, "plugin", "add", "website.cs");
@@ -29,7 +29,7 @@ public sealed class PluginHostTests(DevServer server) : IClassFixture<DevServer>
     }
 
     [SlowFact(budgetSeconds: 200)]
-    public async Task The_sample_that_asks_the_world_outside_plans_its_backups()
+    public async Task The_sample_with_external_calls_plans_its_backups()
     {
         File.Copy(Path.Combine(AppContext.BaseDirectory, "nightly-backup.cs"), server.Scratch["nightly-backup.cs"]);
         await RunAsync(null, "plugin", "new", "website");
@@ -37,17 +37,17 @@ public sealed class PluginHostTests(DevServer server) : IClassFixture<DevServer>
         await ListedAsync("nightly-backup", "Running");
         await ApplyAsync("NightlyBackup", "example.dev/v1", "{target: localhost, folder: /etc}", "etc");
         var job = await Eventually.BecomesAsync(
-            () => RunAsync(null, "get", "cronjobs", "-o", "yaml"), text => text.Contains("name: etc\n"), Patience);
+            () => RunAsync(null, "get", "cronjobs", "-o", "yaml"), text => text.Contains("name: etc\n"), Timeout);
         Assert.Contains("schedule: 0 3 * * *", job);
         Assert.Matches(@"value: (127\.0\.0\.1|'?::1'?)\n", job);
         await RunAsync(null, "plugin", "remove", "nightly-backup");
     }
 
-    private async Task DoAsync(string deed, string told)
+    private async Task DoAsync(string deed, string expected)
     {
         var name = deed.ToLowerInvariant();
         await ApplyAsync("Mischief", "test.dev/v1", $"{{deed: {deed}}}", name);
-        await ListedAsync("mischief", told);
+        await ListedAsync("mischief", expected);
         // The other plug-in and the server keep working.
         await AppearsAsync("Website", "example.dev/v1", "{html: x}", $"beside-{name}");
         await RunAsync(null, "delete", "mischief", name);
@@ -57,30 +57,30 @@ public sealed class PluginHostTests(DevServer server) : IClassFixture<DevServer>
     /// <summary>Applies an object as soon as its plug-in has installed the CRD.</summary>
     private Task ApplyAsync(string kind, string apiVersion, string spec, string name) => Eventually.BecomesAsync(
         () => BinaryProcess.RunAsync(
-            BinaryProcess.BinaryPath, server.Scratch.Folder, null,
-            ["apply", "-f", "-", "--kubeconfig", server.KubeConfig], Patience,
+            BinaryProcess.BinaryPath, server.Scratch.DirectoryPath, null,
+            ["apply", "-f", "-", "--kubeconfig", server.KubeConfig], Timeout,
             $"{{apiVersion: {apiVersion}, kind: {kind}, metadata: {{name: {name}}}, spec: {spec}}}"),
-        result => result.ExitCode == 0, Patience);
+        result => result.ExitCode == 0, Timeout);
 
     /// <summary>Creates an object and waits for the ConfigMap that its plug-in creates for it.</summary>
     private async Task AppearsAsync(string kind, string apiVersion, string spec, string name)
     {
         await ApplyAsync(kind, apiVersion, spec, name);
         await Eventually.BecomesAsync(
-            () => RunAsync(null, "get", "configmaps"), text => text.Contains($"\n{name} "), Patience);
+            () => RunAsync(null, "get", "configmaps"), text => text.Contains($"\n{name} "), Timeout);
     }
 
     private Task ListedAsync(string name, string text) => Eventually.BecomesAsync(
         () => RunAsync(null, "plugin", "list"),
         list => list.Split('\n')
             .Any(line => line.StartsWith(name) && line.Contains(text, StringComparison.OrdinalIgnoreCase)),
-        Patience);
+        Timeout);
 
     private async Task<string> RunAsync(string? input, params string[] arguments)
     {
         var result = await BinaryProcess.RunAsync(
-            BinaryProcess.BinaryPath, server.Scratch.Folder,
-            new Dictionary<string, string> { ["KUBECONFIG"] = server.KubeConfig }, arguments, Patience, input);
+            BinaryProcess.BinaryPath, server.Scratch.DirectoryPath,
+            new Dictionary<string, string> { ["KUBECONFIG"] = server.KubeConfig }, arguments, Timeout, input);
         Assert.True(result.ExitCode == 0, $"{result}\nThe server said:\n{server.Process.Output}");
         return result.Output;
     }

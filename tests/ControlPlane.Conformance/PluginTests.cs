@@ -5,19 +5,19 @@ namespace ControlPlane.Conformance;
 /// <summary>The plug-in author's workflow, from scaffolding to a code change.</summary>
 public sealed class PluginTests(DevServer server) : IClassFixture<DevServer>
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
 
     private readonly int _port = Scratch.FreePorts(1)[0];
 
     [SlowFact(budgetSeconds: 300)]
-    public async Task A_new_plugin_makes_its_kind_and_follows_changes_of_its_code()
+    public async Task A_new_plugin_installs_its_CRD_and_reloads_on_code_changes()
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "the site mounts its page, which needs root");
         Assert.SkipUnless(File.Exists("/usr/bin/python3"), "python3, which serves the site, is not installed");
         Assert.SkipUnless(File.Exists("/usr/bin/curl"), "curl is not installed");
-        var folder = Path.Combine(server.Scratch.Folder, "author");
+        var directory = Path.Combine(server.Scratch.DirectoryPath, "author");
         var written = await BinaryProcess.RunAsync(
-            BinaryProcess.BinaryPath, folder, null, ["plugin", "new", "website"], Patience);
+            BinaryProcess.BinaryPath, directory, null, ["plugin", "new", "website"], Timeout);
         Assert.Contains("website.cs written", written.Output);
         var environment = new Dictionary<string, string>
         {
@@ -26,10 +26,10 @@ public sealed class PluginTests(DevServer server) : IClassFixture<DevServer>
             // Poll for changes, because a busy host may have run out of inotify watches.
             ["DOTNET_USE_POLLING_FILE_WATCHER"] = "1",
         };
-        await using var plugin = BinaryProcess.Start("dotnet", folder, environment, ["watch", "run", "website.cs"]);
+        await using var plugin = BinaryProcess.Start("dotnet", directory, environment, ["watch", "run", "website.cs"]);
         try
         {
-            await plugin.WaitForLineAsync("Website installed; watching", Patience);
+            await plugin.WaitForLineAsync("Website installed; watching", Timeout);
 
             var site = "{apiVersion: example.dev/v1, kind: Website, metadata: {name: hello}, "
                 + $"spec: {{html: Good day, port: {_port}}} }}";
@@ -37,7 +37,7 @@ public sealed class PluginTests(DevServer server) : IClassFixture<DevServer>
             Assert.Contains("<h1>Good day</h1>", await PageAsync("Good day"));
             Assert.Matches($@"NAME\s+PORT\s+READY\s+AGE\nhello\s+{_port}", await RunAsync(null, "get", "websites"));
 
-            var file = Path.Combine(folder, "website.cs");
+            var file = Path.Combine(directory, "website.cs");
             await File.WriteAllTextAsync(file, (await File.ReadAllTextAsync(file)).Replace("<h1>", "<h1>New: "));
             Assert.Contains("<h1>New: Good day</h1>", await PageAsync("New: "));
         }
@@ -47,21 +47,22 @@ public sealed class PluginTests(DevServer server) : IClassFixture<DevServer>
             plugin.KillTree();
         }
 
-        await RunAsync(null, "plugin", "add", Path.Combine(folder, "website.cs"));
+        await RunAsync(null, "plugin", "add", Path.Combine(directory, "website.cs"));
         await Eventually.BecomesAsync(
-            () => RunAsync(null, "plugin", "list"), list => list.Contains("Running"), Patience);
+            () => RunAsync(null, "plugin", "list"), list => list.Contains("Running"), Timeout);
     }
 
     private Task<string> PageAsync(string wanted) => Eventually.BecomesAsync(
         async () => (await BinaryProcess.RunAsync(
-            "curl", server.Scratch.Folder, null, ["-s", "--noproxy", "*", $"http://127.0.0.1:{_port}"])).Output,
-        text => text.Contains(wanted), Patience);
+            "curl", server.Scratch.DirectoryPath, null, ["-s", "--noproxy", "*", $"http://127.0.0.1:{_port}"])).Output,
+        text => text.Contains(wanted), Timeout);
 
     private async Task<string> RunAsync(string? input, params string[] arguments)
     {
         var result = await BinaryProcess.RunAsync(
-            BinaryProcess.BinaryPath, server.Scratch.Folder, null, [.. arguments, "--kubeconfig", server.KubeConfig],
-            Patience, input);
+            BinaryProcess.BinaryPath, server.Scratch.DirectoryPath, null, [.. arguments,
+                "--kubeconfig", server.KubeConfig],
+            Timeout, input);
         Assert.True(result.ExitCode == 0, $"{result}\nThe server said:\n{server.Process.Output}");
         return result.Output;
     }

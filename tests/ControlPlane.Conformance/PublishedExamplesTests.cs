@@ -9,7 +9,7 @@ public sealed class PublishedExamplesTests(DevServer server) : IClassFixture<Dev
     [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
     public async Task The_job_pi_prints_pi(string version)
     {
-        Assert.SkipUnless(await PerlKnowsPiAsync(),
+        Assert.SkipUnless(await CanPerlComputePiAsync(),
             "no perl here that computes bpi(2000); on Debian 12 install perl and libmath-bigint-gmp-perl");
         var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
         var space = "pi-" + version.Replace('.', '-');
@@ -39,7 +39,7 @@ public sealed class PublishedExamplesTests(DevServer server) : IClassFixture<Dev
 
     [Theory]
     [MemberData(nameof(Kubectl.Versions), MemberType = typeof(Kubectl))]
-    public async Task The_cronjob_hello_runs_when_it_is_asked_to(string version)
+    public async Task The_cronjob_hello_runs_when_triggered_manually(string version)
     {
         var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
         var space = await CreateHelloAsync(kubectl, "hello-" + version.Replace('.', '-'));
@@ -78,7 +78,7 @@ public sealed class PublishedExamplesTests(DevServer server) : IClassFixture<Dev
 
     // Runs the example's command outside any cluster, because Debian 12's perl fails beyond 1,000 digits without GMP.
     // The digits must be printed: a call whose result is unused exits with 0 regardless.
-    private static async Task<bool> PerlKnowsPiAsync() => File.Exists("/usr/bin/perl") &&
+    private static async Task<bool> CanPerlComputePiAsync() => File.Exists("/usr/bin/perl") &&
         (await BinaryProcess.RunAsync("/usr/bin/perl", Path.GetTempPath(),
             null, ["-Mbignum=bpi", "-wle", "print bpi(2000)"])).Output.StartsWith("3.14159", StringComparison.Ordinal);
 

@@ -6,16 +6,16 @@ namespace ControlPlane.Conformance;
 /// <summary>Runs the walkthrough from the queues guide: three environments on one cluster.</summary>
 public sealed partial class QueueTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(120);
 
     [SlowFact(budgetSeconds: 240)]
     public async Task Development_borrows_what_the_others_leave_idle_and_gives_it_back()
     {
         using var scratch = new Scratch();
         await using var dev = BinaryProcess.Start(
-            scratch.Folder, "dev", "--data", scratch["data"], "--listen", "127.0.0.1:0",
+            scratch.DirectoryPath, "dev", "--data", scratch["data"], "--listen", "127.0.0.1:0",
             "--dashboard-listen", "127.0.0.1:0", "--simulated-nodes", "2");
-        await dev.WaitForLineAsync("Ready: ", Patience);
+        await dev.WaitForLineAsync("Ready: ", Timeout);
         var kubectl = await Kubectl.FindAsync(Kubectl.Newest, scratch["data/kubeconfig"], scratch);
         var scenario = Path.Combine(AppContext.BaseDirectory, "scenarios", "environments");
 
@@ -36,14 +36,14 @@ public sealed partial class QueueTests
             () => kubectl.OkAsync("describe", "pods", "-n", "production"),
             pods => pods.Contains("queue \"production\" has reached its limit of cpu: 24. "
                 + "It uses 24, and the pod requests 8."),
-            Patience);
+            Timeout);
 
         // Waits for the running and pending pod counts of each queue.
         Task UntilAsync(string wanted) => Eventually.BecomesAsync(
             async () => string.Join(", ", Row().Matches(await kubectl.OkAsync("get", "queues"))
                 .Where(row => row.Groups[1].Value != "default")
                 .Select(row => $"{row.Groups[1]} {row.Groups[2]} {row.Groups[3]}")),
-            rows => rows == wanted, Patience);
+            rows => rows == wanted, Timeout);
     }
 
     // NAME PARENT TIER WEIGHT SHARE ENTITLED RUNNING WAITING AGE

@@ -10,8 +10,8 @@ namespace ControlPlane.Conformance;
 public sealed class RecoveryTests(ITestOutputHelper output)
 {
     // The recovery time that the quick start states for these flags.
-    private static readonly TimeSpan Promise = TimeSpan.FromSeconds(25);
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan RecoveryTimeMax = TimeSpan.FromSeconds(25);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     private const string Job =
         """
@@ -30,31 +30,31 @@ public sealed class RecoveryTests(ITestOutputHelper output)
     public async Task Work_of_a_killed_agent_runs_elsewhere_within_25_seconds()
     {
         using var scratch = new Scratch();
-        await using var cluster = await Operator.BeginAsync(scratch, 1);
+        await using var cluster = await Operator.LaunchAsync(scratch, 1);
         await cluster.StartAsync("s1", "--node-monitor-grace-period", "8s",
             "--default-not-ready-toleration-seconds", "12", "--default-unreachable-toleration-seconds", "12");
         await using var first = await StartAgentAsync("worker-a");
         await using var second = await StartAgentAsync("worker-b");
         var agents = new Dictionary<string, BinaryProcess> { ["worker-a"] = first, ["worker-b"] = second };
         await cluster.ApplyAsync("s1", Job);
-        var lost = (await RunningOnAsync(_ => true, Patience)).Single();
+        var lost = (await RunningOnAsync(_ => true, Timeout)).Single();
 
         var clock = Stopwatch.StartNew();
         agents[lost].KillHard();
-        await RunningOnAsync(node => node != lost, Promise);
+        await RunningOnAsync(node => node != lost, RecoveryTimeMax);
         output.WriteLine(
             $"{clock.Elapsed.TotalSeconds:0.0} s from kill -9 of the agent to its Job's pod running on another node");
 
         // The killed agent left its process running. After a restart, it stops the pod that was moved to another node.
         await using var back = await StartAgentAsync(lost);
-        await Eventually.BecomesAsync(PodsAsync, pods => pods.Count == 1, Patience);
+        await Eventually.BecomesAsync(PodsAsync, pods => pods.Count == 1, Timeout);
         await cluster.OkAsync("s1", "delete", "job", "work", "--cascade", "background");
-        await Eventually.BecomesAsync(PodsAsync, pods => pods.Count == 0, Patience);
+        await Eventually.BecomesAsync(PodsAsync, pods => pods.Count == 0, Timeout);
 
         async Task<BinaryProcess> StartAgentAsync(string name)
         {
-            var agent = await cluster.BeginAsync("s1", "agent", "--name", name, "--data", scratch[name]);
-            await agent.WaitForLineAsync("Ready: ", Patience);
+            var agent = await cluster.LaunchAsync("s1", "agent", "--name", name, "--data", scratch[name]);
+            await agent.WaitForLineAsync("Ready: ", Timeout);
             return agent;
         }
 

@@ -54,7 +54,7 @@ public sealed class ReleaseDataTests
         }
 
         await using var agent = BinaryProcess.Start(
-            scratch.Folder, "agent", "--kubeconfig", "server/kubeconfig", "--name", "node-1", "--data", "agent");
+            scratch.DirectoryPath, "agent", "--kubeconfig", "server/kubeconfig", "--name", "node-1", "--data", "agent");
         var pods = objects.FindAll(item => item.Resource.Kind.Kind == "Pod");
         try
         {
@@ -79,7 +79,7 @@ public sealed class ReleaseDataTests
     public async Task A_snapshot_restores_with_every_object(string release)
     {
         using var scratch = await ExtractAsync(release);
-        var restore = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.Folder, null,
+        var restore = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath, scratch.DirectoryPath, null,
             ["snapshot", "restore", "backup.snap", "--data", "restored", "--name", "s1",
                 "--initial-cluster", $"s1=127.0.0.1:{Scratch.FreePorts(1)[0]}"]);
         Assert.True(restore.ExitCode == 0, restore.ToString());
@@ -91,7 +91,7 @@ public sealed class ReleaseDataTests
     private static async Task<Scratch> ExtractAsync(string release)
     {
         var scratch = new Scratch();
-        var tar = await BinaryProcess.RunAsync("tar", scratch.Folder, null,
+        var tar = await BinaryProcess.RunAsync("tar", scratch.DirectoryPath, null,
             ["--no-same-owner", "-xzf", Path.Combine(AppContext.BaseDirectory, "releases", release)]);
         Assert.True(tar.ExitCode == 0, tar.ToString());
         return scratch;
@@ -99,14 +99,14 @@ public sealed class ReleaseDataTests
 
     private static async Task<BinaryProcess> StartServerAsync(Scratch scratch, string data)
     {
-        var server = BinaryProcess.Start(scratch.Folder, "server", "--name", "s1", "--data", data,
+        var server = BinaryProcess.Start(scratch.DirectoryPath, "server", "--name", "s1", "--data", data,
             "--listen", "127.0.0.1:0", "--node-monitor-grace-period", "1h");
         await server.WaitForLineAsync($"export KUBECONFIG={scratch[data]}/kubeconfig", Timeout);
         return server;
     }
 
     private static Task<Finished> RunAsync(Scratch scratch, params string[] command) => BinaryProcess.RunAsync(
-        BinaryProcess.BinaryPath, scratch.Folder, null, [.. command, "--kubeconfig", "server/kubeconfig"]);
+        BinaryProcess.BinaryPath, scratch.DirectoryPath, null, [.. command, "--kubeconfig", "server/kubeconfig"]);
 
     /// <summary>Reads each object that the release listed and compares its UID. Events may have expired.</summary>
     private static async Task<List<ResourceObject>> RequireObjectsAsync(Scratch scratch, ApiConnection connection)

@@ -5,13 +5,13 @@ namespace ControlPlane.Conformance;
 /// <summary>Restores a backup while the old cluster's agent and watchers keep running.</summary>
 public sealed class RestoreDrillTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     [SlowFact(budgetSeconds: 300)]
-    public async Task Nodes_and_watchers_that_outlive_a_restore_see_and_run_what_comes_after_it()
+    public async Task Nodes_and_watchers_from_before_a_restore_handle_later_changes()
     {
         using var scratch = new Scratch();
-        await using var group = await Operator.BeginAsync(scratch, 1);
+        await using var group = await Operator.LaunchAsync(scratch, 1);
         await group.StartAsync("s1");
         await using var agent =
             await group.StartAgentAsync("s1", "--simulated-nodes", "2", "--simulated-run-seconds", "1");
@@ -20,8 +20,8 @@ public sealed class RestoreDrillTests
 
         // The clients observe revisions that are newer than the backup.
         await CompleteAsync(group, "forgotten");
-        await using var watcher = await group.BeginAsync("s1", "watch", "jobs");
-        await watcher.WaitForLineAsync("forgotten", Patience);
+        await using var watcher = await group.LaunchAsync("s1", "watch", "jobs");
+        await watcher.WaitForLineAsync("forgotten", Timeout);
 
         await group.StopAsync("s1");
         var store = Path.Combine(group.Data("s1"), "store");
@@ -35,7 +35,7 @@ public sealed class RestoreDrillTests
         await CompleteAsync(group, "after");
         await CompleteAsync(group, "later");
         Assert.DoesNotContain("forgotten", await group.OkAsync("s1", "get", "jobs"));
-        await watcher.WaitForLineAsync("later", Patience);
+        await watcher.WaitForLineAsync("later", Timeout);
 
         // The same applies after force-new-cluster on a surviving member.
         await group.StopAsync("s1");
@@ -44,7 +44,7 @@ public sealed class RestoreDrillTests
         Assert.True(forced.ExitCode == 0, forced.ToString());
         await group.StartAsync("s1");
         await CompleteAsync(group, "alone");
-        await watcher.WaitForLineAsync("alone", Patience);
+        await watcher.WaitForLineAsync("alone", Timeout);
     }
 
     /// <summary>Creates a Job and waits until a node has run it.</summary>
@@ -53,6 +53,6 @@ public sealed class RestoreDrillTests
         await group.ApplyAsync("s1", $"apiVersion: batch/v1\nkind: Job\nmetadata: {{name: {job}}}\nspec: {{template: "
             + $"{{spec: {{restartPolicy: Never, containers: [{{name: c, image: i, command: [\"true\"]}}]}}}}}}\n");
         await Eventually.BecomesAsync(
-            () => group.OkAsync("s1", "get", "jobs", job), state => state.Contains("Complete"), Patience);
+            () => group.OkAsync("s1", "get", "jobs", job), state => state.Contains("Complete"), Timeout);
     }
 }

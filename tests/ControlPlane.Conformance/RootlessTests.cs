@@ -33,7 +33,7 @@ public sealed class RootlessTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        File.SetUnixFileMode(_scratch.Folder, (UnixFileMode)0x1ed);
+        File.SetUnixFileMode(_scratch.DirectoryPath, (UnixFileMode)0x1ed);
         File.SetUnixFileMode(Directory.CreateDirectory(Home).FullName, (UnixFileMode)0x1ff);
         var trial = await TryAsync(null, "unshare", "-Urm", "mount", "-t", "tmpfs", "trial", "/tmp");
         Assert.SkipUnless(trial.ExitCode == 0, $"this machine does not allow user namespaces: {trial.Error}");
@@ -51,7 +51,7 @@ public sealed class RootlessTests : IAsyncLifetime
     }
 
     [SlowFact(budgetSeconds: 60)]
-    public async Task The_quick_start_runs_and_says_what_is_missing_with_and_without_a_user_namespace()
+    public async Task The_quick_start_runs_and_reports_its_limitations_with_and_without_a_user_namespace()
     {
         var inside = await TryAsync(null, [_binary, .. Dev, "--demo", "--until-complete"]);
         Assert.True(inside.ExitCode == 0 && inside.Output.Contains("Hello from ControlPlane"), $"{inside}");
@@ -67,12 +67,12 @@ public sealed class RootlessTests : IAsyncLifetime
     [SlowFact(budgetSeconds: 120)]
     public async Task A_Deployment_runs_its_image_with_volumes_and_a_host_process_gets_its_mounts()
     {
-        Assert.SkipWhen(TestImage.FindProgram("nginx") is null, "nginx is not installed");
+        Assert.SkipWhen(TestImage.FindBinary("nginx") is null, "nginx is not installed");
         using var registry = new FakeRegistry();
         registry.Add("web:1", TestImage.Of(new JsonObject(),
         [
             TestImage.Layer(TestImage.Text("gone/file", "x"), TestImage.Text("etc/removed", "x")),
-            TestImage.Programs("nginx", "sh", "id", "ls", "cat"),
+            TestImage.Binaries("nginx", "sh", "id", "ls", "cat"),
             TestImage.Layer(TestImage.Text("gone/.wh..wh..opq", ""), TestImage.Text("etc/.wh.removed", "")),
         ]));
         var (server, address) = await registry.ServeAsync();

@@ -7,7 +7,7 @@ public sealed class TopTests(DevServer server) : IClassFixture<DevServer>
 
     [Theory]
     [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
-    public async Task Top_shows_what_pods_and_nodes_use(string version)
+    public async Task Top_shows_pod_and_node_usage(string version)
     {
         var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
         var space = "top-" + version.Replace('.', '-');

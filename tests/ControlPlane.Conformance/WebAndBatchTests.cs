@@ -7,7 +7,7 @@ public sealed class WebAndBatchTests(DevServer server) : IClassFixture<DevServer
 
     [Theory]
     [MemberData(nameof(Kubectl.NewestAndOldest), MemberType = typeof(Kubectl))]
-    public async Task All_of_the_folder_runs(string version)
+    public async Task Every_workload_in_the_directory_runs(string version)
     {
         var kubectl = await Kubectl.FindAsync(version, server.KubeConfig, server.Scratch);
         var space = "web-and-batch-" + version.Replace('.', '-');

@@ -9,19 +9,19 @@ namespace ControlPlane.Nemesis;
 /// <summary>The operator's view of the cluster: its members, its leader and administrative operations.</summary>
 internal sealed class Group : IDisposable
 {
-    private static readonly TimeSpan StatusPatience = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan ChangePatience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan StatusTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ChangeTimeout = TimeSpan.FromSeconds(20);
 
     private readonly Members _members;
     private readonly Journal _journal;
-    private readonly List<int> _belonging;
+    private readonly List<int> _current;
     private readonly Queue<int> _spare;
 
     public Group(Members members, Journal journal)
     {
         (_members, _journal) = (members, journal);
         Clients = [.. Enumerable.Range(0, members.Count).Select(member => new MemberClient(members.ClientUrl(member)))];
-        _belonging = [.. Enumerable.Range(0, members.FirstCount)];
+        _current = [.. Enumerable.Range(0, members.FirstCount)];
         _spare = new(Enumerable.Range(members.FirstCount, members.Count - members.FirstCount));
     }
 
@@ -33,45 +33,46 @@ internal sealed class Group : IDisposable
     {
         get
         {
-            lock (_belonging) return [.. _belonging];
+            lock (_current) return [.. _current];
         }
     }
 
     public long CompactedRevision { get; private set; }
 
     /// <summary>The timestamped event log.</summary>
-    public ConcurrentQueue<string> Story { get; } = [];
+    public ConcurrentQueue<string> EventLog { get; } = [];
 
-    public void Note(string line)
+    public void Log(string line)
     {
         var text = $"{_journal.Now / 1e6,7:0.0} s  {line}";
-        Story.Enqueue(text);
+        EventLog.Enqueue(text);
         Console.WriteLine(text);
     }
 
     /// <summary>Returns the member that most members report as the leader, or null if none reports one.</summary>
     public async Task<int?> LeaderAsync()
     {
-        var answers = await StatusAsync();
-        var said = answers.Where(answer => answer.Status.Leader != 0).GroupBy(
-            answer => (answer.Status.RaftTerm, answer.Status.Leader)).MaxBy(answer => answer.Key.RaftTerm)?.Key.Leader;
-        return said is null ? null : answers.Where(answer => answer.Status.Header.MemberId == said)
-            .Select(answer => (int?)answer.Member).FirstOrDefault();
+        var responses = await StatusAsync();
+        var said = responses.Where(response => response.Status.Leader != 0).GroupBy(
+            response => (response.Status.RaftTerm, response.Status.Leader)).MaxBy(
+                response => response.Key.RaftTerm)?.Key.Leader;
+        return said is null ? null : responses.Where(response => response.Status.Header.MemberId == said)
+            .Select(response => (int?)response.Member).FirstOrDefault();
     }
 
     public async Task<IReadOnlyList<(int Member, StatusResponse Status)>> StatusAsync()
     {
         var asked = Members.Where(_members.IsRunning)
-            .Select(async member => (member, Status: await Clients[member].StatusAsync(StatusPatience))).ToList();
-        var answers = await Task.WhenAll(asked);
-        return [.. answers.Where(answer => answer.Status is not null)
-            .Select(answer => (answer.member, answer.Status!))];
+            .Select(async member => (member, Status: await Clients[member].StatusAsync(StatusTimeout))).ToList();
+        var responses = await Task.WhenAll(asked);
+        return [.. responses.Where(response => response.Status is not null)
+            .Select(response => (response.member, response.Status!))];
     }
 
-    public async Task MoveLeaderAsync(int target, TimeSpan patience)
+    public async Task MoveLeaderAsync(int target, TimeSpan timeout)
     {
         if (await LeaderAsync() is not { } leader
-            || leader == target || await Clients[target].StatusAsync(StatusPatience) is not { } status)
+            || leader == target || await Clients[target].StatusAsync(StatusTimeout) is not { } status)
         {
             return;
         }
@@ -79,15 +80,15 @@ internal sealed class Group : IDisposable
         try
         {
             await Clients[leader].Maintenance.MoveLeaderAsync(
-                new MoveLeaderRequest { TargetID = status.Header.MemberId }, deadline: DateTime.UtcNow + patience);
+                new MoveLeaderRequest { TargetID = status.Header.MemberId }, deadline: DateTime.UtcNow + timeout);
         }
-        catch (RpcException refused)
+        catch (RpcException rejected)
         {
-            Note($"move-leader: {refused.Status.StatusCode} {refused.Status.Detail}");
+            Log($"move-leader: {rejected.Status.StatusCode} {rejected.Status.Detail}");
         }
     }
 
-    public async Task CompactAsync(TimeSpan patience)
+    public async Task CompactAsync(TimeSpan timeout)
     {
         var newest = _journal.Acknowledged.IsEmpty ? 0 : _journal.Acknowledged.Last().Change.Revision;
         var revision = Math.Max(1, newest - 200);
@@ -95,7 +96,7 @@ internal sealed class Group : IDisposable
         CompactedRevision = Math.Max(CompactedRevision, revision);
         foreach (var member in Members.Where(_members.IsRunning).Take(1))
         {
-            await Clients[member].CompactAsync(revision, patience);
+            await Clients[member].CompactAsync(revision, timeout);
         }
     }
 
@@ -108,7 +109,7 @@ internal sealed class Group : IDisposable
         if (!_spare.TryPeek(out var spare)) return;
         try
         {
-            using var limit = new CancellationTokenSource(ChangePatience);
+            using var limit = new CancellationTokenSource(ChangeTimeout);
             var name = Layout.NameOf(spare);
             var added = await UntilAsync(client => client.MemberAddAsync(
                 new MemberAddRequest
@@ -117,23 +118,23 @@ internal sealed class Group : IDisposable
                     IsLearner = true
                 }), limit.Token);
             _spare.Dequeue();
-            lock (_belonging) _belonging.Add(spare);
+            lock (_current) _current.Add(spare);
             _members.Start(spare, Members);
-            Note($"{name} was added as a learner");
+            Log($"{name} was added as a learner");
             await UntilAsync(
                 client => client.MemberPromoteAsync(new MemberPromoteRequest { ID = added.Member.ID }), limit.Token);
-            Note($"{name} was promoted");
-            if (await Clients[member].StatusAsync(StatusPatience) is not { } status) return;
-            lock (_belonging) _belonging.Remove(member);
+            Log($"{name} was promoted");
+            if (await Clients[member].StatusAsync(StatusTimeout) is not { } status) return;
+            lock (_current) _current.Remove(member);
             await UntilAsync(client => client.MemberRemoveAsync(
                 new MemberRemoveRequest { ID = status.Header.MemberId }), limit.Token);
-            Note($"{Layout.NameOf(member)} was removed");
+            Log($"{Layout.NameOf(member)} was removed");
             await _members.KillAsync(member);
         }
         catch (OperationCanceledException)
         {
-            Note($"replacing {Layout.NameOf(member)} by {Layout.NameOf(spare)} did not "
-                + $"end in {ChangePatience.TotalSeconds} s");
+            Log($"replacing {Layout.NameOf(member)} by {Layout.NameOf(spare)} did not "
+                + $"end in {ChangeTimeout.TotalSeconds} s");
         }
     }
 

@@ -8,7 +8,7 @@ namespace ControlPlane.Nemesis;
 /// <summary>The server processes under test, with their network and disks.</summary>
 internal sealed class Members : IAsyncDisposable
 {
-    private static readonly TimeSpan KillPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan KillTimeout = TimeSpan.FromSeconds(10);
 
     private readonly Layout _layout;
     private readonly string? _faultLibrary;
@@ -47,7 +47,8 @@ internal sealed class Members : IAsyncDisposable
     {
         await target.PrepareAsync(layout);
         var members = new Members(
-            target, layout, target.TakesFaultLibrary ? await FaultLibrary.CompileAsync(layout.Scratch.Folder) : null);
+            target, layout, target.SupportsFaultLibrary
+                ? await FaultLibrary.CompileAsync(layout.Scratch.DirectoryPath) : null);
         for (var member = 0; member < layout.FirstCount; member++) members.Start(member);
         return members;
     }
@@ -63,7 +64,7 @@ internal sealed class Members : IAsyncDisposable
     /// <summary>
     /// Describes the exit of a member that stopped on its own. Returns null if it is running or the run killed it.
     /// </summary>
-    public string? EndOf(int member) =>
+    public string? ExitOf(int member) =>
         _processes[member] is { HasExited: true } ended ? $"exit code {ended.ExitCode}: {Reason(ended.Output)}" : null;
 
     public string LastLines(int member) =>
@@ -75,21 +76,21 @@ internal sealed class Members : IAsyncDisposable
     public void Start(int member, IReadOnlyList<int>? joins = null)
     {
         _joins[member] = joins ?? _joins[member];
-        var (program, arguments) = Target.StartOf(_layout, member, _joins[member]);
+        var (program, arguments) = Target.CommandLineOf(_layout, member, _joins[member]);
         var environment = new Dictionary<string, string> { ["DOTNET_TieredPGO"] = "0" };
         if (_faultLibrary is not null)
         {
             (environment["LD_PRELOAD"], environment["NEMESIS_PAGE"]) = (_faultLibrary, _pages[member].Path);
         }
 
-        _processes[member] = BinaryProcess.Start(program, _layout.Scratch.Folder, environment, arguments);
+        _processes[member] = BinaryProcess.Start(program, _layout.Scratch.DirectoryPath, environment, arguments);
     }
 
     public async Task KillAsync(int member)
     {
         if (_processes[member] is not { } process) return;
         process.KillHard();
-        await process.WaitForExitAsync(KillPatience);
+        await process.WaitForExitAsync(KillTimeout);
         _isPaused[member] = false;
         _processes[member] = null;
     }
@@ -110,9 +111,9 @@ internal sealed class Members : IAsyncDisposable
     /// <summary>Deletes a member's data directory.</summary>
     public void Wipe(int member)
     {
-        foreach (var folder in Directory.EnumerateDirectories(_layout.FolderOf(member)))
+        foreach (var directory in Directory.EnumerateDirectories(_layout.DirectoryOf(member)))
         {
-            if (Path.GetFileName(folder) != "pki") Directory.Delete(folder, recursive: true);
+            if (Path.GetFileName(directory) != "pki") Directory.Delete(directory, recursive: true);
         }
     }
 

@@ -34,18 +34,18 @@ internal static class NemesisCommand
             _ => new ControlPlaneTarget(),
         };
         var caseName = arguments.Word("case", "");
-        arguments.RefuseOthers();
-        if (caseName.Length > 0) return await PlayAsync(target, options, caseName);
+        arguments.RejectOthers();
+        if (caseName.Length > 0) return await RunCaseAsync(target, options, caseName);
         Console.WriteLine(
             $"nemesis against {target.Name}: {options.MemberCount} members, {options.Span.TotalSeconds:0} s, "
             + $"seed {options.Seed}, {options.Workload.WriterCount} writers, {options.Workload.ReaderCount} readers");
         await using var run = await NemesisRun.StartAsync(target, options);
         run.StartWork();
-        await run.StrikeAsync();
+        await run.InjectAsync();
         return (await run.FinishAsync()).Count == 0 ? 0 : 1;
     }
 
-    private static async Task<int> PlayAsync(ITarget target, RunOptions options, string name)
+    private static async Task<int> RunCaseAsync(ITarget target, RunOptions options, string name)
     {
         var cases = name == "all" ? CaseTable.All : [.. CaseTable.All.Where(known => known.Name == name)];
         if (cases.Count == 0)
@@ -58,7 +58,7 @@ internal static class NemesisCommand
         foreach (var each in cases)
         {
             Console.WriteLine($"case {each.Name} against {target.Name}: {each.Proves}");
-            var broken = await PlayAsync(target, options with { MemberCount = each.MemberCount }, each);
+            var broken = await RunCaseAsync(target, options with { MemberCount = each.MemberCount }, each);
             outcomes.Add($"{(broken switch { null => "skipped", 0 => "passed", _ => "BROKEN" }),-9} {each.Name}");
         }
 
@@ -67,7 +67,7 @@ internal static class NemesisCommand
     }
 
     /// <returns>The number of violations, or null if the case cannot run here.</returns>
-    private static async Task<int?> PlayAsync(ITarget target, RunOptions options, Case each)
+    private static async Task<int?> RunCaseAsync(ITarget target, RunOptions options, Case each)
     {
         await using var run = await NemesisRun.StartAsync(target, options);
         if (each.NeedsFaultLibrary && !run.Members.HasFaultLibrary)
@@ -80,9 +80,9 @@ internal static class NemesisCommand
         var broken = 0;
         try
         {
-            await each.PlayAsync(new Stage(run));
+            await each.PlayAsync(new CaseContext(run));
         }
-        catch (BrokenPromiseException promise)
+        catch (GuaranteeViolationException promise)
         {
             Console.WriteLine($"BROKEN: {promise.Message}");
             broken++;

@@ -12,8 +12,8 @@ namespace ControlPlane.Nemesis;
 /// </summary>
 internal sealed class NemesisRun : IAsyncDisposable
 {
-    private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(120);
-    private static readonly TimeSpan WatchPatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(120);
+    private static readonly TimeSpan WatchTimeout = TimeSpan.FromSeconds(30);
 
     // Enough watches to keep the stream's writer busy when the next revision arrives.
     private const int WatchesOfBusyStream = 5;
@@ -52,7 +52,7 @@ internal sealed class NemesisRun : IAsyncDisposable
         var run = new NemesisRun(options, scratch, await Nemesis.Members.StartAsync(target, layout));
         try
         {
-            await run.WaitUntilLedAsync();
+            await run.WaitForLeaderAsync();
             return run;
         }
         catch
@@ -92,7 +92,7 @@ internal sealed class NemesisRun : IAsyncDisposable
     }
 
     /// <summary>Injects random faults for the duration of the run.</summary>
-    public async Task StrikeAsync()
+    public async Task InjectAsync()
     {
         var clock = Stopwatch.StartNew();
         var random = new Random(_options.Seed);
@@ -102,17 +102,17 @@ internal sealed class NemesisRun : IAsyncDisposable
         while (clock.Elapsed < _options.Span)
         {
             var fault = schedule.Next(Group.Members, await Group.LeaderAsync());
-            if (random.Next(4) > 0) await StrikeAsync(fault);
-            else await Task.WhenAll(StrikeAsync(fault), StrikeAsync(schedule.Next(Group.Members, null)));
-            await Task.Delay(schedule.Rest());
-            Runner.RestartEnded();
+            if (random.Next(4) > 0) await InjectAsync(fault);
+            else await Task.WhenAll(InjectAsync(fault), InjectAsync(schedule.Next(Group.Members, null)));
+            await Task.Delay(schedule.NextDelay());
+            Runner.RestartExited();
         }
     }
 
     /// <summary>Injects one fault and completes when it is healed.</summary>
-    public async Task StrikeAsync(Fault fault)
+    public async Task InjectAsync(Fault fault)
     {
-        Group.Note(FaultText.Of(fault));
+        Group.Log(FaultFormatter.Of(fault));
         var from = Journal.Now;
         await Runner.RunAsync(fault, CancellationToken.None);
         lock (_faults) _faults.Add(new(from, Journal.Now, fault.KeepsMajority(Group.Members.Count)));
@@ -127,7 +127,7 @@ internal sealed class NemesisRun : IAsyncDisposable
 
     /// <summary>Reads the current contents of these members and adds the reads to the history.</summary>
     public async Task ReadAtAsync(IEnumerable<int> members) =>
-        _reads.AddRange(await new Settlement(Members, Group, Journal).ReadAllAsync(members));
+        _reads.AddRange(await new ConvergenceCheck(Members, Group, Journal).ReadAllAsync(members));
 
     /// <summary>Heals all faults, waits for the cluster to converge, and runs the checks.</summary>
     /// <returns>The violations.</returns>
@@ -140,9 +140,9 @@ internal sealed class NemesisRun : IAsyncDisposable
             Members.Resume(member);
         }
 
-        Runner.RestartEnded();
-        var broken = new List<string>();
-        var settlement = new Settlement(Members, Group, Journal);
+        Runner.RestartExited();
+        var violations = new List<string>();
+        var settlement = new ConvergenceCheck(Members, Group, Journal);
         long? last = null;
         try
         {
@@ -151,20 +151,24 @@ internal sealed class NemesisRun : IAsyncDisposable
             (var revision, var lastOfLists) = await settlement.ConvergeAsync();
             last = revision;
             await ReadAtAsync(Group.Members);
-            if (await settlement.CompareHashesAsync(revision) is { } differ) broken.Add(differ);
+            if (await settlement.CompareHashesAsync(revision) is { } differ) violations.Add(differ);
             await WaitForWatchersAsync(lastOfLists);
         }
-        catch (BrokenPromiseException promise)
+        catch (GuaranteeViolationException promise)
         {
-            broken.Add(promise.Message);
+            violations.Add(promise.Message);
         }
 
         await _callsEnd.CancelAsync();
         await _watchesEnd.CancelAsync();
         await Task.WhenAll([.. _working, .. _watching]);
-        if (last is { } end && Members.Target.KeepsHistory) broken.AddRange(await settlement.ComeBackAsync(end));
-        Judge(broken, last);
-        return broken;
+        if (last is { } end && Members.Target.KeepsHistory)
+        {
+            violations.AddRange(await settlement.CheckReconnectingWatchAsync(end));
+        }
+
+        Check(violations, last);
+        return violations;
     }
 
     public async ValueTask DisposeAsync()
@@ -179,18 +183,18 @@ internal sealed class NemesisRun : IAsyncDisposable
         _watchesEnd.Dispose();
     }
 
-    private void Judge(List<string> broken, long? last)
+    private void Check(List<string> violations, long? last)
     {
         var clock = Stopwatch.StartNew();
         var calls = Journal.Calls.SelectMany(client => client).Concat(_reads).ToList();
         var verdict = LinearizabilityChecker.Check(calls);
-        if (verdict is not Verdict.Linearizable) broken.Add(verdict.ToString()!);
+        if (verdict is not Verdict.Linearizable) violations.Add(verdict.ToString()!);
         var watchedCount = 0;
         if (_watchers.Count > 0)
         {
             var watches = _watchers.SelectMany(watcher => watcher.RecordsThrough(last)).ToList();
             var (history, contradictions) = Findings.Merge(watches);
-            broken.AddRange(contradictions);
+            violations.AddRange(contradictions);
             // Changes that no watcher received, because it lagged or they were compacted, are checked only by reads.
             var coverages = new[] { Caller.Prefix, BatchWriter.Prefix }.Select(prefix => (Prefix: prefix,
                 Watched: new WatchCoverage(watches.Where(watch => watch.KeyPrefix == prefix)))).ToList();
@@ -198,8 +202,8 @@ internal sealed class NemesisRun : IAsyncDisposable
                 .Where(change => coverages.Any(coverage => change.Key.StartsWith(
                     coverage.Prefix, StringComparison.Ordinal) && coverage.Watched.Includes(change.Revision))).ToList();
             watchedCount = watched.Count;
-            broken.AddRange(Findings.LostWrites(watched, history));
-            broken.AddRange(Findings.Watches(watches,
+            violations.AddRange(Findings.LostWrites(watched, history));
+            violations.AddRange(Findings.Watches(watches,
                 history, Members.Target.ForgetsHistoryWithSnapshots ? long.MaxValue : Group.CompactedRevision));
         }
 
@@ -207,7 +211,7 @@ internal sealed class NemesisRun : IAsyncDisposable
         int Count(Func<Outcome, bool> isMeant) => calls.Count(call => isMeant(call.Outcome));
         Console.WriteLine($"calls                   {calls.Count}: {outages.AcknowledgedCount} "
             + $"acknowledged changes, {Count(outcome => outcome is Outcome.Found or Outcome.Listed)} reads, "
-            + $"{Count(outcome => outcome is Outcome.Unknown)} unknown, {Count(outcome => outcome is Outcome.Refused)} "
+            + $"{Count(outcome => outcome is Outcome.Unknown)} unknown, {Count(outcome => outcome is Outcome.Rejected)} "
             + "refused");
         Console.WriteLine(
             $"watchers                {_watchers.Count}, resumed {_watchers.Sum(watcher => watcher.ResumptionCount)} "
@@ -219,34 +223,34 @@ internal sealed class NemesisRun : IAsyncDisposable
         Console.WriteLine($"  without               {Outages.Describe(outages.WithoutMajority())}");
         Console.WriteLine($"verdict                 {(verdict is Verdict.Linearizable ? verdict : "see below")}, "
             + $"found in {clock.Elapsed.TotalSeconds:0.0} s");
-        foreach (var promise in broken.Take(10)) Console.WriteLine($"BROKEN: {promise}");
+        foreach (var promise in violations.Take(10)) Console.WriteLine($"BROKEN: {promise}");
         Console.WriteLine(
-            broken.Count == 0 ? "all checks passed" : $"{broken.Count} violations; seed {_options.Seed}");
+            violations.Count == 0 ? "all checks passed" : $"{violations.Count} violations; seed {_options.Seed}");
     }
 
     private async Task WaitForWatchersAsync(long revision)
     {
         var clock = Stopwatch.StartNew();
-        while (_watchers.Any(watcher => watcher.Reached < revision) && clock.Elapsed < WatchPatience)
+        while (_watchers.Any(watcher => watcher.Reached < revision) && clock.Elapsed < WatchTimeout)
         {
             await Task.Delay(50);
         }
     }
 
-    private async Task WaitUntilLedAsync()
+    private async Task WaitForLeaderAsync()
     {
         var clock = Stopwatch.StartNew();
         while (true)
         {
-            var answers = await Group.StatusAsync();
-            if (answers.Count == Members.FirstCount && answers.All(answer => answer.Status.Leader != 0)) return;
-            if (clock.Elapsed > StartPatience
-                || Enumerable.Range(0, Members.FirstCount).Any(member => Members.EndOf(member) is not null))
+            var responses = await Group.StatusAsync();
+            if (responses.Count == Members.FirstCount && responses.All(response => response.Status.Leader != 0)) return;
+            if (clock.Elapsed > StartTimeout
+                || Enumerable.Range(0, Members.FirstCount).Any(member => Members.ExitOf(member) is not null))
             {
                 var state = string.Join('\n', Enumerable.Range(0, Members.FirstCount)
                     .Select(member => $"{Layout.NameOf(member)}:\n{Members.LastLines(member)}"));
-                throw new BrokenPromiseException(
-                    $"the cluster did not start in {StartPatience.TotalSeconds} s\n{state}");
+                throw new GuaranteeViolationException(
+                    $"the cluster did not start in {StartTimeout.TotalSeconds} s\n{state}");
             }
 
             await Task.Delay(100);

@@ -6,7 +6,7 @@ using ControlPlane.Nemesis.Targets;
 // With `--against replica` and `--against dotnext`, the members are child processes of this executable.
 return await Arguments.RunAsync(async () => args switch
 {
-    ["anchor-member", .. var words] => await AnchorMember.RunAsync(words),
+    ["anchor-member", .. var words] => await DotNextServer.RunAsync(words),
     ["served-member", .. var words] => await ServedMember.RunAsync(words),
     _ => await NemesisCommand.RunAsync(args),
 });

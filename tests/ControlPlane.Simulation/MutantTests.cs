@@ -15,15 +15,15 @@ public sealed class MutantTests
 
     [Theory]
     [MemberData(nameof(Names))]
-    public void A_planted_bug_fits_the_sources_in_exactly_one_place(string name)
+    public void A_planted_bug_matches_the_sources_in_exactly_one_place(string name)
     {
         var mutant = Mutant.All(Root).Single(mutant => mutant.Name == name);
         Assert.True(
-            mutant.FitCount(Root) == 1,
-            $"The text that Mutants/{name}.txt looks for is there {mutant.FitCount(Root)} times in " +
+            mutant.MatchCount(Root) == 1,
+            $"The text that Mutants/{name}.txt looks for is there {mutant.MatchCount(Root)} times in " +
             $"{mutant.SourcePath}. If the source has changed, update the mutant to plant the same bug.");
         Assert.NotEqual(mutant.Find, mutant.Replacement);
-        Assert.NotEmpty(mutant.Story);
+        Assert.NotEmpty(mutant.Description);
     }
 
     [Fact]
@@ -41,7 +41,7 @@ public sealed class MutantTests
     }
 
     [Fact]
-    public void A_mutant_without_its_parts_is_refused_by_name() =>
+    public void An_incomplete_mutant_is_rejected_by_name() =>
         Assert.Contains(
             "---- find",
             Assert.Throws<InvalidDataException>(() => Mutant.Parse("broken", ["# a story", "class 1"])).Message);

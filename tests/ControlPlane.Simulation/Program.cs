@@ -30,7 +30,7 @@ internal static class Program
         var arguments = new Arguments(words);
         var (count, first) = (arguments.Count(200UL), arguments.Number("from", 1UL));
         var (processes, isTwice) = (arguments.Number("processes", Environment.ProcessorCount), arguments.Has("twice"));
-        arguments.RefuseOthers();
+        arguments.RejectOthers();
         return isTwice ? ControlRun.RunTwice(first, count) : ControlRun.Run(first, count, processes);
     }
 
@@ -40,7 +40,7 @@ internal static class Program
         var names = words.TakeWhile(word => !word.StartsWith('-')).ToList();
         var arguments = new Arguments(words[names.Count..]);
         var threads = arguments.Number("threads", Environment.ProcessorCount);
-        arguments.RefuseOthers();
+        arguments.RejectOthers();
         return MutationScore.Run(names, threads);
     }
 
@@ -52,7 +52,7 @@ internal static class Program
         var arguments = new Arguments(words);
         var (count, first) = (arguments.Count(200UL), arguments.Number("from", 1UL));
         var threads = arguments.Number("threads", Environment.ProcessorCount);
-        arguments.RefuseOthers();
+        arguments.RejectOthers();
         var clock = Stopwatch.StartNew();
         var simulatedMicroseconds = 0L;
         var done = 0;
@@ -60,14 +60,14 @@ internal static class Program
         Parallel.For(0, (long)count, new ParallelOptions { MaxDegreeOfParallelism = threads }, (number, loop) =>
         {
             if (loop.ShouldExitCurrentIteration) return;
-            var run = SeedRun.Of(first + (ulong)number, isTold: false);
+            var run = SeedRun.Of(first + (ulong)number, keepsLog: false);
             Interlocked.Add(ref simulatedMicroseconds, run.SimulatedMicroseconds);
             Interlocked.Increment(ref done);
             if (run.Failure is null) return;
             Interlocked.CompareExchange(ref failed, run, null);
             loop.Stop();
         });
-        if (failed is not null) Console.WriteLine(SeedRun.Of(failed.Seed, isTold: true).Report());
+        if (failed is not null) Console.WriteLine(SeedRun.Of(failed.Seed, keepsLog: true).Report());
         var seconds = simulatedMicroseconds / 1_000_000.0;
         var cpuSeconds = Process.GetCurrentProcess().TotalProcessorTime.TotalSeconds;
         Console.WriteLine(string.Create(CultureInfo.InvariantCulture,

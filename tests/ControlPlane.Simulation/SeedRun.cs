@@ -9,16 +9,16 @@ namespace ControlPlane.Simulation;
 /// <param name="Failure">The violation, or null.</param>
 internal sealed record SeedRun(
     ulong Seed, ulong TraceHash, long SimulatedMicroseconds, SimulationFailedException? Failure, string Description,
-    IReadOnlyList<string> Story)
+    IReadOnlyList<string> EventLog)
 {
     /// <summary>The commit that this binary was built from.</summary>
     public static string Commit => typeof(SeedRun).Assembly
         .GetCustomAttribute<AssemblyInformationalVersionAttribute>()?.InformationalVersion.Split('+').Last()
         ?? "unknown";
 
-    public static SeedRun Of(ulong seed, bool isTold)
+    public static SeedRun Of(ulong seed, bool keepsLog)
     {
-        var cluster = new SimulatedCluster(seed, isTold);
+        var cluster = new SimulatedCluster(seed, keepsLog);
         SimulationFailedException? failure = null;
         try
         {
@@ -39,5 +39,5 @@ internal sealed record SeedRun(
         + $"replay: SIMULATION_SEED={Seed} dotnet run -c Release --project tests/ControlPlane.Simulation "
         + "-- -method \"*Promises*\"\n"
         + $"{Failure.InnerException!.GetType().Name}\n{Failure.InnerException!.StackTrace}\n"
-        + $"its last events:\n{string.Join('\n', Story)}";
+        + $"its last events:\n{string.Join('\n', EventLog)}";
 }

@@ -25,7 +25,7 @@ internal sealed class SeededRandom(ulong seed)
     /// <summary>0 ≤ result &lt; 1.</summary>
     public double Fraction() => (Next() >> 11) * (1.0 / (1UL << 53));
 
-    public bool Chance(double probability) => Fraction() < probability;
+    public bool NextBool(double probability) => Fraction() < probability;
 
     public T Pick<T>(IReadOnlyList<T> list) => list[Below(list.Count)];
 }

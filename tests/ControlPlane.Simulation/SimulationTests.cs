@@ -12,22 +12,22 @@ namespace ControlPlane.Simulation;
 /// </remarks>
 public sealed class SimulationTests
 {
-    private const int UsualSeedCount = 100;
+    private const int DefaultSeedCount = 100;
 
     [Fact]
-    public void Promises_are_kept_whatever_the_seed()
+    public void Invariants_hold_for_every_seed()
     {
         if (Environment.GetEnvironmentVariable("SIMULATION_SEED") is { } one)
         {
-            Keep(ulong.Parse(one, CultureInfo.InvariantCulture));
+            AssertPasses(ulong.Parse(one, CultureInfo.InvariantCulture));
             return;
         }
 
         var count = int.Parse(
-            Environment.GetEnvironmentVariable("SIMULATION_SEEDS") ?? $"{UsualSeedCount}",
+            Environment.GetEnvironmentVariable("SIMULATION_SEEDS") ?? $"{DefaultSeedCount}",
             CultureInfo.InvariantCulture);
         // Each cluster is single-threaded and independent of the others.
-        Parallel.For(1, count + 1, seed => Keep((ulong)seed));
+        Parallel.For(1, count + 1, seed => AssertPasses((ulong)seed));
     }
 
     public static TheoryData<ulong> SeedsThatFailed() =>
@@ -39,17 +39,20 @@ public sealed class SimulationTests
 
     [Theory]
     [MemberData(nameof(SeedsThatFailed))]
-    public void A_seed_that_failed_once_does_not_fail_again(ulong seed) => Keep(seed);
+    public void A_seed_that_failed_once_does_not_fail_again(ulong seed) => AssertPasses(seed);
 
     [Fact]
-    public void A_seed_happens_the_same_way_twice_whether_its_story_is_told_or_not() =>
+    public void A_seed_replays_identically_with_and_without_its_event_log() =>
         Assert.All(
             Enumerable.Range(1, 8),
             seed => Assert.Equal(
-                SeedRun.Of((ulong)seed, isTold: false).TraceHash, SeedRun.Of((ulong)seed, isTold: true).TraceHash));
+                SeedRun.Of((ulong)seed, keepsLog: false).TraceHash, SeedRun.Of((ulong)seed, keepsLog: true).TraceHash));
 
-    private static void Keep(ulong seed)
+    private static void AssertPasses(ulong seed)
     {
-        if (SeedRun.Of(seed, isTold: false).Failure is not null) Assert.Fail(SeedRun.Of(seed, isTold: true).Report());
+        if (SeedRun.Of(seed, keepsLog: false).Failure is not null)
+        {
+            Assert.Fail(SeedRun.Of(seed, keepsLog: true).Report());
+        }
     }
 }

@@ -4,11 +4,11 @@ using System.Numerics;
 namespace ControlPlane.Harness;
 
 /// <summary>The command line of a benchmark, the nemesis or the simulator. A command reads its options and then calls
-/// <see cref="RefuseOthers"/>, so that a misspelt one does not measure or test something else.</summary>
+/// <see cref="RejectOthers"/>, so that a misspelt one does not measure or test something else.</summary>
 internal sealed class Arguments(string[] words)
 {
     /// <summary>The exit code of a command whose words are wrong.</summary>
-    public const int Refused = 2;
+    public const int Rejected = 2;
 
     private readonly bool[] _isRead = new bool[words.Length];
     private readonly List<string> _usage = [];
@@ -23,7 +23,7 @@ internal sealed class Arguments(string[] words)
         catch (WrongWordException mistake)
         {
             await Console.Error.WriteLineAsync(mistake.Message);
-            return Refused;
+            return Rejected;
         }
     }
 
@@ -69,7 +69,7 @@ internal sealed class Arguments(string[] words)
     }
 
     /// <summary>Throws if a word was not read. The message lists the options, so it answers <c>--help</c>.</summary>
-    public void RefuseOthers()
+    public void RejectOthers()
     {
         if (Array.IndexOf(_isRead, false) is not (>= 0 and var at)) return;
         var mistake = words[at] is "--help" or "-h" ? "" : $"\"{words[at]}\" is unknown, or one too many\n";

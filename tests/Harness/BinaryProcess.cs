@@ -36,13 +36,13 @@ public sealed partial class BinaryProcess : IAsyncDisposable
         }
     }
 
-    public static BinaryProcess Start(string workingFolder, params IEnumerable<string> arguments) =>
-        Start(BinaryPath, workingFolder, null, arguments);
+    public static BinaryProcess Start(string workingDirectory, params IEnumerable<string> arguments) =>
+        Start(BinaryPath, workingDirectory, null, arguments);
 
     public static BinaryProcess Start(string file,
-        string workingFolder, IReadOnlyDictionary<string, string>? environment, IEnumerable<string> arguments)
+        string workingDirectory, IReadOnlyDictionary<string, string>? environment, IEnumerable<string> arguments)
     {
-        var start = How(file, workingFolder, environment, arguments);
+        var start = How(file, workingDirectory, environment, arguments);
         var started = new BinaryProcess(new Process { StartInfo = start, EnableRaisingEvents = true });
         started._process.OutputDataReceived += (_, line) => started.Note(line.Data);
         started._process.ErrorDataReceived += (_, line) => started.Note(line.Data);
@@ -55,10 +55,10 @@ public sealed partial class BinaryProcess : IAsyncDisposable
 
     /// <summary>Runs to the end.</summary>
     public static async Task<Finished> RunAsync(
-        string file, string workingFolder, IReadOnlyDictionary<string, string>? environment,
+        string file, string workingDirectory, IReadOnlyDictionary<string, string>? environment,
         IEnumerable<string> arguments, TimeSpan? deadline = null, string? input = null)
     {
-        var start = How(file, workingFolder, environment, arguments);
+        var start = How(file, workingDirectory, environment, arguments);
         using var process = Process.Start(start)!;
         if (input is not null) await process.StandardInput.WriteAsync(input);
         process.StandardInput.Close();
@@ -189,12 +189,12 @@ public sealed partial class BinaryProcess : IAsyncDisposable
     }
 
     private static ProcessStartInfo How(string file,
-        string workingFolder, IReadOnlyDictionary<string, string>? environment, IEnumerable<string> arguments)
+        string workingDirectory, IReadOnlyDictionary<string, string>? environment, IEnumerable<string> arguments)
     {
-        Directory.CreateDirectory(workingFolder);
+        Directory.CreateDirectory(workingDirectory);
         var start = new ProcessStartInfo(file)
         {
-            WorkingDirectory = workingFolder,
+            WorkingDirectory = workingDirectory,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
             RedirectStandardInput = true,

@@ -3,29 +3,29 @@ namespace ControlPlane.Harness;
 /// <summary>A real etcd of one member on loopback.</summary>
 public sealed class EtcdServer : IAsyncDisposable
 {
-    private readonly string _folder;
+    private readonly string _directory;
     private readonly int _clientPort;
     private readonly int _peerPort;
     private BinaryProcess? _process;
 
-    private EtcdServer(string folder)
+    private EtcdServer(string directory)
     {
-        _folder = folder;
+        _directory = directory;
         var ports = Scratch.FreePorts(2);
         (_clientPort, _peerPort) = (ports[0], ports[1]);
     }
 
     /// <summary>The program on the PATH; null where there is none.</summary>
     public static string? Binary { get; } = (Environment.GetEnvironmentVariable("PATH") ?? "")
-        .Split(':').Select(folder => Path.Combine(folder, "etcd")).FirstOrDefault(File.Exists);
+        .Split(':').Select(directory => Path.Combine(directory, "etcd")).FirstOrDefault(File.Exists);
 
     /// <summary><c>http://127.0.0.1:port</c>.</summary>
     public string Url => $"http://127.0.0.1:{_clientPort}";
 
     /// <exception cref="InvalidOperationException">There is no etcd on the PATH.</exception>
-    public static async Task<EtcdServer> StartAsync(string folder)
+    public static async Task<EtcdServer> StartAsync(string directory)
     {
-        var server = new EtcdServer(folder);
+        var server = new EtcdServer(directory);
         await server.StartAsync();
         return server;
     }
@@ -35,9 +35,9 @@ public sealed class EtcdServer : IAsyncDisposable
     {
         var binary = Binary ?? throw new InvalidOperationException("etcd is not on the PATH");
         var peer = $"http://127.0.0.1:{_peerPort}";
-        _process = BinaryProcess.Start(binary, Path.GetDirectoryName(_folder)!, null,
+        _process = BinaryProcess.Start(binary, Path.GetDirectoryName(_directory)!, null,
         [
-            "--data-dir", _folder, "--listen-client-urls", Url, "--advertise-client-urls", Url,
+            "--data-dir", _directory, "--listen-client-urls", Url, "--advertise-client-urls", Url,
             "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer, "--initial-cluster", $"default={peer}",
         ]);
         await _process.WaitForLineAsync("ready to serve client requests", TimeSpan.FromSeconds(30));

@@ -13,31 +13,31 @@ public sealed class Scratch : IDisposable
 
     private static readonly List<FileStream> HeldPorts = [];
 
-    public string Folder { get; } = Directory.CreateTempSubdirectory("controlplane-").FullName;
+    public string DirectoryPath { get; } = Directory.CreateTempSubdirectory("controlplane-").FullName;
 
-    public string this[string name] => Path.Combine(Folder, name);
+    public string this[string name] => Path.Combine(DirectoryPath, name);
 
     /// <summary>Distinct free ports that no other test of this machine gets while this process runs.</summary>
     /// <remarks>They lie below those that the kernel gives to outgoing connections and to port 0, so that no stranger
     /// takes one between this call and the start of the server that is to listen on it.</remarks>
     public static int[] FreePorts(int count)
     {
-        var folder = Directory.CreateDirectory(Path.Combine(Path.GetTempPath(), "controlplane-test-ports")).FullName;
+        var directory = Directory.CreateDirectory(Path.Combine(Path.GetTempPath(), "controlplane-test-ports")).FullName;
         var ports = new List<int>();
         lock (HeldPorts)
         {
             for (var tries = 0; ports.Count < count; tries++)
             {
-                if (tries == 10_000) throw new InvalidOperationException($"no {count} free ports, see {folder}");
+                if (tries == 10_000) throw new InvalidOperationException($"no {count} free ports, see {directory}");
                 var port = Random.Shared.Next(LowestPort, HighestPort + 1);
-                if (TryHold(Path.Combine(folder, $"{port}"), port)) ports.Add(port);
+                if (TryHold(Path.Combine(directory, $"{port}"), port)) ports.Add(port);
             }
         }
 
         return [.. ports];
     }
 
-    public void Dispose() => Directory.Delete(Folder, recursive: true);
+    public void Dispose() => Directory.Delete(DirectoryPath, recursive: true);
 
     private static bool TryHold(string file, int port)
     {

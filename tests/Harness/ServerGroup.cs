@@ -56,11 +56,11 @@ public sealed class ServerGroup : IAsyncDisposable
         var etcd = onEtcd ?? TestStore.IsEtcd ? await EtcdServer.StartAsync(scratch["etcd"]) : null;
         var group = new ServerGroup(scratch, count, etcd, flags);
         var init = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath,
-            scratch.Folder, null, ["init", "--data", scratch["seed"], "--hosts", "127.0.0.1"]);
+            scratch.DirectoryPath, null, ["init", "--data", scratch["seed"], "--hosts", "127.0.0.1"]);
         if (init.ExitCode != 0) throw new InvalidOperationException($"init failed: {init}");
         for (var index = 0; index < count; index++)
         {
-            CopyFolder(scratch["seed"], scratch[$"s{index}"]);
+            CopyDirectory(scratch["seed"], scratch[$"s{index}"]);
             var kubeconfig = await File.ReadAllTextAsync(Path.Combine(scratch["seed"], "kubeconfig"));
             await File.WriteAllTextAsync(
                 group.KubeConfig(index), kubeconfig.Replace("https://127.0.0.1:6443", group.Url(index)));
@@ -80,7 +80,8 @@ public sealed class ServerGroup : IAsyncDisposable
         if (_etcd is not null)
         {
             _servers[index] =
-                BinaryProcess.Start(_scratch.Folder, ["server", "--name", $"s{index}", "--data", _scratch[$"s{index}"],
+                BinaryProcess.Start(
+                    _scratch.DirectoryPath, ["server", "--name", $"s{index}", "--data", _scratch[$"s{index}"],
                 "--listen", $"127.0.0.1:{_apiPorts[index]}", "--etcd-servers", _etcd.Url, .. _flags]);
             return;
         }
@@ -90,7 +91,8 @@ public sealed class ServerGroup : IAsyncDisposable
         string[] state = index == 0
             && !Directory.Exists(Path.Combine(_scratch["s0"], "store")) ? ["--initial-cluster-state", "new"] : [];
         _servers[index] =
-            BinaryProcess.Start(_scratch.Folder, ["server", "--name", $"s{index}", "--data", _scratch[$"s{index}"],
+            BinaryProcess.Start(
+                _scratch.DirectoryPath, ["server", "--name", $"s{index}", "--data", _scratch[$"s{index}"],
             "--listen", $"127.0.0.1:{_apiPorts[index]}", "--peer-listen", $"127.0.0.1:{_peerPorts[index]}",
                 "--initial-cluster", members, .. state, "--etcd-listen", EtcdEndpoint(index), "--etcd-tls", "false",
                 .. _flags]);
@@ -99,7 +101,8 @@ public sealed class ServerGroup : IAsyncDisposable
     /// <summary>An agent that is told of one server only.</summary>
     public void StartAgent(int server, params string[] arguments) =>
         _agent = BinaryProcess.Start(
-            _scratch.Folder, ["agent", "--kubeconfig", KubeConfig(server), "--data", _scratch["agent"], .. arguments]);
+            _scratch.DirectoryPath, ["agent", "--kubeconfig", KubeConfig(server),
+                "--data", _scratch["agent"], .. arguments]);
 
     /// <summary><c>kill -9</c>; the server can be started again with <see cref="Start"/>.</summary>
     public async Task KillAsync(int index)
@@ -120,11 +123,11 @@ public sealed class ServerGroup : IAsyncDisposable
             for (var index = 0; index < Count; index++)
             {
                 if (!IsRunning(index)) continue;
-                var answer = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath,
-                    _scratch.Folder, null, ["member", "list", "-o", "json", "--kubeconfig", KubeConfig(index)]);
-                last = answer.ToString();
-                if (answer.ExitCode != 0) continue;
-                foreach (var member in JsonDocument.Parse(answer.Output).RootElement.GetProperty("members")
+                var response = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath,
+                    _scratch.DirectoryPath, null, ["member", "list", "-o", "json", "--kubeconfig", KubeConfig(index)]);
+                last = response.ToString();
+                if (response.ExitCode != 0) continue;
+                foreach (var member in JsonDocument.Parse(response.Output).RootElement.GetProperty("members")
                     .EnumerateArray())
                 {
                     if (member.GetProperty("role").GetString() != "leader") continue;
@@ -144,12 +147,12 @@ public sealed class ServerGroup : IAsyncDisposable
         if (_etcd is not null) await _etcd.DisposeAsync();
     }
 
-    private static void CopyFolder(string from, string to)
+    private static void CopyDirectory(string from, string to)
     {
         Directory.CreateDirectory(to);
-        foreach (var folder in Directory.EnumerateDirectories(from, "*", SearchOption.AllDirectories))
+        foreach (var directory in Directory.EnumerateDirectories(from, "*", SearchOption.AllDirectories))
         {
-            Directory.CreateDirectory(folder.Replace(from, to));
+            Directory.CreateDirectory(directory.Replace(from, to));
         }
 
         foreach (var file in Directory.EnumerateFiles(from, "*", SearchOption.AllDirectories))

@@ -19,18 +19,19 @@ internal static class AbuseScenario
     private const double WaitSecondsMax = 1;
 
     // The time after a case in which the server can release memory.
-    private static readonly TimeSpan Rest = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan CoolDown = TimeSpan.FromSeconds(15);
 
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
         var (only, asked, pki) = (arguments.Word("only", ""), arguments.Word("ask", ""), arguments.Word("pki", ""));
-        arguments.RefuseOthers();
-        if (asked.Length > 0) return await Bystander.AskAsync(asked, pki);
+        arguments.RejectOthers();
+        if (asked.Length > 0) return await Bystander.RunClientAsync(asked, pki);
         using var scratch = new Scratch();
         var port = Scratch.FreePorts(1)[0];
         var url = $"https://127.0.0.1:{port}";
-        await using var server = BinaryProcess.Start(scratch.Folder, "dev", "--data", scratch["data"], "--listen",
+        await using var server = BinaryProcess.Start(
+            scratch.DirectoryPath, "dev", "--data", scratch["data"], "--listen",
             $"127.0.0.1:{port}", "--dashboard-listen", "127.0.0.1:0", "--kubeconfig", scratch["kubeconfig"]);
         await server.WaitForLineAsync("Ready: ", TimeSpan.FromMinutes(1));
         using var connection =
@@ -44,34 +45,34 @@ internal static class AbuseScenario
 
         // Create forty 1 MB ConfigMaps for the list and watch cases.
         for (var i = 0; i < 40; i++) await abuses.PutLargeAsync(i);
-        await Task.Delay(Rest);
+        await Task.Delay(CoolDown);
         var before = server.ResidentBytes();
         Console.WriteLine($"the server holds {Mega(before)} MB, 40 of them in config maps");
         Console.WriteLine($"{"what",-58} {"responses",-22} {"peak MB",8} {"after MB",8} {"others wait s",13}");
-        var isFine = true;
-        await using var bystander = new Bystander(server, scratch.Folder, url, scratch["data/pki"]);
+        var hasPassed = true;
+        await using var bystander = new Bystander(server, scratch.DirectoryPath, url, scratch["data/pki"]);
         foreach (var (name, what, run) in abuses.All)
         {
             if (only.Length > 0 && only != name) continue;
             await abuses.ConnectAsync();
-            await bystander.TakeAsync();
-            var answers = await run();
+            await bystander.CollectAsync();
+            var responses = await run();
             if (server.HasExited)
             {
                 throw new InvalidOperationException($"the server exited with {server.ExitCode}: {server.Output}");
             }
 
-            var (slowest, peak) = await bystander.TakeAsync();
-            await Task.Delay(Rest);
+            var (slowest, peak) = await bystander.CollectAsync();
+            await Task.Delay(CoolDown);
             var growth = server.ResidentBytes() - before;
-            Console.WriteLine($"{$"{name}: {what}",-58} {answers,-22} {$"+{Mega(peak - before)}",8} "
+            Console.WriteLine($"{$"{name}: {what}",-58} {responses,-22} {$"+{Mega(peak - before)}",8} "
                 + $"{$"{Mega(growth)}",8} {slowest,13:0.00}");
-            isFine &= growth < GrowthBytesMax && peak - before < PeakBytesMax && slowest < WaitSecondsMax;
+            hasPassed &= growth < GrowthBytesMax && peak - before < PeakBytesMax && slowest < WaitSecondsMax;
         }
 
-        Console.WriteLine(isFine ? "fine" : $"FAILED: a case may take {Mega(PeakBytesMax)} MB, keep "
+        Console.WriteLine(hasPassed ? "fine" : $"FAILED: a case may take {Mega(PeakBytesMax)} MB, keep "
             + $"{Mega(GrowthBytesMax)} MB, and make others wait {WaitSecondsMax} s");
-        return isFine ? 0 : 1;
+        return hasPassed ? 0 : 1;
     }
 
     private static string Mega(long bytes) => $"{bytes / 1_000_000}";

@@ -10,7 +10,7 @@ internal sealed class Abuses(ApiConnection connection, string kubeconfig, Scratc
     private const string ConfigMaps = "/api/v1/namespaces/default/configmaps";
 
     // The client timeout.
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(100);
+    private static readonly TimeSpan ClientTimeout = TimeSpan.FromSeconds(100);
 
     public IEnumerable<(string Name, string What, Func<Task<string>> Run)> All =>
     [
@@ -45,8 +45,8 @@ internal sealed class Abuses(ApiConnection connection, string kubeconfig, Scratc
         using var body = new StringContent(
             $"{{\"metadata\":{{\"name\":\"large-{number}\"}},\"data\":{{\"k\":\"{new string('x', 1_000_000)}\"}}}}",
             Encoding.UTF8, "application/json");
-        using var answer = await connection.SendAsync(HttpMethod.Post, ConfigMaps, body, CancellationToken.None);
-        answer.EnsureSuccessStatusCode();
+        using var response = await connection.SendAsync(HttpMethod.Post, ConfigMaps, body, CancellationToken.None);
+        response.EnsureSuccessStatusCode();
     }
 
     private async Task<string> PostAsync(int count, string text, string contentType, string path = ConfigMaps)
@@ -54,13 +54,13 @@ internal sealed class Abuses(ApiConnection connection, string kubeconfig, Scratc
         var bytes = Encoding.UTF8.GetBytes(text);
         return Summary(await Task.WhenAll(Enumerable.Range(0, count).Select(async _ =>
         {
-            using var limit = new CancellationTokenSource(Patience);
+            using var limit = new CancellationTokenSource(ClientTimeout);
             using var body = new ByteArrayContent(bytes);
             body.Headers.TryAddWithoutValidation("Content-Type", contentType);
             try
             {
-                using var answer = await connection.SendAsync(HttpMethod.Post, path, body, limit.Token);
-                return $"{(int)answer.StatusCode}";
+                using var response = await connection.SendAsync(HttpMethod.Post, path, body, limit.Token);
+                return $"{(int)response.StatusCode}";
             }
             catch (Exception exception) when (exception is OperationCanceledException or HttpRequestException)
             {
@@ -71,22 +71,22 @@ internal sealed class Abuses(ApiConnection connection, string kubeconfig, Scratc
 
     private async Task<string> UnreadAsync(int count, string path, TimeSpan duration)
     {
-        var answers = await Task.WhenAll(Enumerable.Range(0, count)
+        var responses = await Task.WhenAll(Enumerable.Range(0, count)
             .Select(_ => connection.SendAsync(HttpMethod.Get, path, null, CancellationToken.None)));
         await Task.Delay(duration);
-        var codes = answers.Select(answer => $"{(int)answer.StatusCode}").ToList();
-        foreach (var answer in answers) answer.Dispose();
+        var codes = responses.Select(response => $"{(int)response.StatusCode}").ToList();
+        foreach (var response in responses) response.Dispose();
         return Summary(codes);
     }
 
     private async Task<string> ReadAsync(
         int count) => Summary(await Task.WhenAll(Enumerable.Range(0, count).Select(async _ =>
     {
-        using var answer = await connection.SendAsync(HttpMethod.Get, ConfigMaps, null, CancellationToken.None);
+        using var response = await connection.SendAsync(HttpMethod.Get, ConfigMaps, null, CancellationToken.None);
         try
         {
-            await answer.Content.CopyToAsync(Stream.Null);
-            return $"{(int)answer.StatusCode}";
+            await response.Content.CopyToAsync(Stream.Null);
+            return $"{(int)response.StatusCode}";
         }
         catch (HttpRequestException)
         {
@@ -103,9 +103,9 @@ internal sealed class Abuses(ApiConnection connection, string kubeconfig, Scratc
         {
             using var patch = new StringContent(
                 $"{{\"metadata\":{{\"labels\":{{\"i\":\"{i}\"}}}}}}", Encoding.UTF8, "application/merge-patch+json");
-            using var answer = await connection.SendAsync(
+            using var response = await connection.SendAsync(
                 HttpMethod.Patch, $"{ConfigMaps}/large-{i % 40}", patch, CancellationToken.None);
-            codes.Add($"{(int)answer.StatusCode}");
+            codes.Add($"{(int)response.StatusCode}");
         }
 
         foreach (var watch in watches) watch.Dispose();
@@ -116,7 +116,8 @@ internal sealed class Abuses(ApiConnection connection, string kubeconfig, Scratc
     {
         var file = scratch["aliases.yaml"];
         await File.WriteAllTextAsync(file, Aliases(120_000, 30_000));
-        await using var apply = BinaryProcess.Start(scratch.Folder, "apply", "-f", file, "--kubeconfig", kubeconfig);
+        await using var apply = BinaryProcess.Start(
+            scratch.DirectoryPath, "apply", "-f", file, "--kubeconfig", kubeconfig);
         long peak = 0;
         while (!apply.HasExited)
         {

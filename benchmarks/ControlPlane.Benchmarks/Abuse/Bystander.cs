@@ -12,7 +12,7 @@ namespace ControlPlane.Benchmarks.Abuse;
 /// </summary>
 internal sealed class Bystander : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan ResponseTimeout = TimeSpan.FromMinutes(1);
 
     private readonly CancellationTokenSource _ending = new();
     private readonly BinaryProcess _client;
@@ -20,10 +20,10 @@ internal sealed class Bystander : IAsyncDisposable
     private int _readLength;
     private long _peakBytes;
 
-    public Bystander(BinaryProcess server, string folder, string url, string pkiFolder)
+    public Bystander(BinaryProcess server, string directory, string url, string pkiDirectory)
     {
         _client = BinaryProcess.Start(
-            Environment.ProcessPath!, folder, null, ["abuse", "--ask", url, "--pki", pkiFolder]);
+            Environment.ProcessPath!, directory, null, ["abuse", "--ask", url, "--pki", pkiDirectory]);
         _measuring = Task.Run(async () =>
         {
             while (!_ending.IsCancellationRequested)
@@ -40,12 +40,12 @@ internal sealed class Bystander : IAsyncDisposable
     }
 
     /// <summary>Runs the client process, which prints each request's latency in seconds until it is killed.</summary>
-    public static async Task<int> AskAsync(string url, string pkiFolder)
+    public static async Task<int> RunClientAsync(string url, string pkiDirectory)
     {
         while (true)
         {
             var clock = Stopwatch.StartNew();
-            while (!await IsAnsweredAsync(url, pkiFolder))
+            while (!await TryRequestAsync(url, pkiDirectory))
             {
                 // Retry on the same clock, so that failures count as latency.
             }
@@ -57,12 +57,12 @@ internal sealed class Bystander : IAsyncDisposable
 
     /// <summary>Waits for the in-flight request, and returns the maximums since the last call.</summary>
     /// <exception cref="TimeoutException">The server no longer serves this client.</exception>
-    public async Task<(double SlowestSeconds, long PeakBytes)> TakeAsync()
+    public async Task<(double SlowestSeconds, long PeakBytes)> CollectAsync()
     {
         var clock = Stopwatch.StartNew();
         for (var known = _client.Output.Length; _client.Output.Length == known; await Task.Delay(20))
         {
-            if (clock.Elapsed < Patience) continue;
+            if (clock.Elapsed < ResponseTimeout) continue;
             throw new TimeoutException($"the other client is not served: {_client.Output}");
         }
 
@@ -82,9 +82,9 @@ internal sealed class Bystander : IAsyncDisposable
         _ending.Dispose();
     }
 
-    private static async Task<bool> IsAnsweredAsync(string url, string pkiFolder)
+    private static async Task<bool> TryRequestAsync(string url, string pkiDirectory)
     {
-        using var connection = new ApiConnection(url, pkiFolder);
+        using var connection = new ApiConnection(url, pkiDirectory);
         try
         {
             return await connection.GetStatusAsync(

@@ -15,11 +15,11 @@ internal sealed class ApiConnection : IDisposable
 {
     private readonly HttpClient _http;
 
-    public ApiConnection(string url, string pkiFolder, int connectionCountMax = 64, int connectSecondsMax = 1)
+    public ApiConnection(string url, string pkiDirectory, int connectionCountMax = 64, int connectSecondsMax = 1)
     {
-        var authority = X509Certificate2.CreateFromPem(File.ReadAllText(Path.Combine(pkiFolder, "ca.crt")));
-        var identity = X509Certificate2.CreateFromPem(File.ReadAllText(Path.Combine(pkiFolder, "admin.crt")),
-            File.ReadAllText(Path.Combine(pkiFolder, "admin.key")));
+        var authority = X509Certificate2.CreateFromPem(File.ReadAllText(Path.Combine(pkiDirectory, "ca.crt")));
+        var identity = X509Certificate2.CreateFromPem(File.ReadAllText(Path.Combine(pkiDirectory, "admin.crt")),
+            File.ReadAllText(Path.Combine(pkiDirectory, "admin.key")));
         var handler = new SocketsHttpHandler
         {
             ConnectTimeout = TimeSpan.FromSeconds(connectSecondsMax),
@@ -37,9 +37,9 @@ internal sealed class ApiConnection : IDisposable
     public async Task<HttpStatusCode> PostAsync(string path, string json, CancellationToken cancellationToken)
     {
         using var body = new StringContent(json, Encoding.UTF8, "application/json");
-        using var answer = await _http.PostAsync(path, body, cancellationToken);
-        await answer.Content.CopyToAsync(Stream.Null, cancellationToken);
-        return answer.StatusCode;
+        using var response = await _http.PostAsync(path, body, cancellationToken);
+        await response.Content.CopyToAsync(Stream.Null, cancellationToken);
+        return response.StatusCode;
     }
 
     /// <summary>Creates an object.</summary>
@@ -66,8 +66,8 @@ internal sealed class ApiConnection : IDisposable
 
     public async Task<HttpStatusCode> GetStatusAsync(string path, CancellationToken cancellationToken)
     {
-        using var answer = await _http.GetAsync(path, cancellationToken);
-        return answer.StatusCode;
+        using var response = await _http.GetAsync(path, cancellationToken);
+        return response.StatusCode;
     }
 
     public async Task<JsonDocument> GetAsync(string path, CancellationToken cancellationToken)
@@ -89,11 +89,12 @@ internal sealed class ApiConnection : IDisposable
     public async IAsyncEnumerable<JsonElement> WatchAsync(string path, string resourceVersion,
         [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        using var answer = await _http.GetAsync($"{path}?watch=1&resourceVersion={resourceVersion}",
+        using var response = await _http.GetAsync($"{path}?watch=1&resourceVersion={resourceVersion}",
             HttpCompletionOption.ResponseHeadersRead, cancellationToken);
-        answer.EnsureSuccessStatusCode();
+        response.EnsureSuccessStatusCode();
         using var lines =
-            new StreamReader(await answer.Content.ReadAsStreamAsync(cancellationToken), Encoding.UTF8, false, 1 << 16);
+            new StreamReader(await response.Content.ReadAsStreamAsync(cancellationToken),
+                Encoding.UTF8, false, 1 << 16);
         while (await lines.ReadLineAsync(cancellationToken) is { } line)
         {
             yield return JsonElement.Parse(line);
@@ -106,11 +107,11 @@ internal sealed class ApiConnection : IDisposable
         HttpMethod method, string path, string json, string contentType, CancellationToken cancellationToken)
     {
         using var body = new StringContent(json, Encoding.UTF8, contentType);
-        using var answer = await SendAsync(method, path, body, cancellationToken);
-        if (!answer.IsSuccessStatusCode)
+        using var response = await SendAsync(method, path, body, cancellationToken);
+        if (!response.IsSuccessStatusCode)
         {
             throw new InvalidOperationException(
-                $"{method} {path}: {await answer.Content.ReadAsStringAsync(cancellationToken)}");
+                $"{method} {path}: {await response.Content.ReadAsStringAsync(cancellationToken)}");
         }
     }
 }

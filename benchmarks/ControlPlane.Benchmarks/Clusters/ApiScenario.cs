@@ -17,9 +17,9 @@ internal sealed class ApiScenario(BinaryProcess server, ApiConnection api, int c
     private const string Path = "/api/v1/namespaces/default/configmaps";
 
     // JIT warm-up rounds, which are not counted.
-    private const int WarmingTurns = 6;
+    private const int WarmUpRounds = 6;
 
-    private static readonly string[] Works = ["create", "get", "patch"];
+    private static readonly string[] Operations = ["create", "get", "patch"];
 
     private readonly long[] _created = new long[clients];
 
@@ -28,18 +28,18 @@ internal sealed class ApiScenario(BinaryProcess server, ApiConnection api, int c
         var arguments = new Arguments(words);
         var (clients, span) = (arguments.Number("clients", 64), TimeSpan.FromSeconds(arguments.Number("seconds", 1)));
         var (against, turns) = (arguments.Word("against", ""), arguments.Number("turns", 20));
-        arguments.RefuseOthers();
+        arguments.RejectOthers();
         using var scratch = new Scratch();
         await using var own = await StartAsync(BinaryProcess.BinaryPath, scratch["own"], clients);
         await using var other = against.Length > 0 ? await StartAsync(against, scratch["other"], clients) : null;
         ApiScenario[] programs = other is null ? [own] : [own, other];
         var loads = new List<(string Row, double PerSecond, double Cpu)>();
-        for (var turn = 0; turn < WarmingTurns + turns; turn++)
+        for (var turn = 0; turn < WarmUpRounds + turns; turn++)
         {
-            foreach (var (work, program) in Works.SelectMany(work => programs.Select(program => (work, program))))
+            foreach (var (work, program) in Operations.SelectMany(work => programs.Select(program => (work, program))))
             {
                 var (perSecond, cpu) = await program.LoadAsync(work, turn, span);
-                if (turn < WarmingTurns) continue;
+                if (turn < WarmUpRounds) continue;
                 loads.Add(($"{work,-7}{(program == own ? "this" : "against")}", perSecond, cpu));
             }
 
@@ -64,13 +64,13 @@ internal sealed class ApiScenario(BinaryProcess server, ApiConnection api, int c
         return server.DisposeAsync();
     }
 
-    private static async Task<ApiScenario> StartAsync(string program, string folder, int clients)
+    private static async Task<ApiScenario> StartAsync(string program, string directory, int clients)
     {
         var listen = $"127.0.0.1:{Scratch.FreePorts(1)[0]}";
         var server = BinaryProcess.Start(
-            program, folder, null, ["server", "--name", "s1", "--data", "data", "--listen", listen]);
+            program, directory, null, ["server", "--name", "s1", "--data", "data", "--listen", listen]);
         await server.WaitForLineAsync("Ready:", TimeSpan.FromSeconds(60));
-        return new(server, new($"https://{listen}", $"{folder}/data/pki", clients, connectSecondsMax: 30), clients);
+        return new(server, new($"https://{listen}", $"{directory}/data/pki", clients, connectSecondsMax: 30), clients);
     }
 
     private async Task<(double PerSecond, double CpuMicroseconds)> LoadAsync(string work, int turn, TimeSpan span)
@@ -78,8 +78,8 @@ internal sealed class ApiScenario(BinaryProcess server, ApiConnection api, int c
         var before = server.ProcessorTime();
         var load = await Load.RunAsync(clients, span, async (client, number) =>
         {
-            using var answer = await SendAsync(work, $"{turn}", client, number);
-            await answer.EnsureSuccessStatusCode().Content.CopyToAsync(Stream.Null);
+            using var response = await SendAsync(work, $"{turn}", client, number);
+            await response.EnsureSuccessStatusCode().Content.CopyToAsync(Stream.Null);
         });
         return (load.PerSecond, (server.ProcessorTime() - before).TotalMicroseconds / load.Count);
     }

@@ -22,7 +22,7 @@ internal sealed class ContainerScenario(Scratch scratch, string image, int count
     {
         var arguments = new Arguments(words);
         var pods = arguments.Number("pods", 100);
-        arguments.RefuseOthers();
+        arguments.RejectOthers();
         using var scratch = new Scratch();
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(10));
         using var registry = new FakeRegistry();
@@ -37,7 +37,7 @@ internal sealed class ContainerScenario(Scratch scratch, string image, int count
 
     private async Task MeasureOursAsync()
     {
-        await using var dev = BinaryProcess.Start(scratch.Folder, "dev", "--runtime", "images",
+        await using var dev = BinaryProcess.Start(scratch.DirectoryPath, "dev", "--runtime", "images",
             "--data", "data", "--listen", "127.0.0.1:0", "--dashboard-listen", "127.0.0.1:0");
         var ready = await dev.WaitForLineAsync("Ready: ", TimeSpan.FromMinutes(1));
         using var api = new ApiConnection(ready.Split(' ')[1], scratch["data/pki"], connectSecondsMax: 30);
@@ -65,7 +65,7 @@ internal sealed class ContainerScenario(Scratch scratch, string image, int count
     private async Task MeasureContainerdAsync()
     {
         var ctr = $"ctr -a {scratch["socket"]} -n benchmark";
-        await using var daemon = BinaryProcess.Start("containerd", scratch.Folder, null,
+        await using var daemon = BinaryProcess.Start("containerd", scratch.DirectoryPath, null,
             ["--root", scratch["root"], "--state", scratch["state"], "--address", scratch["socket"]]);
         await daemon.WaitForLineAsync("successfully booted", TimeSpan.FromMinutes(1));
         try
@@ -90,8 +90,8 @@ internal sealed class ContainerScenario(Scratch scratch, string image, int count
         }
     }
 
-    /// <param name="keepers">A <c>pgrep -f</c> pattern that matches the containers' shim processes.</param>
-    private async Task MeasureAsync(string keepers, Func<string, Task> start)
+    /// <param name="shimPattern">A <c>pgrep -f</c> pattern that matches the containers' shim processes.</param>
+    private async Task MeasureAsync(string shimPattern, Func<string, Task> start)
     {
         Console.WriteLine($"  the first, with its pull  {await MillisecondsAsync(() => start("c0")):0} ms");
         await OneByOneAsync(start);
@@ -99,7 +99,7 @@ internal sealed class ContainerScenario(Scratch scratch, string image, int count
         var all = await MillisecondsAsync(() => Parallel.ForEachAsync(rest,
             new ParallelOptions { MaxDegreeOfParallelism = AtOnceCount }, (number, _) => new(start($"c{number}"))));
         Console.WriteLine($"  {rest.Count} more, {AtOnceCount} at once        {all:0} ms");
-        var sizes = await ShellAsync($"for p in $(pgrep -f '{keepers}'); do "
+        var sizes = await ShellAsync($"for p in $(pgrep -f '{shimPattern}'); do "
             + "[ $p = $$ ] || grep -s ^Pss: /proc/$p/smaps_rollup; done; true");
         var kibibytes = Regex.Matches(sizes, @"\d+").Select(kib => int.Parse(kib.Value, CultureInfo.InvariantCulture));
         Console.WriteLine($"  shim per container        {kibibytes.Order().ElementAt(count / 2)} KiB (median PSS)");
@@ -129,7 +129,7 @@ internal sealed class ContainerScenario(Scratch scratch, string image, int count
 
     private async Task<string> ShellAsync(string script)
     {
-        var result = await BinaryProcess.RunAsync("sh", scratch.Folder, null, ["-c", script]);
+        var result = await BinaryProcess.RunAsync("sh", scratch.DirectoryPath, null, ["-c", script]);
         return result.ExitCode == 0 ? result.Output : throw new InvalidOperationException($"{script}: {result}");
     }
 }

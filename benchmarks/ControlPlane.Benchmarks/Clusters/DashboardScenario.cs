@@ -27,7 +27,7 @@ internal static class DashboardScenario
         var (nodes, pods) = (arguments.Number("nodes", 5_000), arguments.Number("pods", 50_000));
         var (viewers, span) = (arguments.Number("viewers", 30), TimeSpan.FromSeconds(arguments.Number("seconds", 20)));
         var chromium = arguments.Word("chromium", "/usr/bin/chromium");
-        arguments.RefuseOthers();
+        arguments.RejectOthers();
         using var scratch = new Scratch();
         await using var group = await ServerGroup.StartAsync(scratch, 1, null, "--dashboard-listen", "127.0.0.1:0");
         using var api = new ApiConnection(group.Url(0), scratch["seed/pki"], connectSecondsMax: 30);
@@ -66,7 +66,7 @@ internal static class DashboardScenario
         }
 
         async Task<Uri> LinkAsync() => new((await BinaryProcess.RunAsync(BinaryProcess.BinaryPath,
-            scratch.Folder, null, ["dashboard", "--kubeconfig", group.KubeConfig(0)])).Output);
+            scratch.DirectoryPath, null, ["dashboard", "--kubeconfig", group.KubeConfig(0)])).Output);
 
         async Task ViewAsync(string page)
         {
@@ -82,8 +82,8 @@ internal static class DashboardScenario
     {
         var script = Path.GetFullPath("tests/ControlPlane.Conformance/node/dashboard.mjs");
         var visits = Enumerable.Range(1, 6).Select(visit => $"{visit} paint /{(visit == 1 ? link.Fragment : "")}\n");
-        var browser = await BinaryProcess.RunAsync("node", scratch.Folder, null,
-            [script, chromium, $"{new Uri(link, "/work")}", scratch.Folder], TimeSpan.FromMinutes(5),
+        var browser = await BinaryProcess.RunAsync("node", scratch.DirectoryPath, null,
+            [script, chromium, $"{new Uri(link, "/work")}", scratch.DirectoryPath], TimeSpan.FromMinutes(5),
             string.Concat(visits));
         var hasFailed = browser.ExitCode != 0 || browser.Output.Contains("FAILED");
         if (hasFailed) throw new InvalidOperationException($"{browser}");

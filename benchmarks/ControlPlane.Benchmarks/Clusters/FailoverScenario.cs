@@ -24,7 +24,7 @@ internal static class FailoverScenario
         var jobs = arguments.Number("jobs", 1000);
         var nodes = arguments.Number("nodes", 50);
         var writers = arguments.Number("connections", 16);
-        arguments.RefuseOthers();
+        arguments.RejectOthers();
         using var scratch = new Scratch();
         await using var group = await ServerGroup.StartAsync(scratch, 3);
         var leader = await group.LeaderAsync(TimeSpan.FromSeconds(30));
@@ -50,8 +50,8 @@ internal static class FailoverScenario
                 for (var attempt = 0; ; attempt++)
                 {
                     var server = (writer + attempt) % group.Count;
-                    var answer = await TryCreateAsync(connections[server], number, stop);
-                    if (answer is HttpStatusCode.Created or HttpStatusCode.Conflict)
+                    var response = await TryCreateAsync(connections[server], number, stop);
+                    if (response is HttpStatusCode.Created or HttpStatusCode.Conflict)
                     {
                         acknowledged.TryAdd($"j{number}", clock.Elapsed);
                         break;
@@ -100,11 +100,11 @@ internal static class FailoverScenario
     private static async Task<HttpStatusCode?> TryCreateAsync(
         ApiConnection connection, int number, CancellationToken stop)
     {
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        patience.CancelAfter(TimeSpan.FromSeconds(5));
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(stop);
+        timeout.CancelAfter(TimeSpan.FromSeconds(5));
         try
         {
-            return await connection.PostAsync(JobsPath, Job(number), patience.Token);
+            return await connection.PostAsync(JobsPath, Job(number), timeout.Token);
         }
         catch (Exception exception) when (exception is HttpRequestException or IOException or OperationCanceledException
             && !stop.IsCancellationRequested)

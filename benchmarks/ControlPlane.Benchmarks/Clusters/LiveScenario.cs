@@ -24,34 +24,34 @@ internal static class LiveScenario
     // The prefix of the write timestamp in an event.
     private const string Mark = "\"at\":\"";
 
-    private delegate Task Follow(Action<ReadOnlySpan<char>> take, Action open, CancellationToken stop);
+    private delegate Task Subscriber(Action<ReadOnlySpan<char>> onEvent, Action open, CancellationToken stop);
 
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
         var (seconds, burst) = (arguments.Number("seconds", 2), arguments.Number("burst", 100));
         int[] counts = arguments.Number("clients", 0) is > 0 and var one ? [one] : [1, 100, 1000];
-        arguments.RefuseOthers();
+        arguments.RejectOthers();
         using var scratch = new Scratch();
         var url = $"https://127.0.0.1:{Scratch.FreePorts(1)[0]}";
-        await using var server = BinaryProcess.Start(BinaryProcess.BinaryPath, scratch.Folder, null,
+        await using var server = BinaryProcess.Start(BinaryProcess.BinaryPath, scratch.DirectoryPath, null,
             ["server", "--name", "s1", "--data", scratch["data"], "--listen", url[8..]]);
         await server.WaitForLineAsync("Ready:", TimeSpan.FromSeconds(60));
         var pki = scratch["data/pki"];
         using var writer = new ApiConnection(url, pki);
         using var reader = new ApiConnection(url, pki, connectionCountMax: 1100, connectSecondsMax: 30);
-        var ways = new (string Name, Follow Follow)[]
+        var transports = new (string Name, Subscriber Subscriber)[]
         {
-            ("HTTP watch", (take, open, stop) => ReadAsync(reader, $"{Objects}?watch=1&sendInitialEvents=false"
-                + "&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true", take, open, stop)),
-            ("event stream", (take, open, stop) => ReadAsync(
-                reader, EventStreamPath, take, open, stop)),
-            ("live hub", (take, open, stop) => ReadHubAsync(url, pki, take, open, stop)),
+            ("HTTP watch", (onEvent, open, stop) => ReadAsync(reader, $"{Objects}?watch=1&sendInitialEvents=false"
+                + "&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true", onEvent, open, stop)),
+            ("event stream", (onEvent, open, stop) => ReadAsync(
+                reader, EventStreamPath, onEvent, open, stop)),
+            ("live hub", (onEvent, open, stop) => ReadHubAsync(url, pki, onEvent, open, stop)),
         };
         Console.WriteLine("clients  way            p50 ms   p99 ms  events/s  CPU µs an event");
         foreach (var count in counts)
         {
-            foreach (var (name, follow) in ways)
+            foreach (var (name, follow) in transports)
             {
                 // Warm up the JIT for each transport, without printing the result.
                 if (count == counts[0]) await MeasureAsync(server, writer, follow, count, 1, burst);
@@ -66,7 +66,7 @@ internal static class LiveScenario
     private const string EventStreamPath = "/hubs/events?kind=ConfigMap&snapshot=false";
 
     private static async Task<string> MeasureAsync(
-        BinaryProcess server, ApiConnection writer, Follow follow, int clientCount, int seconds, int burst)
+        BinaryProcess server, ApiConnection writer, Subscriber follow, int clientCount, int seconds, int burst)
     {
         using var stop = new CancellationTokenSource();
         var latencies = Enumerable.Range(0, clientCount).Select(_ => new LatencyHistogram()).ToArray();
@@ -126,15 +126,15 @@ internal static class LiveScenario
     }
 
     private static async Task ReadAsync(
-        ApiConnection connection, string path, Action<ReadOnlySpan<char>> take, Action open, CancellationToken stop)
+        ApiConnection connection, string path, Action<ReadOnlySpan<char>> onEvent, Action open, CancellationToken stop)
     {
         try
         {
-            using var answer = await connection.SendAsync(HttpMethod.Get, path, null, stop);
-            answer.EnsureSuccessStatusCode();
+            using var response = await connection.SendAsync(HttpMethod.Get, path, null, stop);
+            response.EnsureSuccessStatusCode();
             open();
-            using var lines = new StreamReader(await answer.Content.ReadAsStreamAsync(stop));
-            while (await lines.ReadLineAsync(stop) is { } line) take(line);
+            using var lines = new StreamReader(await response.Content.ReadAsStreamAsync(stop));
+            while (await lines.ReadLineAsync(stop) is { } line) onEvent(line);
         }
         catch (OperationCanceledException)
         {
@@ -144,7 +144,7 @@ internal static class LiveScenario
     }
 
     private static async Task ReadHubAsync(
-        string url, string pki, Action<ReadOnlySpan<char>> take, Action open, CancellationToken stop)
+        string url, string pki, Action<ReadOnlySpan<char>> onEvent, Action open, CancellationToken stop)
     {
         var identity = X509Certificate2.CreateFromPemFile($"{pki}/admin.crt", $"{pki}/admin.key");
         await using var connection = new HubConnectionBuilder().WithUrl($"{url}/hubs/watch", options =>
@@ -163,7 +163,7 @@ internal static class LiveScenario
             await foreach (var change in connection.StreamAsync<LiveEvent>("Watch", request, stop))
             {
                 if (change.Object.Json.IsEmpty) open();
-                else take(Encoding.UTF8.GetString(change.Object.Json.Span));
+                else onEvent(Encoding.UTF8.GetString(change.Object.Json.Span));
             }
         }
         catch (OperationCanceledException)

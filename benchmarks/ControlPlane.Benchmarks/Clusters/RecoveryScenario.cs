@@ -14,18 +14,18 @@ namespace ControlPlane.Benchmarks.Clusters;
 internal static class RecoveryScenario
 {
     private const int DeploymentCount = 4;
-    private const int SilenceSeconds = 8;
+    private const int GracePeriodSeconds = 8;
     private const int TolerationSeconds = 12;
     private const string PodsPath = "/api/v1/namespaces/default/pods";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
 
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
         var pods = arguments.Number("pods", 200) / DeploymentCount * DeploymentCount;
         var runs = arguments.Number("runs", 3);
-        arguments.RefuseOthers();
+        arguments.RejectOthers();
         for (var run = 0; run < runs; run++) await RunOnceAsync(pods);
         return 0;
     }
@@ -34,7 +34,7 @@ internal static class RecoveryScenario
     {
         using var scratch = new Scratch();
         await using var group = await ServerGroup.StartAsync(
-            scratch, 1, onEtcd: null, "--node-monitor-grace-period", $"{SilenceSeconds}s",
+            scratch, 1, onEtcd: null, "--node-monitor-grace-period", $"{GracePeriodSeconds}s",
             "--default-not-ready-toleration-seconds", $"{TolerationSeconds}",
             "--default-unreachable-toleration-seconds", $"{TolerationSeconds}");
         using var connection = new ApiConnection(group.Url(0), scratch["seed/pki"], connectSecondsMax: 30);
@@ -56,8 +56,9 @@ internal static class RecoveryScenario
         var killed = DateTimeOffset.UtcNow;
         first.KillHard();
         var (bound, running) = await ReplacedAsync(connection, revision, pods, stop);
-        var lastSign = await LastSignAsync(connection, stop);
-        var own = bound.Select(at => (at - lastSign).TotalSeconds - SilenceSeconds - TolerationSeconds).ToList();
+        var lastHeartbeat = await LastHeartbeatAsync(connection, stop);
+        var own = bound.Select(at => (at - lastHeartbeat).TotalSeconds - GracePeriodSeconds - TolerationSeconds)
+            .ToList();
         var all = running.Select(at => (at - killed).TotalSeconds);
         Console.WriteLine($"{pods} pods of a killed agent: replacements run {Spread(all)} s after the kill; bound "
             + $"{Spread(own)} s after the configured grace period and toleration (in whole seconds)");
@@ -65,9 +66,9 @@ internal static class RecoveryScenario
         async Task<BinaryProcess> StartAgentAsync(string name)
         {
             var agent = BinaryProcess.Start(
-                scratch.Folder, "agent", "--kubeconfig", group.KubeConfig(0), "--data", scratch[$"agent-{name}"],
+                scratch.DirectoryPath, "agent", "--kubeconfig", group.KubeConfig(0), "--data", scratch[$"agent-{name}"],
                 "--name", name, "--simulated-nodes", "1", "--simulated-capacity", $"cpu=64,memory=256Gi,pods={pods}");
-            await agent.WaitForLineAsync("Ready: ", Patience);
+            await agent.WaitForLineAsync("Ready: ", StartTimeout);
             return agent;
         }
     }
@@ -117,7 +118,7 @@ internal static class RecoveryScenario
     }
 
     /// <summary>Returns the time of the killed agent's last Lease renewal.</summary>
-    private static async Task<DateTimeOffset> LastSignAsync(ApiConnection connection, CancellationToken stop)
+    private static async Task<DateTimeOffset> LastHeartbeatAsync(ApiConnection connection, CancellationToken stop)
     {
         using var lease = await connection.GetAsync(
             "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/a-00000", stop);

@@ -22,14 +22,14 @@ internal static class RolloutScenario
     private const string ByAgents = " (agent)";
 
     // Events are written asynchronously, so wait this long for the last ones.
-    private static readonly TimeSpan Silence = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan QuietPeriod = TimeSpan.FromSeconds(5);
 
     public static async Task<int> RunAsync(string[] words)
     {
         var arguments = new Arguments(words);
         var replicas = arguments.Number("replicas", 1000);
         var nodes = arguments.Number("nodes", 100);
-        arguments.RefuseOthers();
+        arguments.RejectOthers();
         using var scratch = new Scratch();
         await using var group = await ServerGroup.StartAsync(scratch, 1);
         using var connection = new ApiConnection(group.Url(0), scratch["seed/pki"], connectSecondsMax: 30);
@@ -44,7 +44,7 @@ internal static class RolloutScenario
 
         var writes = new ConcurrentDictionary<string, int>();
         var lastWrite = Stopwatch.StartNew();
-        while (lastWrite.Elapsed < Silence) await Task.Delay(100, limit.Token);
+        while (lastWrite.Elapsed < QuietPeriod) await Task.Delay(100, limit.Token);
         using var watching = CancellationTokenSource.CreateLinkedTokenSource(limit.Token);
         var watches = new List<Task>();
         foreach (var path in (string[])[DeploymentsPath, SetsPath, PodsPath, EventsPath])
@@ -60,7 +60,7 @@ internal static class RolloutScenario
         await WhenCompleteAsync(connection, replicas, limit.Token);
         var seconds = clock.Elapsed.TotalSeconds;
         var cpu = group.Server(0).ProcessorTime() - cpuBefore;
-        while (lastWrite.Elapsed < Silence) await Task.Delay(100, limit.Token);
+        while (lastWrite.Elapsed < QuietPeriod) await Task.Delay(100, limit.Token);
         await watching.CancelAsync();
         await Task.WhenAll(watches);
 

@@ -34,7 +34,7 @@ internal static class ScaleScenario
         var rest = arguments.Number("rest", 0);
         // "apart" gives each application required pod anti-affinity per node, across all namespaces.
         var isApart = arguments.Choice("placement", "free", "apart") == "apart";
-        arguments.RefuseOthers();
+        arguments.RejectOthers();
         using var scratch = new Scratch();
         await using var group = await ServerGroup.StartAsync(scratch, members, null, "--quota", "8Gi");
         using var connection = new ApiConnection(group.Url(0), scratch["seed/pki"], writers + 2, connectSecondsMax: 30);
@@ -47,7 +47,7 @@ internal static class ScaleScenario
         while (await connection.CountAsync("/api/v1/nodes", stop) < nodes) await Task.Delay(100, stop);
         Console.WriteLine($"nodes registered           {nodes} in {clock.Elapsed.TotalSeconds:0.0} "
             + $"s ({nodes / clock.Elapsed.TotalSeconds:0} nodes/s)");
-        if (rest > 0) await RestAsync(group, nodes, TimeSpan.FromSeconds(rest), stop);
+        if (rest > 0) await MeasureIdleAsync(group, nodes, TimeSpan.FromSeconds(rest), stop);
         if (warm > 0) await BindAsync(group, connection, "w", warm, writers, isApart, stop);
         await BindAsync(group, connection, "p", pods, writers, isApart, stop);
 
@@ -69,7 +69,7 @@ internal static class ScaleScenario
         return 0;
     }
 
-    private static async Task RestAsync(ServerGroup group, int nodes, TimeSpan time, CancellationToken stop)
+    private static async Task MeasureIdleAsync(ServerGroup group, int nodes, TimeSpan time, CancellationToken stop)
     {
         // Let the background work of node registration finish.
         await Task.Delay(TimeSpan.FromSeconds(10), stop);
@@ -77,10 +77,10 @@ internal static class ScaleScenario
         await Task.Delay(time, stop);
         var (serversLater, agentLater) = ProcessorTime(group);
         // Four heartbeats per 40-second node grace period.
-        var beats = nodes * time.TotalSeconds / 10;
-        Console.WriteLine($"heartbeats                 {beats / time.TotalSeconds:0} a second; servers "
-            + $"{(serversLater - servers).TotalMicroseconds / beats:0.0} µs, agent "
-            + $"{(agentLater - agent).TotalMicroseconds / beats:0.0} µs of CPU each; {Memory(group)}");
+        var heartbeats = nodes * time.TotalSeconds / 10;
+        Console.WriteLine($"heartbeats                 {heartbeats / time.TotalSeconds:0} a second; servers "
+            + $"{(serversLater - servers).TotalMicroseconds / heartbeats:0.0} µs, agent "
+            + $"{(agentLater - agent).TotalMicroseconds / heartbeats:0.0} µs of CPU each; {Memory(group)}");
     }
 
     private static async Task BindAsync(ServerGroup group,

@@ -18,7 +18,7 @@ internal static class StartScenario
         var arguments = new Arguments(words);
         var runs = arguments.Number("runs", 5);
         var idle = TimeSpan.FromSeconds(arguments.Number("idle-seconds", 20));
-        arguments.RefuseOthers();
+        arguments.RejectOthers();
         var fresh = new List<double>();
         var again = new List<double>();
         var memory = new List<double>();
@@ -43,7 +43,7 @@ internal static class StartScenario
         var port = Scratch.FreePorts(1)[0];
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(1));
         var clock = Stopwatch.StartNew();
-        await using var server = BinaryProcess.Start(scratch.Folder,
+        await using var server = BinaryProcess.Start(scratch.DirectoryPath,
             "dev", "--data", scratch["data"], "--listen", $"127.0.0.1:{port}", "--dashboard-listen", "127.0.0.1:0");
         ApiConnection? connection = null;
         while (true)

@@ -30,9 +30,9 @@ internal sealed class LatencyHistogram
     }
 
     /// <summary>Returns the given quantile in milliseconds, or 0 if there are no samples.</summary>
-    public double Milliseconds(double share)
+    public double Milliseconds(double quantile)
     {
-        var wanted = (long)Math.Ceiling(share * Count);
+        var wanted = (long)Math.Ceiling(quantile * Count);
         long seen = 0;
         for (var bucket = 0; bucket < _counts.Length && Count > 0; bucket++)
         {

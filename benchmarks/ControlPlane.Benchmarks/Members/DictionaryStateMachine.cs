@@ -7,7 +7,7 @@ using DotNext.Net.Cluster.Consensus.Raft.StateMachine;
 namespace ControlPlane.Benchmarks.Members;
 
 /// <summary>A minimal key-value state machine, so that the benchmark measures only consensus.</summary>
-internal sealed class DictionaryStateMachine(DirectoryInfo folder) : SimpleStateMachine(folder)
+internal sealed class DictionaryStateMachine(DirectoryInfo directory) : SimpleStateMachine(directory)
 {
     private readonly ConcurrentDictionary<string, byte[]> _values = new();
 

@@ -22,14 +22,14 @@ internal sealed class DotNextMember : IMember
     /// True if followers acknowledge only after an fsync, as ControlPlane's do. By default the library acknowledges
     /// from memory.
     /// </param>
-    public static async Task<DotNextMember> StartAsync(int self, int[] ports, string folder, bool isDurable)
+    public static async Task<DotNextMember> StartAsync(int self, int[] ports, string directory, bool isDurable)
     {
-        var state = new DictionaryStateMachine(Directory.CreateDirectory(Path.Combine(folder, "snapshots")));
+        var state = new DictionaryStateMachine(Directory.CreateDirectory(Path.Combine(directory, "snapshots")));
         await state.RestoreAsync(CancellationToken.None);
         // Match ControlPlane's segment size. The default of 4 KiB creates a file every few entries.
         var options = new WriteAheadLog.Options
         {
-            Location = Directory.CreateDirectory(Path.Combine(folder, "log")).FullName,
+            Location = Directory.CreateDirectory(Path.Combine(directory, "log")).FullName,
             ChunkSize = 16 << 20,
             HashAlgorithm = WriteAheadLog.IntegrityHashAlgorithm.XxHash3,
         };

@@ -10,10 +10,10 @@ namespace ControlPlane.Benchmarks.Members;
 /// </summary>
 internal sealed class MemberGroup : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan CommandTimeout = TimeSpan.FromSeconds(60);
 
     private readonly List<BinaryProcess> _members = [];
-    private int _orderCount;
+    private int _commandCount;
 
     private MemberGroup()
     {
@@ -26,10 +26,10 @@ internal sealed class MemberGroup : IAsyncDisposable
         for (var self = 0; self < memberCount; self++)
         {
             group._members.Add(BinaryProcess.Start(Environment.ProcessPath!,
-                scratch.Folder, null, ["member", kind, $"{self}", ports, scratch[$"m{self}"]]));
+                scratch.DirectoryPath, null, ["member", kind, $"{self}", ports, scratch[$"m{self}"]]));
         }
 
-        foreach (var member in group._members) await member.WaitForLineAsync("ready", Patience);
+        foreach (var member in group._members) await member.WaitForLineAsync("ready", CommandTimeout);
         return group;
     }
 
@@ -38,11 +38,12 @@ internal sealed class MemberGroup : IAsyncDisposable
     {
         var leader = await LeaderAsync();
         var before = ProcessorTime();
-        var answer =
-            await OrderAsync(leader, $"load {work} {clients} {seconds}", TimeSpan.FromSeconds(seconds) + Patience);
+        var response =
+            await SendCommandAsync(
+                leader, $"load {work} {clients} {seconds}", TimeSpan.FromSeconds(seconds) + CommandTimeout);
         var cpu = ProcessorTime() - before;
-        if (!answer.StartsWith("load ")) throw new InvalidOperationException(answer);
-        var result = JsonSerializer.Deserialize<LoadResult>(answer["load ".Length..])!;
+        if (!response.StartsWith("load ")) throw new InvalidOperationException(response);
+        var result = JsonSerializer.Deserialize<LoadResult>(response["load ".Length..])!;
         return new Measured(
             result, cpu.TotalMicroseconds / result.Count, _members.Max(member => member.ResidentBytes()) / 1048576.0);
     }
@@ -59,7 +60,7 @@ internal sealed class MemberGroup : IAsyncDisposable
         {
             foreach (var member in _members)
             {
-                if (await OrderAsync(member, "leads", Patience) == "leads True") return member;
+                if (await SendCommandAsync(member, "leads", CommandTimeout) == "leads True") return member;
             }
 
             await Task.Delay(50);
@@ -69,11 +70,11 @@ internal sealed class MemberGroup : IAsyncDisposable
     }
 
     // Number each command to match it with its response.
-    private async Task<string> OrderAsync(BinaryProcess member, string order, TimeSpan patience)
+    private async Task<string> SendCommandAsync(BinaryProcess member, string command, TimeSpan timeout)
     {
-        var number = $"#{++_orderCount} ";
-        member.WriteLine(number + order);
-        return (await member.WaitForLineAsync(number, patience))[number.Length..];
+        var number = $"#{++_commandCount} ";
+        member.WriteLine(number + command);
+        return (await member.WaitForLineAsync(number, timeout))[number.Length..];
     }
 
     private TimeSpan ProcessorTime() =>

@@ -31,23 +31,24 @@ internal static class MemberMain
             Console.WriteLine("ready");
             for (var line = Console.ReadLine(); line is not null and not "stop"; line = Console.ReadLine())
             {
-                var order = line.Split(' ');
-                Console.WriteLine($"{order[0]} {await AnswerAsync(member, order[1..])}");
+                var command = line.Split(' ');
+                Console.WriteLine($"{command[0]} {await ExecuteAsync(member, command[1..])}");
             }
         }
 
         return 0;
     }
 
-    private static async Task<string> AnswerAsync(IMember member, string[] order)
+    private static async Task<string> ExecuteAsync(IMember member, string[] command)
     {
         try
         {
-            return order[0] switch
+            return command[0] switch
             {
                 "leads" => $"leads {member.IsLeader}",
-                "load" => $"load {JsonSerializer.Serialize(await LoadAsync(member, order[1], int.Parse(order[2]), double.Parse(order[3])))}",
-                _ => $"unknown command: {order[0]}",
+                "load" =>
+                    $"load {JsonSerializer.Serialize(await LoadAsync(member, command[1], int.Parse(command[2]), double.Parse(command[3])))}",
+                _ => $"unknown command: {command[0]}",
             };
         }
         catch (InvalidOperationException failure)

@@ -17,7 +17,7 @@ internal static class MemberScenario
         var (members, clients) = (arguments.Number("members", 3), arguments.Number("clients", 64));
         var (warmUp, seconds) = (arguments.Number("warm-up", 3), arguments.Number("seconds", 10));
         var runs = arguments.Number("runs", 3);
-        arguments.RefuseOthers();
+        arguments.RejectOthers();
         using var scratch = new Scratch();
         await using var group = await MemberGroup.StartAsync(kind, members, scratch);
         // Warm up the JIT.

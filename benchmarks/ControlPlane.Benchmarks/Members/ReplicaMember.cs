@@ -17,12 +17,12 @@ internal sealed class ReplicaMember : IMember
 
     public bool IsLeader => _host.Leadership is { IsLeader: true, IsReady: true };
 
-    public static async Task<ReplicaMember> StartAsync(int self, int[] ports, string folder) =>
+    public static async Task<ReplicaMember> StartAsync(int self, int[] ports, string directory) =>
         new(await ReplicaHost.OpenAsync(
         new ReplicaOptions
         {
             Name = $"s{self}",
-            DataDirectory = folder,
+            DataDirectory = directory,
             IsNewCluster = true,
             InitialCluster = [.. ports.Select((port, index) => new PeerAddress($"s{index}", $"127.0.0.1:{port}"))],
             Logger = new LineLogger(Console.Error.WriteLine),

@@ -18,23 +18,23 @@ internal static class RandomMix
     /// <param name="seed">The same seed produces the same mix on every host.</param>
     public static Trace Of(int seed)
     {
-        var chance = new Random(seed);
-        var sizeCount = new[] { 5, 20, 80, 300 }[chance.Next(4)];
-        var memoryPerCpu = 4096 * Math.Exp((chance.NextDouble() - 0.5) * 1.2);
-        var spread = 0.3 + chance.NextDouble();
-        var arePowers = chance.Next(2) == 0;
+        var random = new Random(seed);
+        var sizeCount = new[] { 5, 20, 80, 300 }[random.Next(4)];
+        var memoryPerCpu = 4096 * Math.Exp((random.NextDouble() - 0.5) * 1.2);
+        var spread = 0.3 + random.NextDouble();
+        var arePowers = random.Next(2) == 0;
         var (sizes, frequencies) = (new TracePod[sizeCount], new double[sizeCount]);
         for (var index = 0; index < sizeCount; index++)
         {
-            var cpuMilli = 250 * Math.Exp(chance.NextDouble() * 4.2);
-            var deviation = chance.NextDouble() + chance.NextDouble() + chance.NextDouble() - 1.5;
+            var cpuMilli = 250 * Math.Exp(random.NextDouble() * 4.2);
+            var deviation = random.NextDouble() + random.NextDouble() + random.NextDouble() - 1.5;
             var memoryMib = cpuMilli / 1000 * memoryPerCpu * Math.Exp(spread * deviation * 1.6);
             if (arePowers) (cpuMilli, memoryMib) = (Power(cpuMilli, 250), Power(memoryMib, 256));
             sizes[index] = new((long)Math.Min(cpuMilli, 16_000), (long)Math.Min(memoryMib, 65_536), 0, "", "");
             frequencies[index] = 1 / (index + 1.0) / (0.5 + (cpuMilli / 4000));
         }
 
-        (long CpuMilli, long MemoryMib)[] kinds = chance.Next(3) switch
+        (long CpuMilli, long MemoryMib)[] kinds = random.Next(3) switch
         {
             0 => [(16_000, 65_536)],
             1 => [(32_000, 131_072), (64_000, 262_144)],
@@ -42,14 +42,14 @@ internal static class RandomMix
         };
         TraceNode[] nodes = [.. Enumerable.Range(0, NodeCount).Select(index =>
         {
-            var (cpuMilli, memoryMib) = kinds[chance.Next(kinds.Length)];
+            var (cpuMilli, memoryMib) = kinds[random.Next(kinds.Length)];
             return new TraceNode($"node-{index}", cpuMilli, memoryMib, 0, "");
         })];
         return new(nodes, [.. Enumerable.Range(0, PodCount).Select(_ => sizes[Draw()])]);
 
         int Draw()
         {
-            var rest = chance.NextDouble() * frequencies.Sum();
+            var rest = random.NextDouble() * frequencies.Sum();
             var index = 0;
             while (index < frequencies.Length - 1 && (rest -= frequencies[index]) > 0) index++;
             return index;

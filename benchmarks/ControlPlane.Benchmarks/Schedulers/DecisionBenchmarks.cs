@@ -16,13 +16,13 @@ namespace ControlPlane.Benchmarks.Schedulers;
 public class DecisionBenchmarks
 {
     private const int NodeCount = 10_000;
-    private const int PodsANode = 18;
+    private const int PodsPerNode = 18;
     private const int PodCount = 50_000;
 
-    private readonly (PodClass Class, int Row)[] _running = new (PodClass, int)[NodeCount * PodsANode];
+    private readonly (PodClass Class, int Row)[] _running = new (PodClass, int)[NodeCount * PodsPerNode];
     private NodeTable _table = new();
     private QueueTree _queues = new(new(), []);
-    private QueueLine[][] _lines = [];
+    private QueueBacklog[][] _lines = [];
     private NodePacking? _packing;
     private int _oldest;
 
@@ -40,13 +40,13 @@ public class DecisionBenchmarks
     [GlobalSetup]
     public void Setup()
     {
-        var chance = new Random(1);
+        var random = new Random(1);
         _table = new NodeTable();
         _queues = new(_table, [new("default")]);
         var (cpu, memory, pods) = (_table.ResourceId("cpu"), _table.ResourceId("memory"), _table.ResourceId("pods"));
         for (var node = 0; node < NodeCount; node++)
         {
-            _table.Set(new NodeFacts($"node-{node:d5}", ImmutableDictionary<string, string>.Empty, [], false),
+            _table.Set(new NodeAttributes($"node-{node:d5}", ImmutableDictionary<string, string>.Empty, [], false),
                 [new(cpu, 64_000), new(memory, 256L << 30), new(pods, 110)]);
         }
 
@@ -56,17 +56,17 @@ public class DecisionBenchmarks
         {
             var (cpuMilli, memoryMib) = ClassCount == 1
                 ? (3000, 12_000L)
-                : (chance.Next(100, 5900), chance.NextInt64(128, 24_000));
+                : (random.Next(100, 5900), random.NextInt64(128, 24_000));
             var wanted = new PodClass([new(cpu, cpuMilli), new(memory, memoryMib << 20), new(pods, 1)],
                 PlacementConstraints.None, isSpreading: false);
             wanted.IsAdmittedBy(_table, 0);
-            var line = new QueueLine(_queues.Find("default")!, [wanted]);
+            var line = new QueueBacklog(_queues.Find("default")!, [wanted]);
             line.Placed.EnsureCapacity(1);
             return new[] { line };
         })];
         for (var pod = 0; pod < _running.Length; pod++) Place(pod);
         // Shuffle, so that pods exit all over the cluster.
-        chance.Shuffle(_running);
+        random.Shuffle(_running);
         _oldest = 0;
         Run();
     }
@@ -74,27 +74,27 @@ public class DecisionBenchmarks
     [Benchmark(OperationsPerInvoke = PodCount)]
     public long Run()
     {
-        var answer = 0L;
+        var result = 0L;
         for (var pod = 0; pod < PodCount; pod++)
         {
             var (gone, row) = _running[_oldest];
             if (gone is not null)
             {
-                gone.Leave(_table, row);
-                _queues.Give(_lines[0][0].Queue, gone.Requests);
+                gone.Unassign(_table, row);
+                _queues.Release(_lines[0][0].Queue, gone.Requests);
                 _running[_oldest] = default;
             }
 
-            answer = answer * 31 + Place(pod);
+            result = result * 31 + Place(pod);
         }
 
-        return answer;
+        return result;
     }
 
     private int Place(int pod)
     {
         var line = _lines[pod % ClassCount];
-        if (_packing is not null) line[0].Pods[0].Arrive(_table, _packing);
+        if (_packing is not null) line[0].Pods[0].RecordArrival(_table, _packing);
         Round.Place(_table, _queues, line, 1, _packing);
         var row = line[0].Placed.Count == 0 ? -1 : line[0].Placed[0].Row;
         _running[_oldest] = row < 0 ? default : (line[0].Pods[0], row);

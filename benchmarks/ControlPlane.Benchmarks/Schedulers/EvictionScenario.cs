@@ -15,8 +15,8 @@ internal static class EvictionScenario
     {
         var arguments = new Arguments(words);
         var (nodeCount, podCount) = (arguments.Number("nodes", 5000), arguments.Number("pods", 2000));
-        arguments.RefuseOthers();
-        Console.WriteLine($"{nodeCount} full nodes with {PodsANode} pods each, {podCount} higher-priority pods; "
+        arguments.RejectOthers();
+        Console.WriteLine($"{nodeCount} full nodes with {PodsPerNode} pods each, {podCount} higher-priority pods; "
             + "pods nominated per second, excluding the termination of the victims");
         // The first run is a JIT warm-up.
         foreach (var (name, cores) in new[]
@@ -28,7 +28,7 @@ internal static class EvictionScenario
             for (var pod = 0; pod < podCount; pod++) state.Apply(new(null, NewPod($"high-{pod}", cores, 1, "")));
             state.Refresh();
             state.Place(1000);
-            var chooser = new EvictionChooser(TimeProvider.System);
+            var chooser = new VictimSelector(TimeProvider.System);
             var (start, count, victimCount) = (Stopwatch.GetTimestamp(), 0, 0);
             do
             {

@@ -17,14 +17,14 @@ internal static class GangScenario
     {
         var arguments = new Arguments(words);
         var (nodeCount, podCount) = (arguments.Number("nodes", 50_000), arguments.Number("pods", 10_000));
-        arguments.RefuseOthers();
+        arguments.RejectOthers();
         for (var run = 0; run < 3; run++)
         {
             var state = SampleCluster.Of(nodeCount, isFull: false);
             state.Apply(new(null, Make(PodGroup.Resource, "ns", "g", $$"""
                 {"metadata": {"name": "g"}, "spec": {"schedulingPolicy": {"gang": {"minCount": {{podCount}} } } } }
                 """)));
-            for (var pod = 0; pod < podCount; pod++) state.Apply(new(null, NewPod($"p{pod}", PodsANode, 0, Member)));
+            for (var pod = 0; pod < podCount; pod++) state.Apply(new(null, NewPod($"p{pod}", PodsPerNode, 0, Member)));
             var clock = Stopwatch.StartNew();
             state.Refresh();
             var placedCount = state.Place(1000)?.Count;

@@ -24,25 +24,25 @@ public class KernelBenchmarks
     [GlobalSetup]
     public void Setup()
     {
-        var chance = new Random(1);
+        var random = new Random(1);
         var length = BestFit.Padded(RowCount);
         AmountColumn[] columns =
         [
-            Column(64_000, () => chance.Next(0, 64_000)),
-            Column(256L << 30, () => chance.NextInt64(0, 256L << 10) << 20),
-            Column(110, () => chance.Next(0, 110)),
+            Column(64_000, () => random.Next(0, 64_000)),
+            Column(256L << 30, () => random.NextInt64(0, 256L << 10) << 20),
+            Column(110, () => random.Next(0, 110)),
         ];
         for (var column = 0; column < columns.Length; column++)
         {
-            (_free[column], _shortFree[column]) = (columns[column].Exact, columns[column].Short);
+            (_free[column], _shortFree[column]) = (columns[column].Exact, columns[column].Coarse);
         }
 
         _eligible = new byte[length / 8];
         Array.Fill(_eligible, byte.MaxValue);
         for (var pod = 0; pod < OperationCount; pod++)
         {
-            long[] request = [chance.Next(1, 40) * 500, chance.NextInt64(1, 80) << 30, 1];
-            _requests[pod] = (request, [.. columns.Zip(request, (column, amount) => column.ShortOf(amount))]);
+            long[] request = [random.Next(1, 40) * 500, random.NextInt64(1, 80) << 30, 1];
+            _requests[pod] = (request, [.. columns.Zip(request, (column, amount) => column.CoarseOf(amount))]);
         }
 
         AmountColumn Column(long most, Func<long> value)
@@ -57,26 +57,26 @@ public class KernelBenchmarks
     [Benchmark(OperationsPerInvoke = OperationCount, Baseline = true)]
     public long ChooseScalar()
     {
-        var answer = 0L;
+        var result = 0L;
         foreach (var (request, shortRequest) in _requests)
         {
-            answer = answer * 31 + BestFitScalar.Choose(
+            result = result * 31 + BestFitScalar.Choose(
                 new(_free, request, _shortFree, shortRequest, true), _eligible, 0, RowCount, false, out _);
         }
 
-        return answer;
+        return result;
     }
 
     [Benchmark(OperationsPerInvoke = OperationCount)]
     public long ChooseVector()
     {
-        var answer = 0L;
+        var result = 0L;
         foreach (var (request, shortRequest) in _requests)
         {
-            answer = answer * 31 + BestFitVector.Choose(
+            result = result * 31 + BestFitVector.Choose(
                 new(_free, request, _shortFree, shortRequest, true), _eligible, 0, RowCount, false, out _);
         }
 
-        return answer;
+        return result;
     }
 }

@@ -21,13 +21,13 @@ public class RoundBenchmarks
 
     private NodeTable _table = new();
     private QueueTree _queues = new(new(), []);
-    private QueueLine[] _jobs = [];
-    private QueueLine[] _mixed = [];
+    private QueueBacklog[] _jobs = [];
+    private QueueBacklog[] _mixed = [];
 
     [GlobalSetup]
     public void Setup()
     {
-        var chance = new Random(1);
+        var random = new Random(1);
         _table = new NodeTable();
         _queues = new(_table, [new("default")]);
         var (cpu, memory, pods) = (_table.ResourceId("cpu"), _table.ResourceId("memory"), _table.ResourceId("pods"));
@@ -35,7 +35,7 @@ public class RoundBenchmarks
         {
             var size = 1 << (node % 3);
             var labels = ImmutableDictionary<string, string>.Empty.Add("zone", $"{node % 4}");
-            _table.Set(new NodeFacts($"node-{node:d5}", labels, [], false),
+            _table.Set(new NodeAttributes($"node-{node:d5}", labels, [], false),
                 [new(cpu, 8000 * size), new(memory, (32L << 30) * size), new(pods, 110)]);
         }
 
@@ -44,7 +44,7 @@ public class RoundBenchmarks
             index % 4 == 0 ? new PlacementConstraints { NodeSelector = [new("zone", $"{index / 4}")] }
                 : PlacementConstraints.None,
             isSpreading: false)).ToArray();
-        PodClass[] mixed = [.. Enumerable.Range(0, PodCount).Select(_ => classes[chance.Next(ClassCount)])];
+        PodClass[] mixed = [.. Enumerable.Range(0, PodCount).Select(_ => classes[random.Next(ClassCount)])];
         _mixed = [Line(mixed)];
         _jobs = [Line([.. mixed.OrderBy(wanted => Array.IndexOf(classes, wanted))])];
     }
@@ -57,25 +57,25 @@ public class RoundBenchmarks
     [Benchmark]
     public long PlaceMixed() => Place(_mixed);
 
-    private QueueLine Line(PodClass[] pods)
+    private QueueBacklog Line(PodClass[] pods)
     {
-        var line = new QueueLine(_queues.Find("default")!, [.. pods]);
+        var line = new QueueBacklog(_queues.Find("default")!, [.. pods]);
         line.Placed.EnsureCapacity(PodCount);
         return line;
     }
 
-    private long Place(QueueLine[] lines)
+    private long Place(QueueBacklog[] lines)
     {
         Round.Place(_table, _queues, lines, PodCount);
         var line = lines[0];
-        var answer = 0L;
+        var result = 0L;
         foreach (var (pod, row, _) in line.Placed)
         {
-            answer = answer * 31 + row;
-            line.Pods[pod].Leave(_table, row);
-            _queues.Give(line.Queue, line.Pods[pod].Requests);
+            result = result * 31 + row;
+            line.Pods[pod].Unassign(_table, row);
+            _queues.Release(line.Queue, line.Pods[pod].Requests);
         }
 
-        return answer;
+        return result;
     }
 }

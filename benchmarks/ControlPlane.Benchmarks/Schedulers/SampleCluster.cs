@@ -10,7 +10,7 @@ namespace ControlPlane.Benchmarks.Schedulers;
 /// <summary>Builds nodes and pods as the scheduling loop receives them from its watches.</summary>
 internal static class SampleCluster
 {
-    public const int PodsANode = 8;
+    public const int PodsPerNode = 8;
 
     public static ClusterState Of(int nodeCount, bool isFull)
     {
@@ -22,12 +22,12 @@ internal static class SampleCluster
                 {
                   "metadata": {"name": "n{{node}}"},
                   "status": {
-                    "allocatable": {"cpu": "{{PodsANode}}", "memory": "64Gi", "pods": "110"},
+                    "allocatable": {"cpu": "{{PodsPerNode}}", "memory": "64Gi", "pods": "110"},
                     "conditions": [{"type": "Ready", "status": "True"}]
                   }
                 }
                 """)));
-            for (var pod = 0; isFull && pod < PodsANode; pod++)
+            for (var pod = 0; isFull && pod < PodsPerNode; pod++)
             {
                 state.Apply(new(null, NewPod($"low-{node}-{pod}", 1, 0, $"\"nodeName\": \"n{node}\",")));
             }

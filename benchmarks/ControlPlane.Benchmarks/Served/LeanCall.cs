@@ -14,13 +14,13 @@ internal sealed class LeanCall : IValueTaskSource
     {
         _source.Reset();
         HasMessage = false;
-        connection.Begin(this, headers, message);
+        connection.StartCall(this, headers, message);
         return new ValueTask(this, _source.Version);
     }
 
-    public void End(bool isAnswered)
+    public void Complete(bool succeeded)
     {
-        if (isAnswered) _source.SetResult(true);
+        if (succeeded) _source.SetResult(true);
         else _source.SetException(new InvalidOperationException("the server returned an error or no response"));
     }
 

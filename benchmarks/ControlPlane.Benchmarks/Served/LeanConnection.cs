@@ -75,7 +75,7 @@ internal sealed class LeanConnection : IAsyncDisposable
     }
 
     /// <summary>Starts a call. <paramref name="call"/> completes when its response has fully arrived.</summary>
-    public void Begin(LeanCall call, ReadOnlySpan<byte> headers, ReadOnlySpan<byte> message)
+    public void StartCall(LeanCall call, ReadOnlySpan<byte> headers, ReadOnlySpan<byte> message)
     {
         bool isFirst;
         lock (_gate)
@@ -86,7 +86,7 @@ internal sealed class LeanConnection : IAsyncDisposable
             if (slot is not null) throw new InvalidOperationException("a call never got a response");
             slot = call;
             QueueFrame(FrameType.Headers, 0x4, stream, headers);
-            MakeRoom(FrameHeaderSizeBytes + MessageHeaderSizeBytes);
+            EnsureCapacity(FrameHeaderSizeBytes + MessageHeaderSizeBytes);
             WriteFrameHeader(FrameType.Data, 0x1, stream, MessageHeaderSizeBytes + message.Length);
             _outgoing[_outgoingCount] = 0;
             BinaryPrimitives.WriteInt32BigEndian(_outgoing.AsSpan(_outgoingCount + 1), message.Length);
@@ -123,7 +123,7 @@ internal sealed class LeanConnection : IAsyncDisposable
                     var size = FrameHeaderSizeBytes
                         + (buffer[start] << 16 | buffer[start + 1] << 8 | buffer[start + 2]);
                     if (count - start < size) break;
-                    Take(buffer.AsSpan(start, size));
+                    HandleFrame(buffer.AsSpan(start, size));
                     start += size;
                 }
 
@@ -138,10 +138,10 @@ internal sealed class LeanConnection : IAsyncDisposable
             count = 0;
         }
 
-        foreach (var call in _calls) call?.End(isAnswered: false);
+        foreach (var call in _calls) call?.Complete(succeeded: false);
     }
 
-    private void Take(ReadOnlySpan<byte> frame)
+    private void HandleFrame(ReadOnlySpan<byte> frame)
     {
         var (type, flags) = ((FrameType)frame[3], frame[4]);
         var stream = BinaryPrimitives.ReadInt32BigEndian(frame[5..]) & int.MaxValue;
@@ -175,7 +175,7 @@ internal sealed class LeanConnection : IAsyncDisposable
             (ended, slot) = (slot, null);
         }
 
-        ended?.End(isAnswered: type != FrameType.ResetStream && ended.HasMessage);
+        ended?.Complete(succeeded: type != FrameType.ResetStream && ended.HasMessage);
     }
 
     private void Send()
@@ -200,7 +200,7 @@ internal sealed class LeanConnection : IAsyncDisposable
 
     private void QueueFrame(FrameType type, byte flags, int stream, ReadOnlySpan<byte> payload)
     {
-        MakeRoom(FrameHeaderSizeBytes);
+        EnsureCapacity(FrameHeaderSizeBytes);
         WriteFrameHeader(type, flags, stream, payload.Length);
         Queue(payload);
     }
@@ -216,12 +216,12 @@ internal sealed class LeanConnection : IAsyncDisposable
 
     private void Queue(ReadOnlySpan<byte> bytes)
     {
-        MakeRoom(bytes.Length);
+        EnsureCapacity(bytes.Length);
         bytes.CopyTo(_outgoing.AsSpan(_outgoingCount));
         _outgoingCount += bytes.Length;
     }
 
-    private void MakeRoom(int size)
+    private void EnsureCapacity(int size)
     {
         if (_outgoingCount + size > _outgoing.Length)
         {

@@ -14,12 +14,12 @@ internal sealed class ServedClient : IDisposable
     private const int ConnectionCount = 8;
 
     // Only count the bytes of a 200,000-key list. Parsing it would measure the client instead.
-    private static readonly Method<RangeRequest, AnswerSize> RangeSize = new(
+    private static readonly Method<RangeRequest, ResponseSize> RangeSize = new(
         MethodType.Unary, "etcdserverpb.KV", "Range",
         Marshallers.Create(static (RangeRequest request) => request.ToByteArray(),
             static bytes => RangeRequest.Parser.ParseFrom(bytes)),
-        Marshallers.Create<AnswerSize>(static (_, context) => context.Complete([]),
-            static context => new AnswerSize(context.PayloadAsReadOnlySequence().Length)));
+        Marshallers.Create<ResponseSize>(static (_, context) => context.Complete([]),
+            static context => new ResponseSize(context.PayloadAsReadOnlySequence().Length)));
 
     private readonly GrpcChannel[] _channels;
     private readonly KV.KVClient[] _keys;
@@ -67,5 +67,5 @@ internal sealed class ServedClient : IDisposable
         foreach (var channel in _channels) channel.Dispose();
     }
 
-    private sealed record AnswerSize(long Bytes);
+    private sealed record ResponseSize(long Bytes);
 }

@@ -8,7 +8,7 @@ namespace ControlPlane.Benchmarks.Served;
 /// <summary>A cluster of real server processes, accessed through the etcd API.</summary>
 internal sealed class ServedGroup : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(60);
 
     private readonly ServedStore _store;
     private readonly ServedLayout _layout;
@@ -35,7 +35,7 @@ internal sealed class ServedGroup : IAsyncDisposable
     }
 
     public void Start(int member) => _members[member] =
-        BinaryProcess.Start(_store.Program, _layout.Scratch.Folder, null, _store.Arguments(_layout, member));
+        BinaryProcess.Start(_store.Program, _layout.Scratch.DirectoryPath, null, _store.Arguments(_layout, member));
 
     public BinaryProcess Member(int member) =>
         _members[member] ?? throw new InvalidOperationException($"member {member} does not run");
@@ -46,7 +46,7 @@ internal sealed class ServedGroup : IAsyncDisposable
     public async Task<int> LeaderAsync()
     {
         var clock = Stopwatch.StartNew();
-        while (clock.Elapsed < Patience)
+        while (clock.Elapsed < WaitTimeout)
         {
             try
             {
@@ -84,7 +84,7 @@ internal sealed class ServedGroup : IAsyncDisposable
     public async Task KillAsync(int member)
     {
         Member(member).KillHard();
-        await Member(member).WaitForExitAsync(Patience);
+        await Member(member).WaitForExitAsync(WaitTimeout);
         _members[member] = null;
     }
 

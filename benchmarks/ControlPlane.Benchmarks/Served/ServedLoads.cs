@@ -81,10 +81,10 @@ internal static class ServedLoads
 
             try
             {
-                await foreach (var answer in call.ResponseStream.ReadAllAsync(stop.Token))
+                await foreach (var response in call.ResponseStream.ReadAllAsync(stop.Token))
                 {
-                    if (answer.Created) Interlocked.Increment(ref created);
-                    foreach (var change in answer.Events)
+                    if (response.Created) Interlocked.Increment(ref created);
+                    foreach (var change in response.Events)
                     {
                         latency.RecordSince(BinaryPrimitives.ReadInt64LittleEndian(change.Kv.Value.Span));
                     }

@@ -18,7 +18,7 @@ internal static class ServedScenario
         var work = arguments.OneOf("put", "get", "watch");
         var (clients, seconds) = (arguments.Number("clients", 64), arguments.Number("seconds", 5));
         var (members, runs) = (arguments.Number("members", 3), arguments.Number("runs", 3));
-        arguments.RefuseOthers();
+        arguments.RejectOthers();
         using var scratch = new Scratch();
         await using var group = await ServedGroup.StartAsync(store, members, scratch);
         var leader = await group.LeaderAsync();

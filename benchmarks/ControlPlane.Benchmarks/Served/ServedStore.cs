@@ -14,7 +14,7 @@ internal sealed record ServedStore(string Name,
     public static ServedStore ControlPlane { get; } =
         new("controlplane", PrepareControlPlaneAsync, BinaryProcess.BinaryPath, (layout, member) =>
     [
-        "server", "--name", $"s{member}", "--data", layout.FolderOf(member),
+        "server", "--name", $"s{member}", "--data", layout.DirectoryOf(member),
         "--listen", $"127.0.0.1:{layout.OtherPorts[member]}", "--etcd-listen",
             $"127.0.0.1:{layout.ClientPorts[member]}", "--peer-listen", $"127.0.0.1:{layout.PeerPorts[member]}",
         "--initial-cluster", string.Join(',', layout.PeerPorts.Select((port, other) => $"s{other}=127.0.0.1:{port}")),
@@ -27,7 +27,7 @@ internal sealed record ServedStore(string Name,
     public static ServedStore? Etcd { get; } = FindProgram("etcd") is { } program
         ? new("etcd", static _ => Task.CompletedTask, program, (layout, member) =>
     [
-        "--name", $"s{member}", "--data-dir", layout.FolderOf(member), "--log-level", "error",
+        "--name", $"s{member}", "--data-dir", layout.DirectoryOf(member), "--log-level", "error",
         "--listen-client-urls", layout.ClientUrl(member), "--advertise-client-urls", layout.ClientUrl(member),
         "--listen-peer-urls", $"http://127.0.0.1:{layout.PeerPorts[member]}",
             "--initial-advertise-peer-urls", $"http://127.0.0.1:{layout.PeerPorts[member]}",
@@ -38,18 +38,18 @@ internal sealed record ServedStore(string Name,
 
     private static string? FindProgram(string name) =>
         (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator)
-        .Select(folder => Path.Combine(folder, name)).FirstOrDefault(File.Exists);
+        .Select(directory => Path.Combine(directory, name)).FirstOrDefault(File.Exists);
 
     private static async Task PrepareControlPlaneAsync(ServedLayout layout)
     {
         var made = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath,
-            layout.Scratch.Folder, null, ["init", "--data", layout.Scratch["seed"], "--hosts", "127.0.0.1"]);
+            layout.Scratch.DirectoryPath, null, ["init", "--data", layout.Scratch["seed"], "--hosts", "127.0.0.1"]);
         if (made.ExitCode != 0) throw new InvalidOperationException($"init failed: {made}");
         for (var member = 0; member < layout.MemberCount; member++)
         {
             foreach (var file in Directory.EnumerateFiles(layout.Scratch["seed"], "*", SearchOption.AllDirectories))
             {
-                var copy = file.Replace(layout.Scratch["seed"], layout.FolderOf(member));
+                var copy = file.Replace(layout.Scratch["seed"], layout.DirectoryOf(member));
                 Directory.CreateDirectory(Path.GetDirectoryName(copy)!);
                 File.Copy(file, copy);
             }
@@ -68,7 +68,7 @@ internal sealed record ServedLayout(Scratch Scratch, int[] ClientPorts, int[] Pe
         return new(scratch, ports[..memberCount], ports[memberCount..(2 * memberCount)], ports[(2 * memberCount)..]);
     }
 
-    public string FolderOf(int member) => Scratch[$"s{member}"];
+    public string DirectoryOf(int member) => Scratch[$"s{member}"];
 
     public string ClientUrl(int member) => $"http://127.0.0.1:{ClientPorts[member]}";
 }

@@ -21,7 +21,7 @@ internal sealed class Budgets
     /// Returns an error if <paramref name="allocatedBytes"/> exceeds the budget or there is no budget. Otherwise
     /// returns null.
     /// </summary>
-    public string? Complaint(string name, double allocatedBytes)
+    public string? Check(string name, double allocatedBytes)
     {
         if (!_bytes.TryGetValue(name, out var budget))
         {

@@ -58,16 +58,16 @@ internal static class SmokeRun
             var second = Measure(type, method, parameters, isCounted: true);
             var operations = method.GetCustomAttribute<BenchmarkAttribute>()!.OperationsPerInvoke;
             var allocated = (double)second.AllocatedBytes / operations;
-            var complaint = first.Answer != second.Answer
-                ? $"returned {first.Answer:x16}, then {second.Answer:x16}" : budgets.Complaint(name, allocated);
-            if (complaint is not null)
+            var error = first.Response != second.Response
+                ? $"returned {first.Response:x16}, then {second.Response:x16}" : budgets.Check(name, allocated);
+            if (error is not null)
             {
-                output.WriteLine($"FAIL {name}: {complaint}");
+                output.WriteLine($"FAIL {name}: {error}");
                 return false;
             }
 
             var remark = budgets.IsGenerous(name, allocated) ? "  (the budget can be lowered)" : "";
-            output.WriteLine($"ok   {name}: result {second.Answer:x16}, {allocated:0.#} bytes and "
+            output.WriteLine($"ok   {name}: result {second.Response:x16}, {allocated:0.#} bytes and "
                 + $"about {second.Elapsed.TotalMicroseconds / operations:0.##} us an operation{remark}");
             return true;
         }
@@ -79,7 +79,7 @@ internal static class SmokeRun
         }
     }
 
-    private static (ulong Answer, long AllocatedBytes, TimeSpan Elapsed) Measure(
+    private static (ulong Response, long AllocatedBytes, TimeSpan Elapsed) Measure(
         Type type, MethodInfo method, IReadOnlyDictionary<PropertyInfo, object> parameters, bool isCounted)
     {
         var instance = Activator.CreateInstance(type)!;
@@ -87,8 +87,8 @@ internal static class SmokeRun
         InvokeAll<GlobalSetupAttribute>(instance);
         try
         {
-            var answer = Hash(method.Invoke(instance, null));
-            if (!isCounted) return (answer, 0, TimeSpan.Zero);
+            var result = Hash(method.Invoke(instance, null));
+            if (!isCounted) return (result, 0, TimeSpan.Zero);
             // Run again on the same state, now that buffers have grown. Use the minimum of a few runs, because on a
             // busy host the runtime sometimes allocates on this thread.
             var (least, fastest) = (long.MaxValue, TimeSpan.MaxValue);
@@ -101,7 +101,7 @@ internal static class SmokeRun
                 if (clock.Elapsed < fastest) fastest = clock.Elapsed;
             }
 
-            return (answer, least, fastest);
+            return (result, least, fastest);
         }
         finally
         {
@@ -139,10 +139,10 @@ internal static class SmokeRun
             : $"({string.Join(", ", parameters.Select(pair => $"{pair.Key.Name}={pair.Value}"))})";
 
     /// <summary>Returns the FNV-1a hash of the result's string form.</summary>
-    private static ulong Hash(object? answer)
+    private static ulong Hash(object? result)
     {
         var hash = 14695981039346656037UL;
-        foreach (var character in Convert.ToString(answer, System.Globalization.CultureInfo.InvariantCulture) ?? "")
+        foreach (var character in Convert.ToString(result, System.Globalization.CultureInfo.InvariantCulture) ?? "")
         {
             hash = (hash ^ character) * 1099511628211UL;
         }

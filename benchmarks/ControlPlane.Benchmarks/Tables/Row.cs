@@ -34,9 +34,9 @@ internal sealed record Row(string Work, string Store, double Value, string Unit,
     /// <summary>Returns the factor by which this row is better than <paramref name="other"/>.</summary>
     public double Against(Row other) => Unit == "/s" ? Value / other.Value : other.Value / Value;
 
-    private static double? Median(IEnumerable<double?> figures)
+    private static double? Median(IEnumerable<double?> values)
     {
-        var known = figures.OfType<double>().Order().ToList();
+        var known = values.OfType<double>().Order().ToList();
         return known.Count == 0 ? null : (known[(known.Count - 1) / 2] + known[known.Count / 2]) / 2;
     }
 }

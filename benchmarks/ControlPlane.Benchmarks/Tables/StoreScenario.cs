@@ -26,7 +26,7 @@ internal static class StoreScenario
         var plan = isQuick ? new Plan(Seconds: 1.5, WarmUpSeconds: 3, KeyCount: 20_000, Failovers: 1)
             : new Plan(Seconds: 5, WarmUpSeconds: 15, KeyCount: 200_000, Failovers: 3);
         var runs = arguments.Number("runs", isQuick ? 1 : 3);
-        arguments.RefuseOthers();
+        arguments.RejectOthers();
         var table = new StoreTable();
         var clock = Stopwatch.StartNew();
         var header = await HeaderAsync(runs, plan);

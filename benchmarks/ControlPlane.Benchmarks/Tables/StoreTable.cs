@@ -33,12 +33,12 @@ internal sealed class StoreTable
 
     private static string Line(Row row, Row? reference)
     {
-        var ratio = reference is null || row.Store == Reference ? "" : Figure(row.Against(reference));
-        return $"| {row.Work} | {row.Store} | {Figure(row.Value)} {row.Unit} | {Figure(row.P50Milliseconds)} "
-            + $"| {Figure(row.P99Milliseconds)} | {Figure(row.CpuMicroseconds)} | {Figure(row.Mebibytes)} | {ratio} |";
+        var ratio = reference is null || row.Store == Reference ? "" : Format(row.Against(reference));
+        return $"| {row.Work} | {row.Store} | {Format(row.Value)} {row.Unit} | {Format(row.P50Milliseconds)} "
+            + $"| {Format(row.P99Milliseconds)} | {Format(row.CpuMicroseconds)} | {Format(row.Mebibytes)} | {ratio} |";
     }
 
-    private static string Figure(double? value) => value switch
+    private static string Format(double? value) => value switch
     {
         null => "",
         >= 100 => value.Value.ToString("#,0", CultureInfo.InvariantCulture),

@@ -17,7 +17,7 @@ namespace ControlPlane.Agent.Containers;
 /// </summary>
 internal static unsafe class ContainerRun
 {
-    private const string KeeperName = "controlplane-container";
+    private const string ShimName = "controlplane-container";
 
     /// <summary>Starts the container and returns once its command has been executed.</summary>
     /// <param name="stem">
@@ -27,19 +27,19 @@ internal static unsafe class ContainerRun
     /// <returns>The PID of the shim, a child of this process in its own session.</returns>
     /// <exception cref="ContainerStartException">A system call failed, or the executable was not found.</exception>
     /// <exception cref="IOException">No process was started.</exception>
-    public static int Start(ContainerStart start, string stem)
+    public static int Start(ContainerStartInfo start, string stem)
     {
-        foreach (var folder in ContainerStart.WritableFolders)
+        foreach (var directory in ContainerStartInfo.WritableDirectories)
         {
-            Directory.CreateDirectory(Path.Combine(start.Writable, folder));
+            Directory.CreateDirectory(Path.Combine(start.Writable, directory));
         }
 
         new ExecSettings(start.Variables, start.User, start.WorkingDirectory).Save(stem);
-        var calls = ContainerCalls.Start(start);
+        var calls = ContainerSyscalls.Start(start);
         var opened = new List<int>();
         int Opened(int descriptor, string what)
         {
-            if (descriptor < 0) throw new IOException($"{what}: {FileCalls.ErrorText(descriptor)}");
+            if (descriptor < 0) throw new IOException($"{what}: {FileSyscalls.ErrorMessage(descriptor)}");
             opened.Add(descriptor);
             return descriptor;
         }
@@ -57,23 +57,25 @@ internal static unsafe class ContainerRun
 
         (int Reader, int Writer) Terminal()
         {
-            var (person, program, _) = PseudoTerminal.Open("/");
-            return (Opened(person, ""), Opened(program, ""));
+            var (master, program, _) = PseudoTerminal.Open("/");
+            return (Opened(master, ""), Opened(program, ""));
         }
 
-        const int append = Native.OpenWriteOnly | Native.OpenAppend | FileCalls.Create, ownerAndGroup = 0x1a0;
-        int keeper, reports;
+        const int append = Native.OpenWriteOnly | Native.OpenAppend | FileSyscalls.Create, ownerAndGroup = 0x1a0;
+        int shimPid, reports;
         try
         {
-            var list = Opened(StartProgram.MemoryFile("controlplane-start-list", calls.Build()), "");
-            var log = Opened(FileCalls.Open(stem + ".log", append, ownerAndGroup), "open the log");
-            var note = Opened(FileCalls.Open(NoteOf(stem), append, ownerAndGroup), "open the run's status file");
-            var nothing = Opened(FileCalls.Open("/dev/null", 2), "open /dev/null");
+            var script = Opened(SyscallInterpreter.CreateSealedMemfd("controlplane-start-list", calls.Build()), "");
+            var log = Opened(FileSyscalls.Open(stem + ".log", append, ownerAndGroup), "open the log");
+            var statusFile = Opened(
+                FileSyscalls.Open(StatusFileOf(stem), append, ownerAndGroup), "open the run's status file");
+            var devNull = Opened(FileSyscalls.Open("/dev/null", 2), "open /dev/null");
             var output = start.HasTerminal ? Terminal() : Pipe();
-            var input = start.HasTerminal ? output.Writer : start.Input ?? nothing;
+            var input = start.HasTerminal ? output.Writer : start.Input ?? devNull;
             var report = Pipe();
-            keeper = Spawner.Start(StartProgram.Path, [KeeperName, stem],
-                [input, log, start.KeptInput ?? nothing, list, report.Writer, note, output.Reader, output.Writer]);
+            shimPid = Spawner.Start(SyscallInterpreter.Path, [ShimName, stem],
+                [input, log, start.ShimInput ?? devNull, script, report.Writer,
+                    statusFile, output.Reader, output.Writer]);
             reports = report.Reader;
             opened.Remove(reports);
         }
@@ -87,19 +89,19 @@ internal static unsafe class ContainerRun
         var failure = stackalloc byte[16];
         nint count;
         do count = Native.Read(reports, failure, 16);
-        while (count < 0 && Marshal.GetLastPInvokeError() == FileCalls.ErrInterrupted);
+        while (count < 0 && Marshal.GetLastPInvokeError() == FileSyscalls.ErrInterrupted);
         _ = Native.Close(reports);
-        if (count == 0) return keeper;
+        if (count == 0) return shimPid;
         var status = stackalloc int[32];
-        _ = Native.WaitId(Native.WaitByPid, keeper, status, Native.WaitExited);
+        _ = Native.WaitId(Native.WaitByPid, shimPid, status, Native.WaitExited);
         throw new ContainerStartException(calls.Describe(new(failure, 16)));
     }
 
     /// <summary>Returns the path of the status file that the shim writes.</summary>
-    public static string NoteOf(string stem) => stem + ".run";
+    public static string StatusFileOf(string stem) => stem + ".run";
 
     /// <summary>Returns the PID of a run's main process, or null if none was started.</summary>
-    public static int? ReadProgram(string stem) => (int?)ReadNumber(stem, 0);
+    public static int? ReadPid(string stem) => (int?)ReadNumber(stem, 0);
 
     /// <summary>Returns the exit code (128 + signal if killed), or null if the shim recorded none.</summary>
     public static int? ReadExitCode(string stem) => ReadNumber(stem, 1) is { } status ? ExitCodeOf(status) : null;
@@ -109,9 +111,9 @@ internal static unsafe class ContainerRun
         (int)((status & 0x7f) is var signal and not 0 ? 128 + signal : status >> 8 & 0xff);
 
     /// <summary>Returns the PID of the shim of a live run, or null.</summary>
-    public static int? FindKeeper(string stem)
+    public static int? FindShim(string stem)
     {
-        if (ReadProgram(stem) is not { } program || ReadNumber(stem, 1) is not null) return null;
+        if (ReadPid(stem) is not { } program || ReadNumber(stem, 1) is not null) return null;
         try
         {
             // The comm field is in parentheses and may contain any character. The state and the parent PID follow it.
@@ -127,20 +129,21 @@ internal static unsafe class ContainerRun
 
     private static long? ReadNumber(string stem, int index)
     {
-        if (!File.Exists(NoteOf(stem))) return null;
-        var bytes = File.ReadAllBytes(NoteOf(stem));
+        if (!File.Exists(StatusFileOf(stem))) return null;
+        var bytes = File.ReadAllBytes(StatusFileOf(stem));
         var at = index * sizeof(long);
         return bytes.Length < at + sizeof(long) ? null : BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(at));
     }
 }
 
 /// <summary>A system call failed while a container was starting. The message names the step.</summary>
-internal sealed class ContainerStartException(FailedCall failure) : Exception(failure.Text + RemedyFor(failure.Call))
+internal sealed class ContainerStartException(FailedSyscall failure)
+    : Exception(failure.Message + RemedyFor(failure.Call))
 {
     /// <summary>
     /// True if the executable is missing from the image. Otherwise the host cannot run containers at present.
     /// </summary>
-    public bool IsProgramMissing => failure.Call == SystemCall.Execute;
+    public bool IsExecutableMissing => failure.Call == SystemCall.Execve;
 
     private static string RemedyFor(SystemCall call) =>
         call == SystemCall.Clone

@@ -17,7 +17,7 @@ internal sealed class LayeredRoot(IReadOnlyList<string> layers)
 
     /// <summary>Returns the content of a regular file, or null if the image has none at this path.</summary>
     public string? ReadText(string path) => Find(path, []) is { Layers: [var layer, ..] } found
-        ? UnpackedLayer.ReadText(layer, FileCalls.NameOf(found.Path)) : null;
+        ? UnpackedLayer.ReadText(layer, FileSyscalls.NameOf(found.Path)) : null;
 
     private Entry Find(string path, IReadOnlyCollection<string> mounts)
     {
@@ -54,12 +54,12 @@ internal sealed class LayeredRoot(IReadOnlyList<string> layers)
         var merged = new List<string>();
         foreach (var layer in parent.Layers)
         {
-            if (FileCalls.StatusOf(layer + path) is not { Type: var type }) continue;
+            if (FileSyscalls.StatusOf(layer + path) is not { Type: var type }) continue;
             if (type == FileStatus.DirectoryType)
             {
                 merged.Add(layer);
                 var opaque = LayerPrivileges.IsRootless ? "user.overlay.opaque" : "trusted.overlay.opaque";
-                if (FileCalls.GetAttribute(layer + path, opaque) == "y") break;
+                if (FileSyscalls.GetAttribute(layer + path, opaque) == "y") break;
                 continue;
             }
 

@@ -18,23 +18,23 @@ internal sealed class ApiSourceReader(IResourceClient client) : ISourceReader
     public async Task<IReadOnlyList<Service>> ServicesAsync(Pod pod, CancellationToken cancellationToken)
     {
         if (pod.Spec.EnableServiceLinks == false) return [];
-        var home = pod.Metadata.Namespace!;
+        var podNamespace = pod.Metadata.Namespace!;
         try
         {
-            var found = await client.ListAsync(Service.Resource, new(home), cancellationToken);
+            var found = await client.ListAsync(Service.Resource, new(podNamespace), cancellationToken);
             return [.. found.Items.Select(item => item.As<Service>())];
         }
         catch (Exception exception) when (exception is ApiException or HttpRequestException or IOException)
         {
             throw new SourceUnavailableException(
-                $"the services of namespace {home} could not be read: {exception.Message}", exception);
+                $"the services of namespace {podNamespace} could not be read: {exception.Message}", exception);
         }
     }
 
     public async Task<SourceData?> ReadAsync(Pod pod, SourceName name, CancellationToken cancellationToken)
     {
         var resource = name.Kind == SourceKind.ConfigMap ? ConfigMap.Resource : Secret.Resource;
-        var found = await FindAsync(name.Word, name.Name, () => client.GetForPodAsync(
+        var found = await FindAsync(name.KindName, name.Name, () => client.GetForPodAsync(
             new(resource, pod.Metadata.Namespace, name.Name), pod.Metadata.Name, cancellationToken));
         return found is null ? null : new(found.ToDocument(), name.Kind);
     }
@@ -57,20 +57,20 @@ internal sealed class ApiSourceReader(IResourceClient client) : ISourceReader
             new(PersistentVolume.Resource, null, name), cancellationToken)))?.As<PersistentVolume>();
     }
 
-    private static async Task<ResourceObject?> FindAsync(string word, string name, Func<Task<ResourceObject>> read)
+    private static async Task<ResourceObject?> FindAsync(string kind, string name, Func<Task<ResourceObject>> read)
     {
         try
         {
             return await read();
         }
-        catch (ApiException refusal) when (refusal.IsNotFound)
+        catch (ApiException rejection) when (rejection.IsNotFound)
         {
             return null;
         }
         catch (Exception exception) when (exception is ApiException or HttpRequestException or IOException)
         {
             throw new SourceUnavailableException(
-                $"{word} \"{name}\" could not be read: {exception.Message}", exception);
+                $"{kind} \"{name}\" could not be read: {exception.Message}", exception);
         }
     }
 }

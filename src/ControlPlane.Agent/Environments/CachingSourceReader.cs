@@ -21,7 +21,7 @@ internal sealed class CachingSourceReader(ISourceReader api, Func<Pod, string> d
     private static readonly TimeSpan TimeoutWithCopy = TimeSpan.FromSeconds(5);
 
     public Task<SourceData?> ReadAsync(Pod pod, SourceName name, CancellationToken cancellationToken) =>
-        ReadThroughAsync(pod, $"{name.Word}-{name.Name}", stop => api.ReadAsync(pod, name, stop),
+        ReadThroughAsync(pod, $"{name.KindName}-{name.Name}", stop => api.ReadAsync(pod, name, stop),
             data => data?.ToDocument(), json => json is null ? null : new(json.AsObject(), name.Kind),
             cancellationToken);
 
@@ -40,7 +40,7 @@ internal sealed class CachingSourceReader(ISourceReader api, Func<Pod, string> d
             json => json?.Deserialize(PersistentVolume.TypeInfo), cancellationToken);
 
     /// <param name="write">Returns null for "not found", which is cached too: an optional source may be absent.</param>
-    private async Task<T> ReadThroughAsync<T>(Pod pod, string key, Func<CancellationToken, Task<T>> ask,
+    private async Task<T> ReadThroughAsync<T>(Pod pod, string key, Func<CancellationToken, Task<T>> fetch,
         Func<T, JsonNode?> write, Func<JsonNode?, T> read, CancellationToken cancellationToken)
     {
         // Hashed, since an object name can exceed the maximum length of a file name.
@@ -48,10 +48,10 @@ internal sealed class CachingSourceReader(ISourceReader api, Func<Pod, string> d
             SHA256.HashData(Encoding.UTF8.GetBytes(key)).AsSpan(0, 16)));
         using var timeout = new CancellationTokenSource(
             File.Exists(path) ? TimeoutWithCopy : Timeout.InfiniteTimeSpan, time);
-        using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         try
         {
-            var value = await ask(either.Token);
+            var value = await fetch(linked.Token);
             CacheFile.Write(path, new JsonObject { ["key"] = key, ["value"] = write(value) });
             return value;
         }

@@ -17,11 +17,11 @@ internal static class ContainerEnvironment
     /// The ConfigMaps and Secrets returned by <see cref="SourcesOf"/>, with null for those not found.
     /// </param>
     /// <param name="services">The Services in the pod's namespace.</param>
-    /// <param name="ofImage">The image's variables, as <c>NAME=value</c>. They have the lowest precedence.</param>
+    /// <param name="imageVariables">The image's variables, as <c>NAME=value</c>. They have the lowest precedence.</param>
     /// <exception cref="ConfigurationMissingException">A required object, key or field is missing.</exception>
-    public static ContainerVariables Make(
-        Pod pod, Container container, HostFacts node, IReadOnlyDictionary<SourceName, SourceData?> sources,
-        IEnumerable<Service> services, IEnumerable<string>? ofImage = null)
+    public static ContainerVariables Build(
+        Pod pod, Container container, HostInfo node, IReadOnlyDictionary<SourceName, SourceData?> sources,
+        IEnumerable<Service> services, IEnumerable<string>? imageVariables = null)
     {
         var environment = new Dictionary<string, string>(StringComparer.Ordinal);
         foreach (var (name, value) in ServiceVariables.Of(services)) environment[name] = value;
@@ -44,10 +44,10 @@ internal static class ContainerEnvironment
             if (!sources.TryGetValue(source.Name, out var data) || data is null)
             {
                 if (source.IsOptional) continue;
-                throw new ConfigurationMissingException($"{source.Name.Word} \"{source.Name.Name}\" not found");
+                throw new ConfigurationMissingException($"{source.Name.KindName} \"{source.Name.Name}\" not found");
             }
 
-            foreach (var (key, value) in data.AsText()) environment[from.Prefix + key] = value;
+            foreach (var (key, value) in data.AsStrings()) environment[from.Prefix + key] = value;
         }
 
         foreach (var variable in container.Env)
@@ -60,7 +60,7 @@ internal static class ContainerEnvironment
 
         var all = new ContainerVariables(environment);
         all.TryAdd("HOSTNAME", PodHostname.Of(pod));
-        foreach (var variable in (ofImage ?? []).Reverse())
+        foreach (var variable in (imageVariables ?? []).Reverse())
         {
             if (variable.Split('=', 2) is [{ Length: > 0 } name, var value]) all.TryAdd(name, value);
         }
@@ -69,7 +69,7 @@ internal static class ContainerEnvironment
         return all;
     }
 
-    /// <summary>Returns the ConfigMaps and Secrets that <see cref="Make"/> needs.</summary>
+    /// <summary>Returns the ConfigMaps and Secrets that <see cref="Build"/> needs.</summary>
     public static IEnumerable<SourceName> SourcesOf(Container container)
     {
         foreach (var from in container.EnvFrom)
@@ -88,7 +88,7 @@ internal static class ContainerEnvironment
         EnvVar variable,
         Pod pod,
         Container container,
-        HostFacts node,
+        HostInfo node,
         IReadOnlyDictionary<SourceName, SourceData?> sources,
         Dictionary<string, string> known)
     {
@@ -99,7 +99,7 @@ internal static class ContainerEnvironment
             case { FieldRef: { } field }:
                 return DownwardField.Of(pod, field.FieldPath, node)
                     ?? throw new ConfigurationMissingException($"env {variable.Name}: field {field.FieldPath} "
-                        + $"is not supported; supported values: {DownwardField.Offered}");
+                        + $"is not supported; supported values: {DownwardField.Supported}");
             case { ResourceFieldRef: { } resource }:
                 var target = resource.ContainerName is { Length: > 0 } name
                     ? pod.Spec.Containers.FirstOrDefault(other => other.Name == name) ?? container : container;
@@ -119,10 +119,10 @@ internal static class ContainerEnvironment
         SourceName source, KeyReference reference, Pod pod, IReadOnlyDictionary<SourceName, SourceData?> sources)
     {
         sources.TryGetValue(source, out var data);
-        if (data is not null && data.TryText(reference.Key, out var value)) return value;
+        if (data is not null && data.TryGetString(reference.Key, out var value)) return value;
         if (reference.Optional == true) return null;
         throw new ConfigurationMissingException(data is null
-            ? $"{source.Word} \"{source.Name}\" not found"
+            ? $"{source.KindName} \"{source.Name}\" not found"
             : $"couldn't find key {reference.Key} in {(source.Kind == SourceKind.ConfigMap ? "ConfigMap" : "Secret")} "
                 + $"{pod.Metadata.Namespace}/{source.Name}");
     }
@@ -139,7 +139,7 @@ internal static class ContainerEnvironment
 /// <param name="Address">The node's IP address.</param>
 /// <param name="ApiHost">The API server's host, or null if unknown.</param>
 /// <param name="Allocatable">The allocatable resources by name, used as defaults for unset limits.</param>
-internal sealed record HostFacts(
+internal sealed record HostInfo(
     string Name, string Address, string? ApiHost, int? ApiPort, IReadOnlyDictionary<string, Quantity> Allocatable)
 {
     /// <summary>The pod's IP address. Equals the node's unless the pod has its own network namespace.</summary>

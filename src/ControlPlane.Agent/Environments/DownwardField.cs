@@ -7,14 +7,14 @@ namespace ControlPlane.Agent.Environments;
 /// <summary>Resolves downward API field and resource references, for environment variables and volumes.</summary>
 internal static class DownwardField
 {
-    public const string Offered =
+    public const string Supported =
         "metadata.name, metadata.namespace, metadata.uid, metadata.labels['key'], metadata.annotations['key'], "
             + "spec.nodeName, spec.serviceAccountName, status.hostIP, status.hostIPs, status.podIP, status.podIPs";
 
     /// <summary>
-    /// Returns the field's value, "" if it is unset, or null if the path is not in <see cref="Offered"/>.
+    /// Returns the field's value, "" if it is unset, or null if the path is not in <see cref="Supported"/>.
     /// </summary>
-    public static string? Of(Pod pod, string path, HostFacts node) => path switch
+    public static string? Of(Pod pod, string path, HostInfo node) => path switch
     {
         "metadata.name" => pod.Metadata.Name,
         "metadata.namespace" => pod.Metadata.Namespace ?? "",
@@ -35,7 +35,7 @@ internal static class DownwardField
     /// Returns a container's request or limit in units of the divisor, rounded up. An unset limit defaults to the
     /// node's allocatable amount.
     /// </summary>
-    public static string? OfResource(Container container, ResourceFieldReference reference, HostFacts node)
+    public static string? OfResource(Container container, ResourceFieldReference reference, HostInfo node)
     {
         var dot = reference.Resource.IndexOf('.');
         if (dot < 0) return null;

@@ -29,29 +29,29 @@ internal static class ServiceVariables
     {
         var host = address.Contains(':') ? $"[{address}]" : address;
         yield return new($"{name}_SERVICE_HOST", address);
-        yield return new($"{name}_SERVICE_PORT", Text(spec.Ports[0].Port));
+        yield return new($"{name}_SERVICE_PORT", Format(spec.Ports[0].Port));
         yield return new($"{name}_PORT", UrlOf(spec.Ports[0]));
         foreach (var port in spec.Ports)
         {
             var protocol = ProtocolOf(port);
-            var prefix = $"{name}_PORT_{Text(port.Port)}_{protocol.ToUpperInvariant()}";
+            var prefix = $"{name}_PORT_{Format(port.Port)}_{protocol.ToUpperInvariant()}";
             if (port.Name is { Length: > 0 } named)
             {
-                yield return new($"{name}_SERVICE_PORT_{NameOf(named)}", Text(port.Port));
+                yield return new($"{name}_SERVICE_PORT_{NameOf(named)}", Format(port.Port));
             }
 
             yield return new(prefix, UrlOf(port));
             yield return new($"{prefix}_PROTO", protocol);
-            yield return new($"{prefix}_PORT", Text(port.Port));
+            yield return new($"{prefix}_PORT", Format(port.Port));
             yield return new($"{prefix}_ADDR", address);
         }
 
-        string UrlOf(ServicePort port) => $"{ProtocolOf(port)}://{host}:{Text(port.Port)}";
+        string UrlOf(ServicePort port) => $"{ProtocolOf(port)}://{host}:{Format(port.Port)}";
     }
 
     private static string ProtocolOf(ServicePort port) => (port.Protocol ?? "TCP").ToLowerInvariant();
 
     private static string NameOf(string name) => name.ToUpperInvariant().Replace('-', '_');
 
-    private static string Text(int number) => number.ToString(CultureInfo.InvariantCulture);
+    private static string Format(int number) => number.ToString(CultureInfo.InvariantCulture);
 }

@@ -14,7 +14,7 @@ internal enum SourceKind
 internal readonly record struct SourceName(SourceKind Kind, string Name)
 {
     /// <summary>The lowercase kind, as used in Kubernetes' messages.</summary>
-    public string Word => Kind == SourceKind.ConfigMap ? "configmap" : "secret";
+    public string KindName => Kind == SourceKind.ConfigMap ? "configmap" : "secret";
 }
 
 /// <summary>The content of a ConfigMap or Secret.</summary>
@@ -49,10 +49,10 @@ internal sealed class SourceData
             _entries.Select(entry => KeyValuePair.Create(entry.Key, (JsonNode?)Convert.ToBase64String(entry.Value)))),
     };
 
-    public IEnumerable<KeyValuePair<string, string>> AsText() =>
+    public IEnumerable<KeyValuePair<string, string>> AsStrings() =>
         _entries.Select(entry => KeyValuePair.Create(entry.Key, Encoding.UTF8.GetString(entry.Value)));
 
-    public bool TryText(string key, [NotNullWhen(true)] out string? value)
+    public bool TryGetString(string key, [NotNullWhen(true)] out string? value)
     {
         value = _entries.TryGetValue(key, out var bytes) ? Encoding.UTF8.GetString(bytes) : null;
         return value is not null;

@@ -18,18 +18,18 @@ internal static class ArchiveInput
         }
 
         // .NET supports neither format, so run the external tool, as Docker does for xz.
-        var program = Decompression.Peek(file) switch
+        var tool = Decompression.Peek(file) switch
         {
             [0xfd, 0x37, 0x7a, 0x58, 0x5a, 0] => "xz",
             [0x42, 0x5a, 0x68, >= 0x31 and <= 0x39, 0x31 or 0x17, _] => "bzip2",
             _ => null,
         };
         var plain = Decompression.Open(file);
-        if (plain == file && program is null) return file;
+        if (plain == file && tool is null) return file;
         await using (plain)
         {
-            return program is null ? await SpoolAsync(plain, store, cancellationToken)
-                : await DecompressWithAsync(program, file, store, cancellationToken);
+            return tool is null ? await SpoolAsync(plain, store, cancellationToken)
+                : await DecompressWithAsync(tool, file, store, cancellationToken);
         }
     }
 
@@ -55,9 +55,9 @@ internal static class ArchiveInput
     }
 
     private static async Task<FileStream> DecompressWithAsync(
-        string program, FileStream packed, ImageStore store, CancellationToken cancellationToken)
+        string tool, FileStream packed, ImageStore store, CancellationToken cancellationToken)
     {
-        using var process = Start(program);
+        using var process = Start(tool);
         var errors = process.StandardError.ReadToEndAsync(cancellationToken);
         var feeding = Task.Run(async () =>
         {
@@ -79,11 +79,11 @@ internal static class ArchiveInput
         }
     }
 
-    private static Process Start(string program)
+    private static Process Start(string tool)
     {
         try
         {
-            return Process.Start(new ProcessStartInfo(program, ["--decompress", "--stdout"])
+            return Process.Start(new ProcessStartInfo(tool, ["--decompress", "--stdout"])
             {
                 RedirectStandardInput = true,
                 RedirectStandardOutput = true,
@@ -92,7 +92,7 @@ internal static class ArchiveInput
         }
         catch (Win32Exception missing)
         {
-            throw new InvalidDataException($"it is compressed with {program}, which is not installed", missing);
+            throw new InvalidDataException($"it is compressed with {tool}, which is not installed", missing);
         }
     }
 }

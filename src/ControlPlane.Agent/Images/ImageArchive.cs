@@ -10,13 +10,13 @@ namespace ControlPlane.Agent.Images;
 internal sealed class ImageArchive
 {
     private const string NameAnnotation = "org.opencontainers.image.ref.name";
-    private const string WholeNameAnnotation = "io.containerd.image.name";
+    private const string FullNameAnnotation = "io.containerd.image.name";
     private const int DocumentSizeMaxBytes = 4 << 20;
 
     private readonly string _path;
 
     /// <summary>The location of each file in the archive. Null for a directory.</summary>
-    private readonly Dictionary<string, Place>? _places;
+    private readonly Dictionary<string, FileRange>? _entries;
     private readonly SafeFileHandle? _file;
 
     /// <summary>Reads a directory.</summary>
@@ -29,25 +29,25 @@ internal sealed class ImageArchive
     public ImageArchive(string path, FileStream file)
     {
         (_path, _file) = (path, file.SafeFileHandle);
-        _places = new(StringComparer.Ordinal);
+        _entries = new(StringComparer.Ordinal);
         var links = new Dictionary<string, string>(StringComparer.Ordinal);
         var archive = new LayerReader(file);
         while (archive.Next() is { } entry)
         {
-            var name = Inside(entry.Name);
-            if (entry.Kind == LayerEntryKind.File) _places[name] = new(file.Position, entry.SizeBytes);
+            var name = NormalizePath(entry.Name);
+            if (entry.Kind == LayerEntryKind.File) _entries[name] = new(file.Position, entry.SizeBytes);
 
             // A layer shared by two images is stored once and linked from the second.
             else if (entry.Kind == LayerEntryKind.SymbolicLink)
             {
-                links[name] = Inside(Path.Combine(Path.GetDirectoryName(name) ?? "", entry.Target));
+                links[name] = NormalizePath(Path.Combine(Path.GetDirectoryName(name) ?? "", entry.Target));
             }
-            else if (entry.Kind == LayerEntryKind.HardLink) links[name] = Inside(entry.Target);
+            else if (entry.Kind == LayerEntryKind.HardLink) links[name] = NormalizePath(entry.Target);
         }
 
         foreach (var (name, target) in links)
         {
-            if (_places.TryGetValue(target, out var place)) _places[name] = place;
+            if (_entries.TryGetValue(target, out var place)) _entries[name] = place;
         }
     }
 
@@ -57,7 +57,7 @@ internal sealed class ImageArchive
     public async Task<IReadOnlyList<StoredImage>> LoadAsync(
         ImageStore store, ImageReference? name, CancellationToken cancellationToken)
     {
-        var found = Has("manifest.json") ? Saved() : Has("index.json") ? await LaidAsync()
+        var found = Has("manifest.json") ? ReadDockerArchive() : Has("index.json") ? await ReadOciLayoutAsync()
             : throw new InvalidDataException(
                 $"{_path} is neither a `docker save` archive nor an OCI layout: it has no manifest.json or "
                     + "index.json");
@@ -84,26 +84,26 @@ internal sealed class ImageArchive
         return loaded;
     }
 
-    private IEnumerable<Found> Saved() =>
+    private IEnumerable<ArchivedImage> ReadDockerArchive() =>
         ImageJson.Read(Read("manifest.json"), ImageJson.Default.ImmutableArraySavedImage, "list").Select(
-            image => new Found([.. (image.Names.IsDefault ? [] : image.Names).Select(Parse)], null,
+            image => new ArchivedImage([.. (image.Names.IsDefault ? [] : image.Names).Select(Parse)], null,
                 image.Config ?? throw Missing("Config in manifest.json"), image.Layers.IsDefault ? [] : image.Layers));
 
-    private async Task<IEnumerable<Found>> LaidAsync()
+    private async Task<IEnumerable<ArchivedImage>> ReadOciLayoutAsync()
     {
         var (index, host) = (ImageManifest.Parse(Read("index.json")), ImagePlatform.OfHost);
-        var found = new List<Found>();
+        var found = new List<ArchivedImage>();
         foreach (var listed in index.CandidatesFor(host))
         {
-            var manifest = await ImageManifest.Parse(Checked(listed))
-                .ResolveAsync(host, entry => Task.FromResult(ImageManifest.Parse(Checked(entry))));
+            var manifest = await ImageManifest.Parse(ReadVerified(listed))
+                .ResolveAsync(host, entry => Task.FromResult(ImageManifest.Parse(ReadVerified(entry))));
             var config = manifest.RequireConfig();
-            var text = listed.Annotations?.GetValueOrDefault(WholeNameAnnotation)
+            var text = listed.Annotations?.GetValueOrDefault(FullNameAnnotation)
                 ?? listed.Annotations?.GetValueOrDefault(NameAnnotation);
             // A bare tag, such as "1.2", is not an image name.
             ImmutableArray<ImageReference> names = text is not null && text.AsSpan().ContainsAny('/', ':')
                 ? [Parse(text)] : [];
-            _ = Checked(config);
+            _ = ReadVerified(config);
 
             // Variants of one image share a name. Keep the first, which is the best match.
             if (listed.Platform is not null && found.Any(other => other.Names.SequenceEqual(names))) continue;
@@ -113,7 +113,7 @@ internal sealed class ImageArchive
         return found.Count > 0 ? found : throw ImageManifest.NoImageFor(host, [index]);
     }
 
-    private byte[] Checked(ContentDescriptor content)
+    private byte[] ReadVerified(ContentDescriptor content)
     {
         var bytes = Read(BlobOf(content));
         return ContentDigest.Of(bytes) == content.Content ? bytes
@@ -134,7 +134,7 @@ internal sealed class ImageArchive
         }
     }
 
-    private bool Has(string name) => _places?.ContainsKey(name) ?? File.Exists(Path.Combine(_path, name));
+    private bool Has(string name) => _entries?.ContainsKey(name) ?? File.Exists(Path.Combine(_path, name));
 
     private long SizeOf(string name)
     {
@@ -153,25 +153,25 @@ internal sealed class ImageArchive
 
     private Stream Open(string name)
     {
-        if (_places is null)
+        if (_entries is null)
         {
-            var file = Path.Combine(_path, Inside(name));
+            var file = Path.Combine(_path, NormalizePath(name));
             return File.Exists(file) ? File.OpenRead(file) : throw Missing(name);
         }
 
-        return _places.TryGetValue(Inside(name), out var place)
-            ? new FilePart(_file!, place.At, place.SizeBytes) : throw Missing(name);
+        return _entries.TryGetValue(NormalizePath(name), out var place)
+            ? new FileRangeStream(_file!, place.At, place.SizeBytes) : throw Missing(name);
     }
 
     private InvalidDataException Missing(string name) => new($"{_path} is incomplete: {name} is missing");
 
     // Normalizes a path so that it cannot escape the archive.
-    private static string Inside(string name) => Path.GetFullPath(name, "/")[1..];
+    private static string NormalizePath(string name) => Path.GetFullPath(name, "/")[1..];
 
     /// <param name="Digest">Null if the archive has no image manifest.</param>
     /// <param name="Config">A path in the archive, like each of the layers.</param>
-    private sealed record Found(ImmutableArray<ImageReference> Names, ContentDigest? Digest, string Config,
+    private sealed record ArchivedImage(ImmutableArray<ImageReference> Names, ContentDigest? Digest, string Config,
         ImmutableArray<string> Layers);
 
-    private readonly record struct Place(long At, long SizeBytes);
+    private readonly record struct FileRange(long At, long SizeBytes);
 }

@@ -6,21 +6,22 @@ namespace ControlPlane.Agent.Images;
 /// Image garbage collection. When disk space is low, removes unused pulled images, least recently used first. Loaded
 /// images are kept, since they may not exist in any registry.
 /// </summary>
-/// <param name="notes">See <see cref="ImageStore.TryUse"/>.</param>
-/// <param name="freePart">Returns the free fraction of the image file system, from 0 to 1.</param>
+/// <param name="referenceFiles">See <see cref="ImageStore.TryUse"/>.</param>
+/// <param name="freeFraction">Returns the free fraction of the image file system, from 0 to 1.</param>
 internal sealed class ImageCollector(
-    ImageStore store, Func<IEnumerable<string>> notes, Func<double> freePart, TimeProvider time, ILogger logger)
+    ImageStore store, Func<IEnumerable<string>> referenceFiles, Func<double> freeFraction,
+    TimeProvider time, ILogger logger)
 {
     // The kubelet's defaults. DiskPressure is reported later, at 10% free.
     private const double FreeMin = 0.15;
-    private const double FreeWanted = 0.20;
+    private const double FreeTarget = 0.20;
 
-    private static readonly TimeSpan Every = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
 
     /// <summary>Runs until canceled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
-        using var timer = new PeriodicTimer(Every, time);
+        using var timer = new PeriodicTimer(Interval, time);
         try
         {
             while (await timer.WaitForNextTickAsync(cancellationToken)) Collect();
@@ -36,16 +37,16 @@ internal sealed class ImageCollector(
     {
         try
         {
-            store.NoteUses(notes());
-            if (freePart() >= FreeMin) return;
-            while (freePart() < FreeWanted && store.PruneOldest(notes()) is { } removed)
+            store.RecordUses(referenceFiles());
+            if (freeFraction() >= FreeMin) return;
+            while (freeFraction() < FreeTarget && store.PruneOldest(referenceFiles()) is { } removed)
             {
                 logger.LogInformation("disk space is low: removed unused image {Image}", removed);
             }
         }
-        catch (Exception refused) when (refused is IOException or UnauthorizedAccessException)
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
-            logger.LogWarning("image garbage collection failed: {Reason}", refused.Message);
+            logger.LogWarning("image garbage collection failed: {Reason}", failure.Message);
         }
     }
 }

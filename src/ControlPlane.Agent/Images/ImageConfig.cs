@@ -7,7 +7,7 @@ namespace ControlPlane.Agent.Images;
 internal sealed record ImageConfig
 {
     [JsonPropertyName("config")]
-    public ImageProgram Program { get; init => field = value ?? new(); } = new();
+    public ImageExecConfig Program { get; init => field = value ?? new(); } = new();
 
     public string? Architecture { get; init; }
 
@@ -27,7 +27,7 @@ internal sealed record ImageConfig
 }
 
 /// <summary>An image's execution parameters, which the pod spec can override.</summary>
-internal sealed record ImageProgram
+internal sealed record ImageExecConfig
 {
     /// <summary><c>user</c>, <c>uid</c>, <c>user:group</c> or <c>uid:gid</c>. Empty means root.</summary>
     [JsonPropertyName("User")]
@@ -62,7 +62,7 @@ internal sealed record ImageProgram
     /// Returns the command line. A pod's <c>command</c> replaces both Entrypoint and Cmd; <c>args</c> replaces only
     /// Cmd.
     /// </summary>
-    public ImmutableArray<string> Words(ImmutableArray<string> command, ImmutableArray<string> args) =>
+    public ImmutableArray<string> BuildArgv(ImmutableArray<string> command, ImmutableArray<string> args) =>
         command.IsEmpty ? [.. EntryPoint, .. args.IsEmpty ? Arguments : args] : [.. command, .. args];
 }
 

@@ -23,10 +23,10 @@ internal sealed class ImageStore(string data, TimeProvider time)
     // More parallelism would only contend for the disk.
     private const int ParallelLayers = 3;
 
-    private const int FolderNameLength = 16;
+    private const int DirectoryNameLength = 16;
 
     // The kubelet's minimum age for garbage collection: a freshly pulled image is about to be used.
-    private static readonly TimeSpan UnusedMin = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan MinimumAge = TimeSpan.FromMinutes(2);
 
     private readonly string _root = Path.Combine(Path.GetFullPath(data), "images");
     private readonly StagedLayers _staged = new(time);
@@ -42,22 +42,22 @@ internal sealed class ImageStore(string data, TimeProvider time)
     /// <summary>Mounts a tmpfs over an empty store that is on overlayfs, which cannot store whiteouts.</summary>
     /// <returns>Whether the data directory is on overlayfs.</returns>
     /// <exception cref="IOException">The agent is not permitted to mount.</exception>
-    public bool UseMemoryOnOverlay()
+    public bool UseTmpfsOnOverlay()
     {
         if (!IsOn(Path.GetDirectoryName(_root)!, "overlay")) return false;
         Directory.CreateDirectory(_root);
-        if (IsOn(_root, "overlay") && All().Count == 0) MemoryFolders.Make(_root, null);
+        if (IsOn(_root, "overlay") && All().Count == 0) Tmpfs.Mount(_root, null);
         return true;
     }
 
     /// <summary>Discards all images if the store is on tmpfs.</summary>
-    public void DropMemory()
+    public void UnmountTmpfs()
     {
-        if (IsOn(_root, "tmpfs")) MemoryFolders.Drop(_root);
+        if (IsOn(_root, "tmpfs")) Tmpfs.Unmount(_root);
     }
 
-    private static bool IsOn(string folder, string fileSystem) =>
-        new DriveInfo(folder).DriveFormat.StartsWith(fileSystem, StringComparison.Ordinal);
+    private static bool IsOn(string directory, string fileSystem) =>
+        new DriveInfo(directory).DriveFormat.StartsWith(fileSystem, StringComparison.Ordinal);
 
     /// <summary>
     /// Returns the image with this name, or null. A digest reference also matches an image pulled by tag.
@@ -68,7 +68,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
     /// <summary>Returns the indexes of the image's layers that need to be downloaded.</summary>
     public IReadOnlyList<int> MissingLayers(ImageConfig config)
     {
-        var slots = FoldersOf([.. config.Layers]).Select(_staged.Acquire).ToList();
+        var slots = DirectoriesOf([.. config.Layers]).Select(_staged.Acquire).ToList();
         var missing = Enumerable.Range(0, slots.Count).Where(index => IsMissing(slots[index])).ToList();
         foreach (var slot in slots) _staged.Release(slot, retain: true);
         return missing;
@@ -83,7 +83,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
     }
 
     /// <summary>Returns whether all layers of an image are present.</summary>
-    public bool IsWhole(StoredImage image) =>
+    public bool IsComplete(StoredImage image) =>
         image.Layers.All(layer => Directory.Exists(Path.Combine(Layers, layer)));
 
     /// <summary>Returns one entry per image name, sorted by name.</summary>
@@ -105,14 +105,14 @@ internal sealed class ImageStore(string data, TimeProvider time)
         bool isLoaded = false)
     {
         var contents = config.Layers.ToImmutableArray();
-        var folders = FoldersOf(contents);
+        var directories = DirectoriesOf(contents);
         Directory.CreateDirectory(Layers);
         Directory.CreateDirectory(Names);
         Directory.CreateDirectory(Incoming);
         var image = new StoredImage(
-            name.ToString(), digest.ToString(), sizeBytes, time.GetUtcNow(), folders, config.Program,
+            name.ToString(), digest.ToString(), sizeBytes, time.GetUtcNow(), directories, config.Program,
             isLoaded);
-        var slots = folders.Select(_staged.Acquire).ToList();
+        var slots = directories.Select(_staged.Acquire).ToList();
         var parallel = new ParallelOptions
         {
             MaxDegreeOfParallelism = ParallelLayers,
@@ -122,7 +122,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
         try
         {
             // Retry if a concurrent `image prune` removed a layer.
-            while (!(isComplete = TryKeep(image, slots)))
+            while (!(isComplete = TryCommit(image, slots)))
             {
                 await Parallel.ForAsync(0, slots.Count, parallel,
                     (index, stop) => StageAsync(slots[index], contents[index], () => open(index, stop), stop));
@@ -140,45 +140,45 @@ internal sealed class ImageStore(string data, TimeProvider time)
     /// Records that a pod uses an image, which protects its layers from removal. Returns false if layers are missing
     /// and the image must be added again.
     /// </summary>
-    /// <param name="note">The layer reference file in the pod's directory.</param>
-    public bool TryUse(StoredImage image, string note)
+    /// <param name="referenceFile">The layer reference file in the pod's directory.</param>
+    public bool TryUse(StoredImage image, string referenceFile)
     {
-        using var held = FolderLock.Take(_root);
-        if (!IsWhole(image)) return false;
-        var known = File.Exists(note) ? File.ReadAllLines(note) : [];
-        if (image.Layers.Except(known).Any()) File.WriteAllLines(note, known.Union(image.Layers));
-        if (File.Exists(FileOf(image.Name))) NoteUse(image.Name);
+        using var held = DirectoryFlock.Acquire(_root);
+        if (!IsComplete(image)) return false;
+        var known = File.Exists(referenceFile) ? File.ReadAllLines(referenceFile) : [];
+        if (image.Layers.Except(known).Any()) File.WriteAllLines(referenceFile, known.Union(image.Layers));
+        if (File.Exists(FileOf(image.Name))) RecordUse(image.Name);
         return true;
     }
 
     /// <summary>Removes the images that no pod on this node uses, and any orphaned layers.</summary>
-    /// <param name="notes">See <see cref="TryUse"/>.</param>
+    /// <param name="referenceFiles">See <see cref="TryUse"/>.</param>
     /// <returns>The names of the removed images.</returns>
-    public IReadOnlyList<string> Prune(IEnumerable<string> notes) => Remove(notes, unused => unused);
+    public IReadOnlyList<string> Prune(IEnumerable<string> referenceFiles) => Remove(referenceFiles, unused => unused);
 
     /// <summary>Removes the least recently used image that is unused and was pulled from a registry.</summary>
-    /// <param name="notes">See <see cref="TryUse"/>.</param>
+    /// <param name="referenceFiles">See <see cref="TryUse"/>.</param>
     /// <returns>Its name, or null if there is none.</returns>
-    public string? PruneOldest(IEnumerable<string> notes) => Remove(notes, unused =>
+    public string? PruneOldest(IEnumerable<string> referenceFiles) => Remove(referenceFiles, unused =>
     {
-        var latest = time.GetUtcNow() - UnusedMin;
+        var latest = time.GetUtcNow() - MinimumAge;
         return unused.Where(image => !image.IsLoaded && LastUseOf(image) <= latest).OrderBy(LastUseOf).Take(1);
     }).FirstOrDefault();
 
     /// <summary>Updates the last-used time of the images that pods currently use.</summary>
-    /// <param name="notes">See <see cref="TryUse"/>.</param>
-    public void NoteUses(IEnumerable<string> notes) => Remove(notes, _ => []);
+    /// <param name="referenceFiles">See <see cref="TryUse"/>.</param>
+    public void RecordUses(IEnumerable<string> referenceFiles) => Remove(referenceFiles, _ => []);
 
     private List<string> Remove(
-        IEnumerable<string> notes, Func<IReadOnlyList<StoredImage>, IEnumerable<StoredImage>> choose)
+        IEnumerable<string> referenceFiles, Func<IReadOnlyList<StoredImage>, IEnumerable<StoredImage>> choose)
     {
         if (!Directory.Exists(_root)) return [];
-        List<string> removed = [], doomed = [];
-        using (FolderLock.Take(_root))
+        List<string> removed = [], toDelete = [];
+        using (DirectoryFlock.Acquire(_root))
         {
-            var used = notes.SelectMany(File.ReadAllLines).ToHashSet();
+            var used = referenceFiles.SelectMany(File.ReadAllLines).ToHashSet();
             var isUsed = All().ToLookup(image => image.Layers.All(used.Contains));
-            foreach (var image in isUsed[true]) NoteUse(image.Name);
+            foreach (var image in isUsed[true]) RecordUse(image.Name);
             foreach (var image in choose([.. isUsed[false]]).ToList())
             {
                 File.Delete(FileOf(image.Name));
@@ -186,40 +186,40 @@ internal sealed class ImageStore(string data, TimeProvider time)
             }
 
             used.UnionWith(All().SelectMany(image => image.Layers));
-            foreach (var layer in FoldersIn(Layers).Where(layer => !used.Contains(Path.GetFileName(layer))))
+            foreach (var layer in DirectoriesIn(Layers).Where(layer => !used.Contains(Path.GetFileName(layer))))
             {
                 // Rename under the lock; the slow deletion happens after it is released.
-                var place = Path.Combine(Incoming, $"removed-{Guid.NewGuid():n}");
+                var trash = Path.Combine(Incoming, $"removed-{Guid.NewGuid():n}");
                 Directory.CreateDirectory(Incoming);
-                Directory.Move(layer, place);
-                doomed.Add(place);
+                Directory.Move(layer, trash);
+                toDelete.Add(trash);
             }
         }
 
-        foreach (var folder in doomed) FolderRemoval.Delete(folder);
+        foreach (var directory in toDelete) RecursiveDelete.Delete(directory);
         return removed;
     }
 
     /// <summary>
     /// Removes staging files left by a crash. Call only at agent startup, when no pull is in progress.
     /// </summary>
-    public void Tidy()
+    public void CleanUpStaging()
     {
-        if (Directory.Exists(Incoming)) FolderRemoval.Delete(Incoming);
+        if (Directory.Exists(Incoming)) RecursiveDelete.Delete(Incoming);
     }
 
     /// <summary>Returns the layers' directory names, from the lowest to the highest.</summary>
-    internal static ImmutableArray<string> FoldersOf(ImmutableArray<ContentDigest> layers)
+    internal static ImmutableArray<string> DirectoriesOf(ImmutableArray<ContentDigest> layers)
     {
-        var folders = ImmutableArray.CreateBuilder<string>(layers.Length);
+        var directories = ImmutableArray.CreateBuilder<string>(layers.Length);
         ContentDigest? below = null;
         foreach (var layer in layers)
         {
             below = ContentDigest.Chain(below, layer);
-            folders.Add(below.Value.Hex[..FolderNameLength]);
+            directories.Add(below.Value.Hex[..DirectoryNameLength]);
         }
 
-        return folders.MoveToImmutable();
+        return directories.MoveToImmutable();
     }
 
     // The order of the checks matters: a staged layer is moved into the store before its slot is cleared.
@@ -230,16 +230,16 @@ internal sealed class ImageStore(string data, TimeProvider time)
         StagedLayers.Slot slot, ContentDigest expected, Func<Task<Stream>> open, CancellationToken cancellationToken)
     {
         await slot.Gate.WaitAsync(cancellationToken);
-        var folder = Path.Combine(Incoming, $"{slot.Layer}-{Guid.NewGuid():n}");
+        var directory = Path.Combine(Incoming, $"{slot.Layer}-{Guid.NewGuid():n}");
         try
         {
             if (!IsMissing(slot)) return;
             await using var packed = await open();
-            slot.Content = new(folder, Unpack(packed, folder, expected));
+            slot.Content = new(directory, Unpack(packed, directory, expected));
         }
         catch
         {
-            FolderRemoval.Delete(folder);
+            RecursiveDelete.Delete(directory);
             throw;
         }
         finally
@@ -248,66 +248,69 @@ internal sealed class ImageStore(string data, TimeProvider time)
         }
     }
 
-    private static IReadOnlyCollection<string> Unpack(Stream packed, string folder, ContentDigest expected)
+    private static IReadOnlyCollection<string> Unpack(Stream packed, string directory, ContentDigest expected)
     {
         using var content = new LayerContent(packed);
-        using var writer = new LayerWriter(folder);
+        using var writer = new LayerWriter(directory);
         writer.Write(new LayerReader(new BufferedStream(content, 1 << 16)));
         var found = ContentDigest.Of(content.Finish());
-        return found == expected ? writer.Undescribed
+        return found == expected ? writer.ImplicitDirectories
             : throw new InvalidDataException($"layer {expected} is corrupt: its content has digest {found}");
     }
 
     /// <summary>
     /// Moves staged layers into the store and writes the name file. Returns false if a layer is missing.
     /// </summary>
-    private bool TryKeep(StoredImage image, List<StagedLayers.Slot> slots)
+    private bool TryCommit(StoredImage image, List<StagedLayers.Slot> slots)
     {
-        string PlaceOf(int index) => Path.Combine(Layers, image.Layers[index]);
-        using var held = FolderLock.Take(_root);
+        string PathOf(int index) => Path.Combine(Layers, image.Layers[index]);
+        using var held = DirectoryFlock.Acquire(_root);
         var unpacked = slots.Select(slot => slot.Content).ToArray();
-        var isHere = image.Layers.Select(layer => Directory.Exists(Path.Combine(Layers, layer))).ToList();
-        if (Enumerable.Range(0, unpacked.Length).Any(index => !isHere[index] && unpacked[index] is null)) return false;
+        var isStored = image.Layers.Select(layer => Directory.Exists(Path.Combine(Layers, layer))).ToList();
+        if (Enumerable.Range(0, unpacked.Length).Any(index => !isStored[index] && unpacked[index] is null))
+        {
+            return false;
+        }
 
         // Go bottom-up: an implicit directory can inherit its owner through several layers.
         for (var index = 0; index < unpacked.Length; index++)
         {
-            if (isHere[index]) continue;
+            if (isStored[index]) continue;
             var below = Enumerable.Range(0, index).Reverse().Select(
-                lower => isHere[lower] ? PlaceOf(lower) : unpacked[lower]!.Folder);
-            AdoptFromBelow(unpacked[index]!, below);
+                lower => isStored[lower] ? PathOf(lower) : unpacked[lower]!.DirectoryPath);
+            InheritOwnership(unpacked[index]!, below);
         }
 
         // Sync before publishing the layers. Otherwise a power loss could leave empty files in them.
-        if (isHere.Contains(false)) FileCalls.SyncDisk(_root);
+        if (isStored.Contains(false)) FileSyscalls.SyncFileSystemOf(_root);
         for (var index = 0; index < unpacked.Length; index++)
         {
             // An image can contain the same layer twice.
-            if (isHere[index] || Directory.Exists(PlaceOf(index))) continue;
-            Directory.Move(unpacked[index]!.Folder, PlaceOf(index));
+            if (isStored[index] || Directory.Exists(PathOf(index))) continue;
+            Directory.Move(unpacked[index]!.DirectoryPath, PathOf(index));
             slots[index].Content = null;
         }
 
         var file = FileOf(image.Name);
         File.WriteAllBytes(file + ".new", JsonSerializer.SerializeToUtf8Bytes(image, ImageJson.Default.StoredImage));
         File.Move(file + ".new", file, overwrite: true);
-        NoteUse(image.Name);
+        RecordUse(image.Name);
         return true;
     }
 
-    private static void AdoptFromBelow(StagedLayer part, IEnumerable<string> below)
+    private static void InheritOwnership(StagedLayer part, IEnumerable<string> below)
     {
-        if (part.Undescribed.Count == 0) return;
-        using var writer = new LayerWriter(part.Folder);
-        foreach (var folder in part.Undescribed)
+        if (part.ImplicitDirectories.Count == 0) return;
+        using var writer = new LayerWriter(part.DirectoryPath);
+        foreach (var directory in part.ImplicitDirectories)
         {
-            var owner = below.Select(layer => UnpackedLayer.OwnerOf(layer, folder))
+            var owner = below.Select(layer => UnpackedLayer.OwnerOf(layer, directory))
                 .FirstOrDefault(found => found is not null);
-            if (owner is var (user, group, mode)) writer.Adopt(folder, user, group, mode);
+            if (owner is var (user, group, mode)) writer.SetOwnerAndMode(directory, user, group, mode);
         }
     }
 
-    private static IEnumerable<string> FoldersIn(string path) =>
+    private static IEnumerable<string> DirectoriesIn(string path) =>
         Directory.Exists(path) ? Directory.EnumerateDirectories(path) : [];
 
     private static StoredImage? Load(string file)
@@ -326,7 +329,7 @@ internal sealed class ImageStore(string data, TimeProvider time)
     // The mtime of the name file is the image's last-used time.
     private DateTimeOffset LastUseOf(StoredImage image) => File.GetLastWriteTimeUtc(FileOf(image.Name));
 
-    private void NoteUse(string name) => File.SetLastWriteTimeUtc(FileOf(name), time.GetUtcNow().UtcDateTime);
+    private void RecordUse(string name) => File.SetLastWriteTimeUtc(FileOf(name), time.GetUtcNow().UtcDateTime);
 
     private string FileOf(string name) =>
         Path.Combine(Names, string.Create(CultureInfo.InvariantCulture,

@@ -52,7 +52,7 @@ internal sealed class StagedLayers(TimeProvider time)
 
         try
         {
-            if (slot.Content is { } content) FolderRemoval.Delete(content.Folder);
+            if (slot.Content is { } content) RecursiveDelete.Delete(content.DirectoryPath);
         }
         catch (IOException)
         {
@@ -82,5 +82,5 @@ internal sealed class StagedLayers(TimeProvider time)
     }
 }
 
-/// <param name="Undescribed">See <see cref="Layers.LayerWriter.Undescribed"/>.</param>
-internal sealed record StagedLayer(string Folder, IReadOnlyCollection<string> Undescribed);
+/// <param name="ImplicitDirectories">See <see cref="Layers.LayerWriter.ImplicitDirectories"/>.</param>
+internal sealed record StagedLayer(string DirectoryPath, IReadOnlyCollection<string> ImplicitDirectories);

@@ -13,7 +13,7 @@ namespace ControlPlane.Agent.Images;
 /// <param name="Layers">The layers' directory names, from the lowest to the highest.</param>
 /// <param name="IsLoaded">Whether it was loaded from an archive, and so may not exist in any registry.</param>
 internal sealed record StoredImage(string Name, string Digest, long SizeBytes, DateTimeOffset StoredAt,
-    ImmutableArray<string> Layers, ImageProgram Program, bool IsLoaded = false)
+    ImmutableArray<string> Layers, ImageExecConfig Program, bool IsLoaded = false)
 {
     /// <summary>The <c>imageID</c> for a pod's status: <c>docker.io/library/nginx@sha256:…</c>.</summary>
     [JsonIgnore]

@@ -26,8 +26,8 @@ internal sealed class LayerContent(Stream packed) : Stream
     /// <summary>Reads to the end and returns the hash of the whole content.</summary>
     public IncrementalHash Finish()
     {
-        var waste = new byte[1 << 16];
-        while (Read(waste) > 0)
+        var discard = new byte[1 << 16];
+        while (Read(discard) > 0)
         {
             // The zero blocks that end a tar archive are part of the digest.
         }

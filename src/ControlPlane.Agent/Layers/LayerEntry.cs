@@ -7,7 +7,7 @@ internal enum LayerEntryKind
     SymbolicLink,
     CharacterDevice,
     BlockDevice,
-    Folder,
+    Directory,
     NamedPipe,
 }
 

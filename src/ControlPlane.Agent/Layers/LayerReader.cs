@@ -41,13 +41,13 @@ internal sealed class LayerReader(Stream archive)
         {
             var count = archive.ReadAtLeast(_block, BlockBytes, throwOnEndOfStream: false);
             if (count == 0 || count == BlockBytes && !_block.AsSpan().ContainsAnyExcept((byte)0)) return null;
-            if (count < BlockBytes) throw Cut();
-            CheckSum();
+            if (count < BlockBytes) throw Truncated();
+            VerifyChecksum();
             var type = (char)_block[156];
-            if (type is not ('x' or 'g' or 'L' or 'K')) return Entry(type, extended, longName, longTarget);
-            var data = Header(Number(124, 12));
-            if (type == 'L') longName = Ended(data);
-            else if (type == 'K') longTarget = Ended(data);
+            if (type is not ('x' or 'g' or 'L' or 'K')) return ReadEntry(type, extended, longName, longTarget);
+            var data = ReadExtendedHeader(ReadNumber(124, 12));
+            if (type == 'L') longName = NullTerminated(data);
+            else if (type == 'K') longTarget = NullTerminated(data);
             else ReadRecords(data, type == 'g' ? _global : extended);
             if (type == 'g')
             {
@@ -61,47 +61,47 @@ internal sealed class LayerReader(Stream archive)
     {
         if (_contentLeft == 0 || buffer.Length == 0) return 0;
         var count = archive.Read(buffer[..(int)Math.Min(buffer.Length, _contentLeft)]);
-        if (count == 0) throw Cut();
+        if (count == 0) throw Truncated();
         _contentLeft -= count;
         return count;
     }
 
-    private LayerEntry Entry(
+    private LayerEntry ReadEntry(
         char type, Dictionary<string, byte[]> extended, string? longName, string? longTarget)
     {
         var isUstar = Encoding.Latin1.GetString(_block, 257, 5) == "ustar";
 
         // The GNU format stores timestamps where ustar stores the name prefix.
-        var prefix = isUstar && _block[262] == 0 ? Text(345, 155) : "";
-        var name = TextOf(extended, "GNU.sparse.name") ?? TextOf(extended, "path") ?? longName
-            ?? (prefix.Length > 0 ? $"{prefix}/" : "") + Text(0, 100);
+        var prefix = isUstar && _block[262] == 0 ? ReadString(345, 155) : "";
+        var name = StringOf(extended, "GNU.sparse.name") ?? StringOf(extended, "path") ?? longName
+            ?? (prefix.Length > 0 ? $"{prefix}/" : "") + ReadString(0, 100);
         var kind = type switch
         {
-            '0' or '\0' or '7' or 'S' => name.EndsWith('/') ? LayerEntryKind.Folder : LayerEntryKind.File,
+            '0' or '\0' or '7' or 'S' => name.EndsWith('/') ? LayerEntryKind.Directory : LayerEntryKind.File,
             '1' => LayerEntryKind.HardLink,
             '2' => LayerEntryKind.SymbolicLink,
             '3' => LayerEntryKind.CharacterDevice,
             '4' => LayerEntryKind.BlockDevice,
-            '5' => LayerEntryKind.Folder,
+            '5' => LayerEntryKind.Directory,
             '6' => LayerEntryKind.NamedPipe,
             _ => throw new InvalidDataException($"archive: entry {name} has unsupported type '{type}'"),
         };
-        var size = NumberOf(extended, "size") ?? Number(124, 12);
+        var size = NumberOf(extended, "size") ?? ReadNumber(124, 12);
         if (size is < 0 or > SizeMaxBytes) throw new InvalidDataException($"archive: {name} has invalid size {size}");
         _contentLeft = kind == LayerEntryKind.File ? size : 0;
         _padding = -_contentLeft & (BlockBytes - 1);
-        var (seconds, nanoseconds) = TimeOf(extended) ?? (Number(136, 12), 0);
+        var (seconds, nanoseconds) = TimeOf(extended) ?? (ReadNumber(136, 12), 0);
         var entry = new LayerEntry(kind, name)
         {
-            Target = TextOf(extended, "linkpath") ?? longTarget ?? Text(157, 100),
-            Mode = (int)(Number(100, 8) & 0xfff),
-            User = Owner(name, NumberOf(extended, "uid") ?? Number(108, 8)),
-            Group = Owner(name, NumberOf(extended, "gid") ?? Number(116, 8)),
+            Target = StringOf(extended, "linkpath") ?? longTarget ?? ReadString(157, 100),
+            Mode = (int)(ReadNumber(100, 8) & 0xfff),
+            User = Owner(name, NumberOf(extended, "uid") ?? ReadNumber(108, 8)),
+            Group = Owner(name, NumberOf(extended, "gid") ?? ReadNumber(116, 8)),
             SizeBytes = _contentLeft,
             Seconds = seconds,
             Nanoseconds = nanoseconds,
-            DeviceMajor = isUstar ? Number(329, 8) : 0,
-            DeviceMinor = isUstar ? Number(337, 8) : 0,
+            DeviceMajor = isUstar ? ReadNumber(329, 8) : 0,
+            DeviceMinor = isUstar ? ReadNumber(337, 8) : 0,
             Attributes = [.. extended
                 .Where(pair => pair.Key.StartsWith(AttributePrefix, StringComparison.Ordinal))
                 .Select(pair => KeyValuePair.Create(pair.Key[AttributePrefix.Length..], pair.Value))],
@@ -114,13 +114,13 @@ internal sealed class LayerReader(Stream archive)
     private LayerEntry ReadGnuSparse(LayerEntry entry)
     {
         const int numberBytes = 12;
-        var (size, numbers) = (Number(483, numberBytes), new List<long>());
+        var (size, numbers) = (ReadNumber(483, numberBytes), new List<long>());
         for (var (at, end) = (386, 482); ; (at, end) = (0, 504))
         {
-            for (; at < end && _block[at] != 0; at += numberBytes) numbers.Add(Number(at, numberBytes));
+            for (; at < end && _block[at] != 0; at += numberBytes) numbers.Add(ReadNumber(at, numberBytes));
             if (_block[end] == 0) return WithMap(entry, numbers, size);
-            if (numbers.Count > 2 * SparseMap.SegmentsMax) throw SparseMap.Damaged(entry.Name);
-            if (archive.ReadAtLeast(_block, BlockBytes, throwOnEndOfStream: false) < BlockBytes) throw Cut();
+            if (numbers.Count > 2 * SparseMap.SegmentsMax) throw SparseMap.Invalid(entry.Name);
+            if (archive.ReadAtLeast(_block, BlockBytes, throwOnEndOfStream: false) < BlockBytes) throw Truncated();
         }
     }
 
@@ -136,12 +136,12 @@ internal sealed class LayerReader(Stream archive)
 
         if (NumberOf(extended, "GNU.sparse.major") != 1)
         {
-            var map = TextOf(extended, SparseMapKey)?.Split(',') ?? [];
+            var map = StringOf(extended, SparseMapKey)?.Split(',') ?? [];
             return WithMap(entry, [.. map.Select(text => SparseMap.ParseNumber(entry.Name, text))], size);
         }
 
         var count = ReadMapLine(entry.Name);
-        if (count > SparseMap.SegmentsMax) throw SparseMap.Damaged(entry.Name);
+        if (count > SparseMap.SegmentsMax) throw SparseMap.Invalid(entry.Name);
         var numbers = new List<long>();
         while (numbers.Count < 2 * count) numbers.Add(ReadMapLine(entry.Name));
         var padding = Math.Min(_contentLeft, (_contentLeft - entry.SizeBytes) & (BlockBytes - 1));
@@ -158,17 +158,17 @@ internal sealed class LayerReader(Stream archive)
             if (line[length] == '\n') return SparseMap.ParseNumber(name, Encoding.Latin1.GetString(line[..length]));
         }
 
-        throw SparseMap.Damaged(name);
+        throw SparseMap.Invalid(name);
     }
 
     private LayerEntry WithMap(LayerEntry entry, List<long> numbers, long size) => size is >= 0 and <= SizeMaxBytes
         ? entry with { SizeBytes = size, Segments = SparseMap.Of(entry.Name, numbers, _contentLeft, size) }
-        : throw SparseMap.Damaged(entry.Name);
+        : throw SparseMap.Invalid(entry.Name);
 
     private static long Owner(string name, long number) => number is >= 0 and < uint.MaxValue
         ? number : throw new InvalidDataException($"archive: {name} has invalid UID or GID {number}");
 
-    private byte[] Header(long size)
+    private byte[] ReadExtendedHeader(long size)
     {
         if (size is < 0 or > HeaderSizeMaxBytes)
         {
@@ -176,12 +176,12 @@ internal sealed class LayerReader(Stream archive)
         }
 
         var data = new byte[size];
-        if (archive.ReadAtLeast(data, data.Length, throwOnEndOfStream: false) < data.Length) throw Cut();
+        if (archive.ReadAtLeast(data, data.Length, throwOnEndOfStream: false) < data.Length) throw Truncated();
         Skip(-size & (BlockBytes - 1));
         return data;
     }
 
-    private void CheckSum()
+    private void VerifyChecksum()
     {
         // Some old tar implementations sum the bytes as signed values.
         var (unsigned, signed) = (0, 0);
@@ -191,7 +191,7 @@ internal sealed class LayerReader(Stream archive)
             (unsigned, signed) = (unsigned + value, signed + (sbyte)value);
         }
 
-        var stated = Number(148, 8);
+        var stated = ReadNumber(148, 8);
         if (stated != unsigned && stated != signed)
         {
             throw new InvalidDataException("archive: invalid header checksum");
@@ -200,17 +200,17 @@ internal sealed class LayerReader(Stream archive)
 
     private void Skip(long count)
     {
-        Span<byte> waste = stackalloc byte[4096];
+        Span<byte> discard = stackalloc byte[4096];
         while (count > 0)
         {
-            var read = archive.Read(waste[..(int)Math.Min(count, waste.Length)]);
-            if (read == 0) throw Cut();
+            var read = archive.Read(discard[..(int)Math.Min(count, discard.Length)]);
+            if (read == 0) throw Truncated();
             count -= read;
         }
     }
 
     /// <summary>Parses a numeric field: octal, or base-256 if the high bit is set.</summary>
-    private long Number(int at, int length)
+    private long ReadNumber(int at, int length)
     {
         var field = _block.AsSpan(at, length);
         long value;
@@ -233,25 +233,25 @@ internal sealed class LayerReader(Stream archive)
         return value;
     }
 
-    private string Text(int at, int length) => Ended(_block.AsSpan(at, length));
+    private string ReadString(int at, int length) => NullTerminated(_block.AsSpan(at, length));
 
-    private static string Ended(ReadOnlySpan<byte> text)
+    private static string NullTerminated(ReadOnlySpan<byte> text)
     {
         var end = text.IndexOf((byte)0);
         return Encoding.Latin1.GetString(end < 0 ? text : text[..end]);
     }
 
-    private static string? TextOf(Dictionary<string, byte[]> extended, string key) =>
+    private static string? StringOf(Dictionary<string, byte[]> extended, string key) =>
         extended.TryGetValue(key, out var value) && value.Length > 0 ? Encoding.Latin1.GetString(value) : null;
 
     private static long? NumberOf(Dictionary<string, byte[]> extended, string key) =>
-        TextOf(extended, key) is not { } text ? null
+        StringOf(extended, key) is not { } text ? null
             : long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number) ? number
             : throw new InvalidDataException($"archive: {key} is \"{text}\", not a number");
 
     private static (long Seconds, int Nanoseconds)? TimeOf(Dictionary<string, byte[]> extended)
     {
-        if (TextOf(extended, "mtime") is not { } text) return null;
+        if (StringOf(extended, "mtime") is not { } text) return null;
         if (!decimal.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out var time)
             || Math.Abs(time) > long.MaxValue / 2)
         {
@@ -290,5 +290,5 @@ internal sealed class LayerReader(Stream archive)
         if (sparseMap.Count > 0) into[SparseMapKey] = Encoding.Latin1.GetBytes(string.Join(',', sparseMap));
     }
 
-    private static InvalidDataException Cut() => new("archive: unexpected end of file");
+    private static InvalidDataException Truncated() => new("archive: unexpected end of file");
 }

@@ -24,19 +24,19 @@ internal static class SparseMap
             if (pair is not [var offset, var length] || offset < end || length < 0 || length > sizeBytes - offset
                 || segments.Count == SegmentsMax)
             {
-                throw Damaged(name);
+                throw Invalid(name);
             }
 
             segments.Add(new(offset, length));
             end = offset + length;
         }
 
-        return segments.Sum(segment => segment.Length) == dataBytes ? segments : throw Damaged(name);
+        return segments.Sum(segment => segment.Length) == dataBytes ? segments : throw Invalid(name);
     }
 
     public static long ParseNumber(string name, string text) =>
         long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
-            ? number : throw Damaged(name);
+            ? number : throw Invalid(name);
 
-    public static InvalidDataException Damaged(string name) => new($"archive: the sparse map of {name} is invalid");
+    public static InvalidDataException Invalid(string name) => new($"archive: the sparse map of {name} is invalid");
 }

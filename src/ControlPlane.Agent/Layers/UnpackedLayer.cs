@@ -17,8 +17,8 @@ internal static class UnpackedLayer
     public static string? ReadText(string layer, string path)
     {
         // O_NONBLOCK, because opening a FIFO would block forever.
-        using var file = Open(layer, path, Native.OpenReadOnly | FileCalls.NonBlocking);
-        if (file is null || FileCalls.OwnerOf((int)file.DangerousGetHandle()) is not var (_, _, mode)
+        using var file = Open(layer, path, Native.OpenReadOnly | FileSyscalls.NonBlocking);
+        if (file is null || FileSyscalls.OwnerOf((int)file.DangerousGetHandle()) is not var (_, _, mode)
             || (mode & TypeMask) != RegularFile)
         {
             return null;
@@ -37,18 +37,18 @@ internal static class UnpackedLayer
     /// <summary>
     /// Returns the owner, group and permissions of a directory, or null if the layer does not have it.
     /// </summary>
-    public static (long User, long Group, int Mode)? OwnerOf(string layer, string folder)
+    public static (long User, long Group, int Mode)? OwnerOf(string layer, string directory)
     {
-        using var opened = Open(layer, folder, FileCalls.PathOnly | FileCalls.IsFolder);
-        return opened is not null && FileCalls.OwnerOf((int)opened.DangerousGetHandle()) is var (user, group, mode)
+        using var opened = Open(layer, directory, FileSyscalls.PathOnly | FileSyscalls.DirectoryOnly);
+        return opened is not null && FileSyscalls.OwnerOf((int)opened.DangerousGetHandle()) is var (user, group, mode)
             ? (user, group, mode & ~TypeMask) : null;
     }
 
     private static SafeFileHandle? Open(string layer, string path, int flags)
     {
-        var root = FileCalls.Open(layer, FileCalls.PathOnly | FileCalls.IsFolder);
+        var root = FileSyscalls.Open(layer, FileSyscalls.PathOnly | FileSyscalls.DirectoryOnly);
         if (root < 0) return null;
-        var file = FileCalls.OpenInRoot(root, path, flags);
+        var file = FileSyscalls.OpenInRoot(root, path, flags);
         _ = Native.Close(root);
         return file < 0 ? null : new(file, ownsHandle: true);
     }

@@ -9,7 +9,7 @@ namespace ControlPlane.Agent.Linux;
 internal sealed class ControlGroup
 {
     /// <summary>The mount point of the cgroup hierarchies.</summary>
-    public const string Machine = "/sys/fs/cgroup";
+    public const string HostRoot = "/sys/fs/cgroup";
 
     private const string Parent = "controlplane";
 
@@ -27,8 +27,8 @@ internal sealed class ControlGroup
     private readonly bool _isV2;
 
     /// <param name="name">Must be unique on the host.</param>
-    /// <param name="root"><see cref="Machine"/>, or another directory in tests.</param>
-    public ControlGroup(string name, string root = Machine)
+    /// <param name="root"><see cref="HostRoot"/>, or another directory in tests.</param>
+    public ControlGroup(string name, string root = HostRoot)
     {
         (_root, _name) = (root, name);
         _isV2 = File.Exists(Path.Combine(root, "cgroup.controllers"));
@@ -54,7 +54,7 @@ internal sealed class ControlGroup
     /// <exception cref="UnauthorizedAccessException">This process is not permitted to create cgroups.</exception>
     public IReadOnlyList<string> Create(CgroupLimits limits)
     {
-        var available = _isV2 ? [.. Controllers.Intersect(Words(Path.Combine(_root, "cgroup.controllers")))]
+        var available = _isV2 ? [.. Controllers.Intersect(ReadFields(Path.Combine(_root, "cgroup.controllers")))]
             : Array.FindAll(Controllers, name => File.Exists(Path.Combine(_root, name, "cgroup.procs")));
         var directories = available.Select(DirectoryOf).Distinct().ToList();
         foreach (var directory in directories) Directory.CreateDirectory(directory);
@@ -67,7 +67,7 @@ internal sealed class ControlGroup
             WriteIfPresent("memory", "memory.oom.group", "1");
         }
 
-        if (available.Contains("pids")) Write("pids", "pids.max", Text(PidsMax.Value));
+        if (available.Contains("pids")) Write("pids", "pids.max", Format(PidsMax.Value));
         if (available.Contains("cpu") || limits.CpuQuotaMicroseconds > 0) SetCpu(limits);
         if (limits.MemoryBytes > 0) SetMemory(limits.MemoryBytes);
         return [.. directories.Select(directory => Path.Combine(directory, JoinFile(_isV2)))];
@@ -80,7 +80,7 @@ internal sealed class ControlGroup
         if (limits.MemoryBytes > 0)
         {
             // cgroup v2 would accept the limit and OOM-kill the container.
-            var usage = Words(Path.Combine(DirectoryOf("memory"), "memory.current")).FirstOrDefault();
+            var usage = ReadFields(Path.Combine(DirectoryOf("memory"), "memory.current")).FirstOrDefault();
             if (long.TryParse(usage, CultureInfo.InvariantCulture, out var bytes) && bytes > limits.MemoryBytes)
             {
                 throw new IOException($"the container uses {bytes} bytes of memory, more than its new limit");
@@ -98,11 +98,11 @@ internal sealed class ControlGroup
         [.. groups.Select(line => line.Split(':', 3))
             .Where(parts => parts.Length == 3 && parts[2].StartsWith($"/{Parent}/", StringComparison.Ordinal))
             .Select(parts => Path.Combine(
-                Machine, parts[1].Split(',')[0], parts[2][1..], JoinFile(isV2: parts[1].Length == 0)))
+                HostRoot, parts[1].Split(',')[0], parts[2][1..], JoinFile(isV2: parts[1].Length == 0)))
             .Where(File.Exists)];
 
     /// <summary>Returns whether the OOM killer has killed a process in this cgroup.</summary>
-    public bool RanOutOfMemory()
+    public bool WasOomKilled()
     {
         var file = Path.Combine(DirectoryOf("memory"), _isV2 ? "memory.events" : "memory.oom_control");
         return File.Exists(file) && File.ReadLines(file).Any(
@@ -112,7 +112,7 @@ internal sealed class ControlGroup
     /// <summary>Kills all processes in the cgroup and blocks until they have exited, for at most two seconds.</summary>
     public void Kill()
     {
-        for (var round = 0; round < KillRoundsMax && Members() is { Count: > 0 } members; round++)
+        for (var round = 0; round < KillRoundsMax && ReadPids() is { Count: > 0 } members; round++)
         {
             foreach (var pid in members) _ = Native.Kill(pid, Native.SigKill);
             Thread.Sleep(KillPauseMilliseconds);
@@ -122,7 +122,8 @@ internal sealed class ControlGroup
     /// <summary>Removes the cgroup if it is empty.</summary>
     public void Remove()
     {
-        foreach (var directory in Directories) _ = FileCalls.Remove(-1, FileCalls.NameOf(directory), isFolder: true);
+        foreach (var directory in Directories) _ = FileSyscalls.Remove(
+            -1, FileSyscalls.NameOf(directory), isDirectory: true);
     }
 
     // cgroup v1's "tasks" moves the calling thread without the global lock of "cgroup.procs", which takes milliseconds.
@@ -132,12 +133,12 @@ internal sealed class ControlGroup
     private static void Enable(string directory, string[] controllers)
     {
         var file = Path.Combine(directory, "cgroup.subtree_control");
-        var missing = string.Join(' ', controllers.Except(Words(file)).Select(name => $"+{name}"));
+        var missing = string.Join(' ', controllers.Except(ReadFields(file)).Select(name => $"+{name}"));
         if (missing.Length > 0) File.WriteAllText(file, missing);
     }
 
     /// <returns>Empty if the file or its cgroup does not exist.</returns>
-    private static string[] Words(string file)
+    private static string[] ReadFields(string file)
     {
         try
         {
@@ -150,20 +151,20 @@ internal sealed class ControlGroup
         }
     }
 
-    private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
+    private static string Format(long number) => number.ToString(CultureInfo.InvariantCulture);
 
     // A process in another PID namespace is listed as 0, which kill(2) treats as the caller's process group.
-    private List<int> Members() =>
+    private List<int> ReadPids() =>
     [
-        .. Directories.Take(1).SelectMany(directory => Words(Path.Combine(directory, "cgroup.procs")))
+        .. Directories.Take(1).SelectMany(directory => ReadFields(Path.Combine(directory, "cgroup.procs")))
             .Select(pid => int.Parse(pid, CultureInfo.InvariantCulture)).Where(pid => pid > 0),
     ];
 
     private void SetCpu(CgroupLimits limits)
     {
-        Write("cpu", _isV2 ? "cpu.weight" : "cpu.shares", Text(_isV2 ? limits.CpuWeight : limits.CpuShares));
+        Write("cpu", _isV2 ? "cpu.weight" : "cpu.shares", Format(_isV2 ? limits.CpuWeight : limits.CpuShares));
         if (limits.CpuQuotaMicroseconds == 0) return;
-        var (quota, period) = (Text(limits.CpuQuotaMicroseconds), Text(CgroupLimits.PeriodMicroseconds));
+        var (quota, period) = (Format(limits.CpuQuotaMicroseconds), Format(CgroupLimits.PeriodMicroseconds));
         if (_isV2) Write("cpu", "cpu.max", $"{quota} {period}");
         else
         {
@@ -177,15 +178,15 @@ internal sealed class ControlGroup
     {
         if (_isV2)
         {
-            Write("memory", "memory.max", Text(bytes));
+            Write("memory", "memory.max", Format(bytes));
             WriteIfPresent("memory", "memory.swap.max", "0");
             return;
         }
 
         // memsw limits memory plus swap and must never be below the memory limit, so lift it first.
         WriteIfPresent("memory", "memory.memsw.limit_in_bytes", "-1");
-        Write("memory", "memory.limit_in_bytes", Text(bytes));
-        WriteIfPresent("memory", "memory.memsw.limit_in_bytes", Text(bytes));
+        Write("memory", "memory.limit_in_bytes", Format(bytes));
+        WriteIfPresent("memory", "memory.memsw.limit_in_bytes", Format(bytes));
     }
 
     private string DirectoryOf(string controller) => Path.Combine(_root, _isV2 ? "" : controller, Parent, _name);

@@ -10,7 +10,7 @@ internal static class DiskUsage
     /// Returns the allocated bytes below a directory, or 0 if it does not exist. Does not follow symlinks or cross
     /// mount points.
     /// </summary>
-    public static long Of(string directory) => Sum(FileCalls.Open(directory, FileCalls.IsFolder), depth: 0);
+    public static long Of(string directory) => Sum(FileSyscalls.Open(directory, FileSyscalls.DirectoryOnly), depth: 0);
 
     /// <param name="directory">Closed by this call. Negative if the directory was removed concurrently.</param>
     private static long Sum(int directory, int depth)
@@ -19,15 +19,16 @@ internal static class DiskUsage
         try
         {
             long bytes = 0;
-            foreach (var name in FolderRemoval.NamesIn(directory))
+            foreach (var name in RecursiveDelete.NamesIn(directory))
             {
-                if (FileCalls.StatusOf(directory, name) is not { IsMountPoint: false } status) continue;
+                if (FileSyscalls.StatusOf(directory, name) is not { IsMountPoint: false } status) continue;
                 var isDirectory = status.Type == FileStatus.DirectoryType;
 
                 // Each hard link counts its share of the file.
                 bytes += status.AllocatedBytes / (isDirectory ? 1 : Math.Max(1, status.LinkCount));
                 if (!isDirectory || depth == DepthMax) continue;
-                bytes += Sum(FileCalls.OpenAt(directory, name, FileCalls.IsFolder | FileCalls.NoFollow), depth + 1);
+                bytes += Sum(FileSyscalls.OpenAt(directory, name, FileSyscalls.DirectoryOnly | FileSyscalls.NoFollow),
+                    depth + 1);
             }
 
             return bytes;

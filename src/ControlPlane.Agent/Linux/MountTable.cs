@@ -7,7 +7,7 @@ internal static class MountTable
 {
     private const long Bind = 4096, Shared = 1 << 20;
 
-    public static bool IsMountPoint(string path) => FileCalls.StatusOf(path) is { IsMountPoint: true };
+    public static bool IsMountPoint(string path) => FileSyscalls.StatusOf(path) is { IsMountPoint: true };
 
     /// <summary>
     /// Returns the <c>nosuid</c>, <c>nodev</c> and <c>noexec</c> flags of the mount that contains a path. A remount
@@ -55,8 +55,8 @@ internal static class MountTable
 
     private static string RealPath(string path)
     {
-        var file = FileCalls.Open(path, FileCalls.PathOnly);
-        if (file < 0) throw new IOException($"open {path}: {FileCalls.ErrorText(file)}");
+        var file = FileSyscalls.Open(path, FileSyscalls.PathOnly);
+        if (file < 0) throw new IOException($"open {path}: {FileSyscalls.ErrorMessage(file)}");
         var real = new FileInfo($"/proc/self/fd/{file}").LinkTarget;
         _ = Native.Close(file);
         return real ?? path;

@@ -77,7 +77,7 @@ internal static unsafe class Spawner
     /// </param>
     /// <returns>The child's PID.</returns>
     /// <exception cref="SpawnException">The spawn failed.</exception>
-    public static int Start(string program, IReadOnlyList<string> arguments, ReadOnlySpan<int> descriptors,
+    public static int Start(string executable, IReadOnlyList<string> arguments, ReadOnlySpan<int> descriptors,
         IReadOnlyList<KeyValuePair<string, string>>? variables = null, string? workingDirectory = null,
         string? terminal = null)
     {
@@ -109,7 +109,7 @@ internal static unsafe class Spawner
                 Check(Native.FileActionsAddChangeDirectory(fileActions, workingDirectory), "set the working directory");
             }
 
-            return Start(program, arguments, variables ?? [], fileActions);
+            return Start(executable, arguments, variables ?? [], fileActions);
         }
         finally
         {
@@ -118,7 +118,7 @@ internal static unsafe class Spawner
         }
     }
 
-    private static int Start(string program, IReadOnlyList<string> arguments,
+    private static int Start(string executable, IReadOnlyList<string> arguments,
         IReadOnlyList<KeyValuePair<string, string>> variables, byte* fileActions)
     {
         var attributes = stackalloc byte[OpaqueSizeBytes];
@@ -142,8 +142,8 @@ internal static unsafe class Spawner
 
             using var vector = new StringVector(arguments);
             using var environment = new StringVector([.. variables.Select(pair => $"{pair.Key}={pair.Value}")]);
-            Check(Native.Spawn(out var pid, program, fileActions, attributes, vector.Pointer, environment.Pointer),
-                $"start {program}");
+            Check(Native.Spawn(out var pid, executable, fileActions, attributes, vector.Pointer, environment.Pointer),
+                $"start {executable}");
             return pid;
         }
         finally

@@ -18,7 +18,7 @@ internal sealed class FileLogSource : LogSource
     }
 
     public override long Floor =>
-        File.Exists(_floorPath) ? new FileInfo(_floorPath).Length * LogKeeper.DropSizeBytes : 0;
+        File.Exists(_floorPath) ? new FileInfo(_floorPath).Length * LogRotator.DropSizeBytes : 0;
 
     public override long Length => RandomAccess.GetLength(_log);
 

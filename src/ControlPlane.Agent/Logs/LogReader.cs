@@ -100,7 +100,7 @@ internal static class LogReader
         var count = source.Read(Math.Max(source.Floor, source.Length - buffer.Length), buffer);
         var line = Encoding.UTF8.GetString(buffer[..count]).TrimEnd();
         line = line[(line.LastIndexOf('\n') + 1)..];
-        line = new string([.. line.Select(letter => char.IsControl(letter) ? ' ' : letter)]).Trim();
+        line = new string([.. line.Select(character => char.IsControl(character) ? ' ' : character)]).Trim();
         return line.Length <= lengthMax ? line : line[..lengthMax] + "…";
     }
 

@@ -24,48 +24,48 @@ internal static class LegacyFirewall
     private const int Drop = -1, Accept = -2;
 
     /// <summary>Returns the allow rules that are absent from chains whose policy is DROP.</summary>
-    public static List<FirewallOpening> Missing(IEnumerable<FirewallOpening> openings)
+    public static List<FirewallAllowRule> Missing(IEnumerable<FirewallAllowRule> rules)
     {
         try
         {
             // Querying a table that is not in use would make the kernel create it.
             if (!File.Exists(TableNames) || !File.ReadLines(TableNames).Contains(Table)) return [];
             using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Dgram, ProtocolType.Udp);
-            var info = Question(InfoBytes);
+            var info = NewRequest(InfoBytes);
             socket.GetRawSocketOption(0, GetInfo, info);
-            var answer = Question(EntriesAt + BitConverter.ToInt32(info, SizeAt));
-            info.AsSpan(SizeAt).CopyTo(answer.AsSpan(NameBytes));
-            socket.GetRawSocketOption(0, GetEntries, answer);
-            var entries = answer[EntriesAt..];
-            return [.. openings.Where(opening => IsMissing(opening, info, entries))];
+            var response = NewRequest(EntriesAt + BitConverter.ToInt32(info, SizeAt));
+            info.AsSpan(SizeAt).CopyTo(response.AsSpan(NameBytes));
+            socket.GetRawSocketOption(0, GetEntries, response);
+            var entries = response[EntriesAt..];
+            return [.. rules.Where(rule => IsMissing(rule, info, entries))];
         }
-        catch (Exception refusal) when (refusal is SocketException or IOException or UnauthorizedAccessException)
+        catch (Exception rejection) when (rejection is SocketException or IOException or UnauthorizedAccessException)
         {
             // Not permitted, or the table changed between the two calls. The check is repeated later.
             return [];
         }
     }
 
-    private static bool IsMissing(FirewallOpening opening, byte[] info, byte[] entries)
+    private static bool IsMissing(FirewallAllowRule rule, byte[] info, byte[] entries)
     {
         int Offset(int listAt, int hook) => BitConverter.ToInt32(info, listAt + hook * sizeof(int));
         int? VerdictOf(int entry) => entry + BitConverter.ToUInt16(entries, entry + TargetOffsetAt) is var target
             && entries[target + 2] == 0 ? BitConverter.ToInt32(entries, target + VerdictAt) : null;
-        var hook = opening.Chain == "INPUT" ? Input : Forward;
+        var hook = rule.Chain == "INPUT" ? Input : Forward;
         var policy = Offset(PoliciesAt, hook);
         if (VerdictOf(policy) != Drop) return false;
         for (var at = 0; at < entries.Length; at += BitConverter.ToUInt16(entries, at + NextOffsetAt))
         {
             // User-defined chains follow the built-in ones. "ufw allow" puts its rules there.
-            var isOnTheWay = at >= Offset(FirstRulesAt, hook) && at < policy || at > Offset(PoliciesAt, Output);
-            var address = new IPAddress(entries.AsSpan(at + (opening.IsFromPods ? SourceAt : DestinationAt), 4));
-            if (isOnTheWay && address.Equals(opening.Pods.BaseAddress) && VerdictOf(at) == Accept) return false;
+            var isReachable = at >= Offset(FirstRulesAt, hook) && at < policy || at > Offset(PoliciesAt, Output);
+            var address = new IPAddress(entries.AsSpan(at + (rule.IsFromPods ? SourceAt : DestinationAt), 4));
+            if (isReachable && address.Equals(rule.Pods.BaseAddress) && VerdictOf(at) == Accept) return false;
         }
 
         return true;
     }
 
-    private static byte[] Question(int sizeBytes)
+    private static byte[] NewRequest(int sizeBytes)
     {
         var bytes = new byte[sizeBytes];
         Encoding.ASCII.GetBytes(Table, bytes);

@@ -36,12 +36,12 @@ internal sealed class NetlinkMessage
         return this;
     }
 
-    public NetlinkMessage Text(int type, string text) => Put(type, [.. Encoding.UTF8.GetBytes(text), 0]);
+    public NetlinkMessage PutString(int type, string text) => Put(type, [.. Encoding.UTF8.GetBytes(text), 0]);
 
-    public NetlinkMessage Number(int type, int number) => Put(type, BitConverter.GetBytes(number));
+    public NetlinkMessage PutInt32(int type, int number) => Put(type, BitConverter.GetBytes(number));
 
     /// <summary>Appends a number in network byte order, as nftables requires.</summary>
-    public NetlinkMessage BigEndian(int type, uint number)
+    public NetlinkMessage PutBigEndian(int type, uint number)
     {
         Span<byte> bytes = stackalloc byte[sizeof(uint)];
         BinaryPrimitives.WriteUInt32BigEndian(bytes, number);

@@ -12,8 +12,8 @@ internal sealed class NetlinkSocket : IDisposable
     private const int HeaderBytes = 16;
     private const int FlagsAt = 6;
     private const int SequenceAt = 8;
-    private const short IsRequest = 1, WantsAnswer = 4;
-    private const int Answer = 2, EndOfList = 3;
+    private const short IsRequest = 1, WantsAck = 4;
+    private const int ErrorOrAck = 2, Done = 3;
 
     // The rules for a thousand Services take several megabytes.
     private const int BufferBytes = 8 << 20;
@@ -27,25 +27,25 @@ internal sealed class NetlinkSocket : IDisposable
 
     private NetlinkSocket(int protocol)
     {
-        _socket = NetworkCalls.OpenNetlink(protocol);
+        _socket = NetworkSyscalls.OpenNetlink(protocol);
         if (_socket < 0) throw new NetlinkException("open a netlink socket", _socket);
-        NetworkCalls.SetBuffers(_socket, BufferBytes);
+        NetworkSyscalls.SetBuffers(_socket, BufferBytes);
     }
 
     /// <exception cref="NetlinkException">The rtnetlink socket cannot be opened.</exception>
     public static NetlinkSocket ForRoutes() => new(0);
 
     /// <exception cref="NetlinkException">The nfnetlink socket cannot be opened.</exception>
-    public static NetlinkSocket ForRules() => new(12);
+    public static NetlinkSocket ForNetfilter() => new(12);
 
     /// <summary>Adds a message to the batch.</summary>
     /// <param name="purpose">The description for the error message, such as <c>add a route to 10.244.0.7</c>.</param>
-    /// <param name="isAnswered">
+    /// <param name="isAcknowledged">
     /// False for the begin and end markers of a transaction, which are not acknowledged.
     /// </param>
-    public void Add(string purpose, int type, int flags, NetlinkMessage message, bool isAnswered = true)
+    public void Add(string purpose, int type, int flags, NetlinkMessage message, bool isAcknowledged = true)
     {
-        if (isAnswered) _lastAt = (int)_batch.Length;
+        if (isAcknowledged) _lastAt = (int)_batch.Length;
         Span<byte> header = stackalloc byte[HeaderBytes];
         BinaryPrimitives.WriteInt32LittleEndian(header, HeaderBytes + message.Length);
         BinaryPrimitives.WriteUInt16LittleEndian(header[4..], (ushort)type);
@@ -70,14 +70,18 @@ internal sealed class NetlinkSocket : IDisposable
         _purposes.Clear();
 
         // Request an ACK only for the last message. Errors are always reported, and arrive before it.
-        batch[_lastAt + FlagsAt] |= (byte)WantsAnswer;
+        batch[_lastAt + FlagsAt] |= (byte)WantsAck;
         var last = BinaryPrimitives.ReadUInt32LittleEndian(batch.AsSpan(_lastAt + SequenceAt));
-        if (NetworkCalls.Send(_socket, batch) is < 0 and var refused) throw new NetlinkException(purposes[0], refused);
+        if (NetworkSyscalls.Send(_socket, batch) is < 0 and var sendError)
+        {
+            throw new NetlinkException(purposes[0], sendError);
+        }
+
         List<byte[]> replies = [];
         while (true)
         {
-            var count = NetworkCalls.Receive(_socket, _received);
-            if (count == -FileCalls.ErrInterrupted) continue;
+            var count = NetworkSyscalls.Receive(_socket, _received);
+            if (count == -FileSyscalls.ErrInterrupted) continue;
             if (count <= 0) throw new NetlinkException(purposes[0], count);
             for (var rest = _received.AsSpan(0, count); rest.Length >= HeaderBytes + sizeof(int);)
             {
@@ -85,7 +89,7 @@ internal sealed class NetlinkSocket : IDisposable
                 var sequence = BinaryPrimitives.ReadUInt32LittleEndian(rest[SequenceAt..]);
 
                 // Skip late replies to an earlier batch that failed.
-                if (sequence >= first && BinaryPrimitives.ReadUInt16LittleEndian(rest[4..]) is Answer or EndOfList)
+                if (sequence >= first && BinaryPrimitives.ReadUInt16LittleEndian(rest[4..]) is ErrorOrAck or Done)
                 {
                     var error = BinaryPrimitives.ReadInt32LittleEndian(rest[HeaderBytes..]);
                     if (error != 0) throw new NetlinkException(purposes[(int)(sequence - first)], error);
@@ -109,10 +113,11 @@ internal sealed class NetlinkSocket : IDisposable
 internal sealed class NetlinkException(string purpose, int error)
     : IOException($"{purpose}: {Marshal.GetPInvokeErrorMessage(-error)}")
 {
-    public bool IsExisting => -error == FileCalls.ErrExists;
+    public bool IsAlreadyExists => -error == FileSyscalls.ErrExists;
 
-    public bool IsAbsent => -error == Native.ErrNoSuchFile;
+    public bool IsNotFound => -error == Native.ErrNoSuchFile;
 
     /// <summary>Whether retrying is futile because the agent lacks a privilege or the kernel lacks a feature.</summary>
-    public bool IsLasting => -error is 1 or Native.ErrAccess or 19 or 22 or 38 or 93 or FileCalls.ErrNotSupported or 97;
+    public bool IsPermanent =>
+        -error is 1 or Native.ErrAccess or 19 or 22 or 38 or 93 or FileSyscalls.ErrNotSupported or 97;
 }

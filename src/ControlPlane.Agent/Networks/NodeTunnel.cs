@@ -10,8 +10,8 @@ namespace ControlPlane.Agent.Networks;
 /// Encapsulates traffic to pods on other nodes in VXLAN, so that the underlying network needs no routes to pods (ADR
 /// 50).
 /// </summary>
-/// <param name="machine">The address at which other nodes reach this one.</param>
-internal sealed class NodeTunnel(IPAddress machine)
+/// <param name="nodeAddress">The address at which other nodes reach this one.</param>
+internal sealed class NodeTunnel(IPAddress nodeAddress)
 {
     private const string Link = "controlplane0";
     private const int Port = 4789, NetworkId = 244;
@@ -26,14 +26,14 @@ internal sealed class NodeTunnel(IPAddress machine)
     /// <summary>
     /// Returns the pod MTU: the smallest MTU of the interfaces that have a gateway, minus the VXLAN overhead.
     /// </summary>
-    public static int PacketSizeMaxBytes()
+    public static int PodMtu()
     {
-        const int usual = 1500;
+        const int defaultMtu = 1500;
         return NetworkInterface.GetAllNetworkInterfaces()
             .Where(link => link.OperationalStatus == OperationalStatus.Up && link.Name != Link
                 && link.GetIPProperties().GatewayAddresses.Count > 0)
             .Select(link => link.GetIPProperties().GetIPv4Properties().Mtu)
-            .Where(size => size > 0).DefaultIfEmpty(usual).Min() - HeaderBytes;
+            .Where(size => size > 0).DefaultIfEmpty(defaultMtu).Min() - HeaderBytes;
     }
 
     /// <summary>Maps the pod CIDRs of other nodes to their node addresses.</summary>
@@ -42,16 +42,16 @@ internal sealed class NodeTunnel(IPAddress machine)
     /// and only for the oldest node that claims it, so that a node cannot hijack another's traffic.
     /// </remarks>
     public static Dictionary<IPNetwork, IPAddress> PeersOf(
-        IEnumerable<Node> nodes, IPAddress machine, IPNetwork own, ClusterRanges cluster)
+        IEnumerable<Node> nodes, IPAddress nodeAddress, IPNetwork own, ClusterRanges cluster)
     {
         var peers = new Dictionary<IPNetwork, IPAddress>();
         foreach (var node in nodes.OrderBy(node => node.Metadata.CreationTimestamp))
         {
-            var told = node.Status.Addresses.FirstOrDefault(address => address.Type == "InternalIP")?.Address;
+            var reported = node.Status.Addresses.FirstOrDefault(address => address.Type == "InternalIP")?.Address;
             if (IPNetwork.TryParse(node.Spec.PodCIDR, out var range) && range != own
                 && cluster.IsNodeRange(node.Spec.PodCIDR)
-                && IPAddress.TryParse(told, out var address) && address.AddressFamily == AddressFamily.InterNetwork
-                && !address.Equals(machine) && !IPAddress.IsLoopback(address))
+                && IPAddress.TryParse(reported, out var address) && address.AddressFamily == AddressFamily.InterNetwork
+                && !address.Equals(nodeAddress) && !IPAddress.IsLoopback(address))
             {
                 peers.TryAdd(range, address);
             }
@@ -69,25 +69,25 @@ internal sealed class NodeTunnel(IPAddress machine)
         {
             if (_isClosed || peers.Count + _peers.Count == 0) return;
             using var socket = NetlinkSocket.ForRoutes();
-            if (NetworkCalls.FindLink(Link) == 0)
+            if (NetworkSyscalls.FindLink(Link) == 0)
             {
-                socket.AddTunnel(Link, LinkAddressOf(machine), NetworkId, Port, PacketSizeMaxBytes());
+                socket.AddVxlan(Link, MacAddressOf(nodeAddress), NetworkId, Port, PodMtu());
                 socket.Send();
                 _peers = [];
             }
 
-            var link = NetworkCalls.FindLink(Link);
+            var link = NetworkSyscalls.FindLink(Link);
 
             // The node's address may have changed since an earlier agent created the link.
-            if (_peers.Count == 0) socket.SetLinkAddress(link, LinkAddressOf(machine));
+            if (_peers.Count == 0) socket.SetLinkAddress(link, MacAddressOf(nodeAddress));
             socket.SetUp(link);
 
             // The source address for the host's own packets, so that replies also use the tunnel.
             socket.AddAddress(link, own.BaseAddress);
             foreach (var (range, address) in peers)
             {
-                socket.AddTunnelEnd(link, LinkAddressOf(address), address);
-                socket.AddNeighbour(link, range.BaseAddress, LinkAddressOf(address));
+                socket.AddFdbEntry(link, MacAddressOf(address), address);
+                socket.AddNeighbor(link, range.BaseAddress, MacAddressOf(address));
                 socket.AddRangeRoute(range, link);
             }
 
@@ -103,7 +103,7 @@ internal sealed class NodeTunnel(IPAddress machine)
         lock (_lock)
         {
             _isClosed = true;
-            if (_peers.Count == 0 || NetworkCalls.FindLink(Link) == 0) return;
+            if (_peers.Count == 0 || NetworkSyscalls.FindLink(Link) == 0) return;
             using var socket = NetlinkSocket.ForRoutes();
             socket.RemoveLink(Link);
             socket.Send();
@@ -111,5 +111,5 @@ internal sealed class NodeTunnel(IPAddress machine)
     }
 
     // The MAC address is derived from the node's IP address, so nodes need not exchange it.
-    private static byte[] LinkAddressOf(IPAddress address) => [0x0a, 0x59, .. address.GetAddressBytes()];
+    private static byte[] MacAddressOf(IPAddress address) => [0x0a, 0x59, .. address.GetAddressBytes()];
 }

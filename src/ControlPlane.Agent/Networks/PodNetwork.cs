@@ -38,11 +38,19 @@ internal sealed record PodNetwork(IPAddress Address, string File)
     /// <exception cref="IOException">The pod has terminated.</exception>
     public Socket OpenSocket() => NetworkThread.Run(() =>
     {
-        var network = FileCalls.Open(File, Native.OpenReadOnly);
-        if (network < 0) throw new IOException($"open the pod's network namespace: {FileCalls.ErrorText(network)}");
-        var entered = NetworkCalls.EnterNetwork(network);
+        var network = FileSyscalls.Open(File, Native.OpenReadOnly);
+        if (network < 0)
+        {
+            throw new IOException($"open the pod's network namespace: {FileSyscalls.ErrorMessage(network)}");
+        }
+
+        var entered = NetworkSyscalls.EnterNetwork(network);
         _ = Native.Close(network);
-        if (entered < 0) throw new IOException($"join the pod's network namespace: {FileCalls.ErrorText(entered)}");
+        if (entered < 0)
+        {
+            throw new IOException($"join the pod's network namespace: {FileSyscalls.ErrorMessage(entered)}");
+        }
+
         return new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
     });
 }

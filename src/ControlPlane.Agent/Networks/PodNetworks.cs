@@ -23,31 +23,31 @@ internal sealed class PodNetworks
     /// <summary>The default gateway of every pod: a link-local address that never appears in a packet.</summary>
     private static readonly IPAddress Gateway = IPAddress.Parse("169.254.1.1");
 
-    private static readonly byte[] GatewayLinkAddress = [0xee, 0xee, 0xee, 0xee, 0xee, 0xee];
+    private static readonly byte[] GatewayMac = [0xee, 0xee, 0xee, 0xee, 0xee, 0xee];
 
-    private readonly Lazy<string?> _missing = new(TryOut);
-    private readonly Lazy<int> _packetSizeMaxBytes = new(NodeTunnel.PacketSizeMaxBytes);
+    private readonly Lazy<string?> _unsupportedReason = new(ProbeSupport);
+    private readonly Lazy<int> _mtu = new(NodeTunnel.PodMtu);
     private uint _last;
 
     /// <summary>The reason why this host cannot create pod networks, or null if it can.</summary>
-    public string? Missing => _missing.Value;
+    public string? UnsupportedReason => _unsupportedReason.Value;
 
     /// <summary>
     /// Returns the network in a directory, or null if there is none or the host has rebooted since its creation.
     /// </summary>
-    public static PodNetwork? Find(string folder)
+    public static PodNetwork? Find(string directory)
     {
-        var file = Path.Combine(folder, NetworkFile);
-        if (AddressIn(folder) is not { } known) return null;
-        var network = FileCalls.Open(file, Native.OpenReadOnly);
+        var file = Path.Combine(directory, NetworkFile);
+        if (AddressIn(directory) is not { } known) return null;
+        var network = FileSyscalls.Open(file, Native.OpenReadOnly);
         if (network < 0) return null;
-        var isNetwork = NetworkCalls.IsNetwork(network);
+        var isNetwork = NetworkSyscalls.IsNetworkNamespace(network);
         _ = Native.Close(network);
         return isNetwork ? new(known, file) : null;
     }
 
     /// <summary>Creates a pod network.</summary>
-    /// <param name="folder">
+    /// <param name="directory">
     /// The absolute path of the pod's network directory. An existing network there is removed, but its address is
     /// reused if possible, since cached endpoints still list it after a reboot.
     /// </param>
@@ -55,71 +55,71 @@ internal sealed class PodNetworks
     /// The node's pod CIDR. The first and last addresses are skipped, as is any that already has a host route.
     /// </param>
     /// <exception cref="IOException">The setup failed, or no address is free.</exception>
-    public PodNetwork Make(string folder, IPNetwork range)
+    public PodNetwork Create(string directory, IPNetwork range)
     {
-        var former = AddressIn(folder);
-        Remove(folder);
-        Directory.CreateDirectory(folder);
-        var file = Path.Combine(folder, NetworkFile);
+        var former = AddressIn(directory);
+        Remove(directory);
+        Directory.CreateDirectory(directory);
+        var file = Path.Combine(directory, NetworkFile);
         File.WriteAllBytes(file, []);
-        var hash = SHA256.HashData(Encoding.UTF8.GetBytes(folder));
-        byte[] linkAddress = [0x0a, 0x58, .. hash[..4]];
+        var hash = SHA256.HashData(Encoding.UTF8.GetBytes(directory));
+        byte[] mac = [0x0a, 0x58, .. hash[..4]];
         try
         {
-            using var inside = NetworkThread.Run(() => MakeEmpty(file));
-            using var machine = NetlinkSocket.ForRoutes();
-            var network = FileCalls.Open(file, Native.OpenReadOnly);
+            using var podSocket = NetworkThread.Run(() => CreateNamespace(file));
+            using var hostSocket = NetlinkSocket.ForRoutes();
+            var network = FileSyscalls.Open(file, Native.OpenReadOnly);
             try
             {
-                machine.AddPair(LinkOf(folder), GatewayLinkAddress, network, linkAddress, _packetSizeMaxBytes.Value);
-                machine.Send();
+                hostSocket.AddVethPair(LinkOf(directory), GatewayMac, network, mac, _mtu.Value);
+                hostSocket.Send();
             }
             finally
             {
                 _ = Native.Close(network);
             }
 
-            var link = NetworkCalls.FindLink(LinkOf(folder));
-            machine.SetUp(link);
+            var link = NetworkSyscalls.FindLink(LinkOf(directory));
+            hostSocket.SetUp(link);
 
             // The source address for traffic from the host to the pod. An offline host has no other.
-            machine.AddAddress(link, range.BaseAddress);
-            machine.Send();
-            var address = TakeAddress(machine, link, range, former);
-            machine.AddNeighbour(link, address, linkAddress);
-            machine.Send();
-            inside.SetUp(RouteMessages.LoopbackLink);
-            inside.SetUp(RouteMessages.PodLink);
-            inside.AddAddress(RouteMessages.PodLink, address);
-            inside.AddNeighbour(RouteMessages.PodLink, Gateway, GatewayLinkAddress);
-            inside.AddRoute(Gateway, RouteMessages.PodLink);
-            inside.AddDefaultRoute(Gateway, RouteMessages.PodLink);
-            inside.Send();
-            File.WriteAllText(Path.Combine(folder, AddressFile), address.ToString());
+            hostSocket.AddAddress(link, range.BaseAddress);
+            hostSocket.Send();
+            var address = AllocateAddress(hostSocket, link, range, former);
+            hostSocket.AddNeighbor(link, address, mac);
+            hostSocket.Send();
+            podSocket.SetUp(RouteMessages.LoopbackLink);
+            podSocket.SetUp(RouteMessages.PodLink);
+            podSocket.AddAddress(RouteMessages.PodLink, address);
+            podSocket.AddNeighbor(RouteMessages.PodLink, Gateway, GatewayMac);
+            podSocket.AddRoute(Gateway, RouteMessages.PodLink);
+            podSocket.AddDefaultRoute(Gateway, RouteMessages.PodLink);
+            podSocket.Send();
+            File.WriteAllText(Path.Combine(directory, AddressFile), address.ToString());
             return new(address, file);
         }
         catch
         {
-            Remove(folder);
+            Remove(directory);
             throw;
         }
     }
 
     /// <summary>Removes a pod network, if it exists.</summary>
-    public static void Remove(string folder)
+    public static void Remove(string directory)
     {
-        if (!Directory.Exists(folder)) return;
+        if (!Directory.Exists(directory)) return;
 
         // Delete the veth pair now. The namespace itself lasts until its last process exits.
-        if (NetworkCalls.FindLink(LinkOf(folder)) != 0)
+        if (NetworkSyscalls.FindLink(LinkOf(directory)) != 0)
         {
-            using var machine = NetlinkSocket.ForRoutes();
-            machine.RemoveLink(LinkOf(folder));
-            machine.Send();
+            using var hostSocket = NetlinkSocket.ForRoutes();
+            hostSocket.RemoveLink(LinkOf(directory));
+            hostSocket.Send();
         }
 
-        _ = NetworkCalls.DropNetwork(Path.Combine(folder, NetworkFile));
-        FolderRemoval.Delete(folder);
+        _ = NetworkSyscalls.UnpinNetwork(Path.Combine(directory, NetworkFile));
+        RecursiveDelete.Delete(directory);
     }
 
     /// <summary>Enables <c>route_localnet</c>, so that NAT rules can connect a pod with the host's loopback.</summary>
@@ -141,19 +141,19 @@ internal sealed class PodNetworks
     }
 
     /// <summary>Returns the name of the host end of a pod's veth pair. It is unique across agents.</summary>
-    public static string LinkOf(string folder) =>
-        $"cp{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(folder)))[..12]}";
+    public static string LinkOf(string directory) =>
+        $"cp{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(directory)))[..12]}";
 
-    private static IPAddress? AddressIn(string folder) =>
-        Path.Combine(folder, AddressFile) is var file && File.Exists(file)
+    private static IPAddress? AddressIn(string directory) =>
+        Path.Combine(directory, AddressFile) is var file && File.Exists(file)
             && IPAddress.TryParse(File.ReadAllText(file), out var address) ? address : null;
 
     /// <summary>Moves the calling thread into a new network namespace and pins it to a file.</summary>
     /// <returns>A netlink socket in that namespace.</returns>
-    private static NetlinkSocket MakeEmpty(string file)
+    private static NetlinkSocket CreateNamespace(string file)
     {
-        Require("create a network namespace", NetworkCalls.LeaveNetwork());
-        Require($"bind-mount the network namespace on {file}", NetworkCalls.KeepNetwork(file));
+        Require("create a network namespace", NetworkSyscalls.UnshareNetwork());
+        Require($"bind-mount the network namespace on {file}", NetworkSyscalls.PinNetwork(file));
         return NetlinkSocket.ForRoutes();
     }
 
@@ -162,7 +162,7 @@ internal sealed class PodNetworks
     /// same host never get the same address.
     /// </summary>
     /// <param name="former">The address to try first.</param>
-    private IPAddress TakeAddress(NetlinkSocket machine, int link, IPNetwork range, IPAddress? former)
+    private IPAddress AllocateAddress(NetlinkSocket hostSocket, int link, IPNetwork range, IPAddress? former)
     {
         var first = ToNumber(range.BaseAddress);
         var count = (uint)((1L << 32 - range.PrefixLength) - 2);
@@ -171,13 +171,13 @@ internal sealed class PodNetworks
             // Allocate round-robin, since peers may still have a recently released address cached.
             var address = tried == 0 && former is not null && range.Contains(former) ? former
                 : ToAddress(first + 1 + Interlocked.Increment(ref _last) % count);
-            machine.AddRoute(address, link, isOnlyNew: true);
+            hostSocket.AddRoute(address, link, isExclusive: true);
             try
             {
-                machine.Send();
+                hostSocket.Send();
                 return address;
             }
-            catch (NetlinkException refusal) when (refusal.IsExisting)
+            catch (NetlinkException rejection) when (rejection.IsAlreadyExists)
             {
                 continue;
             }
@@ -189,7 +189,7 @@ internal sealed class PodNetworks
     /// <summary>
     /// Tests for support by creating a temporary namespace with a veth pair. Returns the error, or null.
     /// </summary>
-    private static string? TryOut()
+    private static string? ProbeSupport()
     {
         // The test would succeed in a user namespace, which has no privileges over the host's network.
         if (UserNamespace.IsRootless) return "it is not running as root";
@@ -197,13 +197,13 @@ internal sealed class PodNetworks
         {
             return NetworkThread.Run<string?>(() =>
             {
-                Require("create a network namespace", NetworkCalls.LeaveNetwork());
-                var network = FileCalls.Open("/proc/thread-self/ns/net", Native.OpenReadOnly);
+                Require("create a network namespace", NetworkSyscalls.UnshareNetwork());
+                var network = FileSyscalls.Open("/proc/thread-self/ns/net", Native.OpenReadOnly);
                 Require("open a network namespace", network);
                 try
                 {
                     using var socket = NetlinkSocket.ForRoutes();
-                    socket.AddPair("trial", GatewayLinkAddress, network, [0x0a, 0x58, 0, 0, 0, 1], 1500);
+                    socket.AddVethPair("trial", GatewayMac, network, [0x0a, 0x58, 0, 0, 0, 1], 1500);
                     socket.Send();
                     return null;
                 }
@@ -213,9 +213,9 @@ internal sealed class PodNetworks
                 }
             });
         }
-        catch (NetlinkException refusal)
+        catch (NetlinkException rejection)
         {
-            return refusal.Message;
+            return rejection.Message;
         }
     }
 

@@ -6,43 +6,43 @@ namespace ControlPlane.Agent.Networks;
 internal static class RouteMessages
 {
     private const int NewLink = 16, DeleteLink = 17, NewAddress = 20;
-    private const int NewRoute = 24, DeleteRoute = 25, NewNeighbour = 28;
-    private const int Create = 0x400, Replace = 0x100, OnlyNew = 0x200;
+    private const int NewRoute = 24, DeleteRoute = 25, NewNeighbor = 28;
+    private const int Create = 0x400, Replace = 0x100, Exclusive = 0x200;
     private const byte Ipv4 = 2, Permanent = 0x80;
     private const int AddressBits = 32;
 
     /// <summary>Creates a veth pair, with both ends down.</summary>
     /// <param name="name">The name of the end in this namespace.</param>
     /// <param name="network">The descriptor of the peer's namespace, where it becomes <c>eth0</c> with index 2.</param>
-    /// <param name="packetSizeMaxBytes">The MTU of both ends.</param>
-    public static void AddPair(this NetlinkSocket socket, string name, ReadOnlySpan<byte> address, int network,
-        ReadOnlySpan<byte> otherAddress, int packetSizeMaxBytes)
+    /// <param name="mtu">The MTU of both ends.</param>
+    public static void AddVethPair(this NetlinkSocket socket, string name, ReadOnlySpan<byte> address, int network,
+        ReadOnlySpan<byte> otherAddress, int mtu)
     {
         var (own, other) = (address.ToArray(), otherAddress.ToArray());
-        socket.Add($"create veth link {name}", NewLink, Create | OnlyNew, new NetlinkMessage(Link(0))
-            .Text(3, name).Put(1, own).Number(4, packetSizeMaxBytes)
-            .Nest(18, kind => kind.Text(1, "veth").Nest(2, data => data.Nest(1, peer => peer.Fixed(Link(PodLink))
-                .Text(3, "eth0").Put(1, other).Number(4, packetSizeMaxBytes).Number(28, network)))));
+        socket.Add($"create veth link {name}", NewLink, Create | Exclusive, new NetlinkMessage(Link(0))
+            .PutString(3, name).Put(1, own).PutInt32(4, mtu)
+            .Nest(18, kind => kind.PutString(1, "veth").Nest(2, data => data.Nest(1, peer => peer.Fixed(Link(PodLink))
+                .PutString(3, "eth0").Put(1, other).PutInt32(4, mtu).PutInt32(28, network)))));
     }
 
     /// <summary>Creates a VXLAN link, down and with learning disabled.</summary>
-    public static void AddTunnel(
-        this NetlinkSocket socket, string name, byte[] address, int networkId, int port, int packetSizeMaxBytes)
+    public static void AddVxlan(
+        this NetlinkSocket socket, string name, byte[] address, int networkId, int port, int mtu)
     {
         const int id = 1, learning = 7, udpPort = 15;
-        socket.Add($"create VXLAN link {name}", NewLink, Create | OnlyNew, new NetlinkMessage(Link(0))
-            .Text(3, name).Put(1, address).Number(4, packetSizeMaxBytes)
-            .Nest(18, kind => kind.Text(1, "vxlan").Nest(2, data =>
-                data.Number(id, networkId).Put(learning, 0).Put(udpPort, (byte)(port >> 8), (byte)port))));
+        socket.Add($"create VXLAN link {name}", NewLink, Create | Exclusive, new NetlinkMessage(Link(0))
+            .PutString(3, name).Put(1, address).PutInt32(4, mtu)
+            .Nest(18, kind => kind.PutString(1, "vxlan").Nest(2, data =>
+                data.PutInt32(id, networkId).Put(learning, 0).Put(udpPort, (byte)(port >> 8), (byte)port))));
     }
 
     /// <summary>Adds an FDB entry that maps a MAC address to a remote VXLAN endpoint.</summary>
-    public static void AddTunnelEnd(this NetlinkSocket socket, int link, byte[] linkAddress, IPAddress machine)
+    public static void AddFdbEntry(this NetlinkSocket socket, int link, byte[] linkAddress, IPAddress remote)
     {
         const byte bridge = 7, ofLinkItself = 2;
-        socket.Add($"add a tunnel to {machine}", NewNeighbour, Create | Replace,
+        socket.Add($"add a tunnel to {remote}", NewNeighbor, Create | Replace,
             new NetlinkMessage([bridge, 0, 0, 0, .. BitConverter.GetBytes(link), Permanent, 0, ofLinkItself, 0])
-                .Put(1, machine.GetAddressBytes()).Put(2, linkAddress));
+                .Put(1, remote.GetAddressBytes()).Put(2, linkAddress));
     }
 
     /// <summary>Adds an onlink route to a CIDR, with the CIDR's first address as the gateway.</summary>
@@ -53,13 +53,14 @@ internal static class RouteMessages
         socket.Add($"remove the route to {range}", DeleteRoute, 0, RangeRoute(range, link));
 
     /// <summary>Adds or removes a <c>local</c> route, which makes all addresses of a CIDR local to the host.</summary>
-    public static void SetOwnRange(this NetlinkSocket socket, IPNetwork range, bool isOwn)
+    public static void SetLocalRoute(this NetlinkSocket socket, IPNetwork range, bool isLocal)
     {
-        const byte localTable = 255, madeByAdministrator = 4, hostScope = 254, local = 2;
-        byte[] route = [Ipv4, (byte)range.PrefixLength, 0, 0, localTable, madeByAdministrator, hostScope, local];
-        socket.Add($"change the local route to {range}", isOwn ? NewRoute : DeleteRoute, isOwn ? Create | Replace : 0,
+        const byte localTable = 255, staticProtocol = 4, hostScope = 254, local = 2;
+        byte[] route = [Ipv4, (byte)range.PrefixLength, 0, 0, localTable, staticProtocol, hostScope, local];
+        socket.Add($"change the local route to {range}", isLocal ? NewRoute : DeleteRoute,
+            isLocal ? Create | Replace : 0,
             new NetlinkMessage([.. route, 0, 0, 0, 0])
-                .Put(1, range.BaseAddress.GetAddressBytes()).Number(4, LoopbackLink));
+                .Put(1, range.BaseAddress.GetAddressBytes()).PutInt32(4, LoopbackLink));
     }
 
     /// <summary>Changes a link's MAC address, which flushes its neighbor entries.</summary>
@@ -78,7 +79,7 @@ internal static class RouteMessages
     }
 
     public static void RemoveLink(this NetlinkSocket socket, string name) =>
-        socket.Add($"remove link {name}", DeleteLink, 0, new NetlinkMessage(Link(0)).Text(3, name));
+        socket.Add($"remove link {name}", DeleteLink, 0, new NetlinkMessage(Link(0)).PutString(3, name));
 
     public static void AddAddress(this NetlinkSocket socket, int link, IPAddress address)
     {
@@ -88,23 +89,23 @@ internal static class RouteMessages
     }
 
     /// <summary>Adds a link-scope route to a single address.</summary>
-    /// <param name="isOnlyNew">Whether to fail if the route already exists.</param>
-    public static void AddRoute(this NetlinkSocket socket, IPAddress to, int link, bool isOnlyNew = false)
+    /// <param name="isExclusive">Whether to fail if the route already exists.</param>
+    public static void AddRoute(this NetlinkSocket socket, IPAddress to, int link, bool isExclusive = false)
     {
         const byte linkScope = 253;
-        socket.Add($"add a route to {to}", NewRoute, Create | (isOnlyNew ? OnlyNew : Replace),
-            new NetlinkMessage(Route(AddressBits, linkScope)).Put(1, to.GetAddressBytes()).Number(4, link));
+        socket.Add($"add a route to {to}", NewRoute, Create | (isExclusive ? Exclusive : Replace),
+            new NetlinkMessage(Route(AddressBits, linkScope)).Put(1, to.GetAddressBytes()).PutInt32(4, link));
     }
 
     public static void AddDefaultRoute(this NetlinkSocket socket, IPAddress gateway, int link) =>
         socket.Add("add a default route", NewRoute, Create | Replace,
-            new NetlinkMessage(Route(0, 0)).Put(5, gateway.GetAddressBytes()).Number(4, link));
+            new NetlinkMessage(Route(0, 0)).Put(5, gateway.GetAddressBytes()).PutInt32(4, link));
 
     /// <summary>Adds a permanent neighbor entry, so that no ARP request is needed.</summary>
-    public static void AddNeighbour(
+    public static void AddNeighbor(
         this NetlinkSocket socket, int link, IPAddress address, ReadOnlySpan<byte> linkAddress)
     {
-        socket.Add($"add neighbor {address}", NewNeighbour, Create | Replace,
+        socket.Add($"add neighbor {address}", NewNeighbor, Create | Replace,
             new NetlinkMessage([Ipv4, 0, 0, 0, .. BitConverter.GetBytes(link), Permanent, 0, 0, 0])
                 .Put(1, address.GetAddressBytes()).Put(2, linkAddress));
     }
@@ -116,12 +117,12 @@ internal static class RouteMessages
     {
         const byte isOnLink = 4;
         var first = range.BaseAddress.GetAddressBytes();
-        return new NetlinkMessage(Route(range.PrefixLength, 0, isOnLink)).Put(1, first).Put(5, first).Number(4, link);
+        return new NetlinkMessage(Route(range.PrefixLength, 0, isOnLink)).Put(1, first).Put(5, first).PutInt32(4, link);
     }
 
     private static byte[] Route(int bits, byte scope, byte flags = 0)
     {
-        const byte mainTable = 254, madeByAdministrator = 4, unicast = 1;
-        return [Ipv4, (byte)bits, 0, 0, mainTable, madeByAdministrator, scope, unicast, flags, 0, 0, 0];
+        const byte mainTable = 254, staticProtocol = 4, unicast = 1;
+        return [Ipv4, (byte)bits, 0, 0, mainTable, staticProtocol, scope, unicast, flags, 0, 0, 0];
     }
 }

@@ -19,7 +19,7 @@ internal static class UdpFlows
     /// new rules.
     /// </summary>
     /// <exception cref="NetlinkException">The kernel lacks ctnetlink.</exception>
-    public static void DeleteStale(IEnumerable<Forward> before, IEnumerable<Forward> after)
+    public static void DeleteStale(IEnumerable<DnatRule> before, IEnumerable<DnatRule> after)
     {
         var (old, current) = (ByEntry(before), ByEntry(after));
         var changed = old.Keys.Union(current.Keys).Where(entry =>
@@ -28,8 +28,8 @@ internal static class UdpFlows
         if (changed.Count == 0) return;
         var local = NetworkInterface.GetAllNetworkInterfaces()
             .SelectMany(link => link.GetIPProperties().UnicastAddresses).Select(own => own.Address).ToHashSet();
-        using var socket = NetlinkSocket.ForRules();
-        socket.Add("list conntrack entries", ConntrackGet, Dump, RuleBatch.Message());
+        using var socket = NetlinkSocket.ForNetfilter();
+        socket.Add("list conntrack entries", ConntrackGet, Dump, NftablesBatch.Message());
         foreach (var flow in socket.Send())
         {
             if (EndpointOf(flow, OriginalTuple, isSource: false) is not { } destination
@@ -46,7 +46,7 @@ internal static class UdpFlows
     }
 
     private static Dictionary<(IPAddress? Address, int Port), HashSet<IPEndPoint>> ByEntry(
-        IEnumerable<Forward> forwards) => forwards.Where(forward => forward.Protocol == Forward.Udp)
+        IEnumerable<DnatRule> forwards) => forwards.Where(forward => forward.Protocol == DnatRule.Udp)
             .DistinctBy(forward => (forward.Address, forward.Port)).ToDictionary(
                 forward => (forward.Address, forward.Port),
                 forward => forward.Targets.Concat(forward.Draining).ToHashSet());
@@ -58,7 +58,7 @@ internal static class UdpFlows
         var address = NetlinkAttributes.Find(NetlinkAttributes.Find(tuple, Addresses), isSource ? 1 : 2);
         var protocol = NetlinkAttributes.Find(tuple, Protocol);
         var port = NetlinkAttributes.Find(protocol, isSource ? 2 : 3);
-        return NetlinkAttributes.Find(protocol, 1) is [Forward.Udp] && address.Length == 4 && port.Length == 2
+        return NetlinkAttributes.Find(protocol, 1) is [DnatRule.Udp] && address.Length == 4 && port.Length == 2
             ? new(new IPAddress(address), BinaryPrimitives.ReadUInt16BigEndian(port)) : null;
     }
 
@@ -67,14 +67,14 @@ internal static class UdpFlows
         // A request without a tuple would flush the whole table.
         var tuple = NetlinkAttributes.OfNetfilter(flow, OriginalTuple).ToArray();
         Invariant.That(tuple.Length > 0);
-        var request = RuleBatch.Message().Nest(OriginalTuple, inner => inner.Fixed(tuple));
+        var request = NftablesBatch.Message().Nest(OriginalTuple, inner => inner.Fixed(tuple));
         if (NetlinkAttributes.OfNetfilter(flow, Zone) is { Length: > 0 } zone) request.Put(Zone, zone);
         socket.Add("delete a conntrack entry", ConntrackDelete, 0, request);
         try
         {
             socket.Send();
         }
-        catch (NetlinkException expired) when (expired.IsAbsent)
+        catch (NetlinkException expired) when (expired.IsNotFound)
         {
             // The flow expired after it was listed.
         }

@@ -21,7 +21,7 @@ internal sealed record NodeIdentity(string Name, string Address, NodeCapacity Ca
 internal static class NodeDocument
 {
     /// <summary>Builds the object for registering a new node.</summary>
-    /// <param name="agentId">See <see cref="Namesakes"/>.</param>
+    /// <param name="agentId">See <see cref="NodeOwnership"/>.</param>
     public static JsonObject Create(NodeIdentity node, string agentId, NodePressure pressure, DateTimeOffset now)
     {
         var spec = new JsonObject();
@@ -99,7 +99,7 @@ internal static class NodeDocument
                 new JsonObject { ["type"] = "Hostname", ["address"] = node.Name }),
             ["nodeInfo"] = SystemInfo(node.SystemInfo),
         };
-        if (pressure.Limits is not { } limits) return status;
+        if (pressure.Limitations is not { } limits) return status;
         var limited = Condition(
             "ContainersLimited", limits.Length > 0, "MachineLacksFeature", "NothingMissing", "", now, since);
         limited["message"] = limits.Length > 0 ? limits : "no missing host features were detected";
@@ -153,10 +153,10 @@ internal static class NodeDocument
 }
 
 /// <summary>The node's pressure conditions.</summary>
-/// <param name="Limits">
+/// <param name="Limitations">
 /// A description of the container features that the host lacks, or null if the node runs no containers.
 /// </param>
-internal readonly record struct NodePressure(bool Memory, bool Disk, string? Limits = null)
+internal readonly record struct NodePressure(bool Memory, bool Disk, string? Limitations = null)
 {
     // The kubelet's default thresholds: 100 MiB of memory and 10% of the file system.
     private const long MemoryMinKibibytes = 100 * 1024;
@@ -164,7 +164,7 @@ internal readonly record struct NodePressure(bool Memory, bool Disk, string? Lim
     public static NodePressure Of(string data)
     {
         var drive = new DriveInfo(Path.GetFullPath(data));
-        return new(MachineFacts.MemoryAvailableKibibytes() < MemoryMinKibibytes,
+        return new(HostInspector.MemoryAvailableKibibytes() < MemoryMinKibibytes,
             drive.AvailableFreeSpace < drive.TotalSize / 10);
     }
 }

@@ -12,7 +12,7 @@ namespace ControlPlane.Agent.Oci;
 internal sealed class CriClient : IImageSource, IDisposable
 {
     // The kubelet's default. Creating the first sandbox includes an image pull.
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan RequestTimeout = TimeSpan.FromMinutes(2);
 
     // CRI reports no progress, so only a total timeout can detect a stall. containerd resumes on the next pull.
     private static readonly TimeSpan PullTimeout = TimeSpan.FromMinutes(30);
@@ -32,18 +32,19 @@ internal sealed class CriClient : IImageSource, IDisposable
         (Runtime, _images) = (new(_channel), new(_channel));
     }
 
-    /// <summary>The gRPC client whose methods are passed to <see cref="AskAsync"/>.</summary>
+    /// <summary>The gRPC client whose methods are passed to <see cref="CallAsync"/>.</summary>
     public RuntimeService.RuntimeServiceClient Runtime { get; }
 
-    /// <param name="isLong">Whether to disable the request timeout.</param>
-    public async Task<TAnswer> AskAsync<TQuestion, TAnswer>(Func<TQuestion, CallOptions, AsyncUnaryCall<TAnswer>> call,
-        TQuestion question, CancellationToken cancellationToken, bool isLong = false)
+    /// <param name="isLongRunning">Whether to disable the request timeout.</param>
+    public async Task<TResponse> CallAsync<TRequest, TResponse>(
+        Func<TRequest, CallOptions, AsyncUnaryCall<TResponse>> call,
+        TRequest request, CancellationToken cancellationToken, bool isLongRunning = false)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        if (!isLong) limit.CancelAfter(Patience);
+        if (!isLongRunning) limit.CancelAfter(RequestTimeout);
         try
         {
-            return await call(question, new(cancellationToken: limit.Token));
+            return await call(request, new(cancellationToken: limit.Token));
         }
         catch (RpcException failure)
         {
@@ -61,8 +62,8 @@ internal sealed class CriClient : IImageSource, IDisposable
 
     public async Task<StoredImage?> FindAsync(ImageReference name, CancellationToken cancellationToken)
     {
-        var question = new ImageStatusRequest { Image = new() { Text = name.ToString() } };
-        if ((await AskAsync(_images.ImageStatusAsync, question, cancellationToken)).Image is not { } image) return null;
+        var request = new ImageStatusRequest { Image = new() { Text = name.ToString() } };
+        if ((await CallAsync(_images.ImageStatusAsync, request, cancellationToken)).Image is not { } image) return null;
         var user = image.User?.Value.ToString(CultureInfo.InvariantCulture) ?? image.UserName;
         return new(name.ToString(), image.Id, (long)image.SizeBytes, default, [], new() { User = user });
     }
@@ -86,7 +87,7 @@ internal sealed class CriClient : IImageSource, IDisposable
         {
             using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
             limit.CancelAfter(PullTimeout);
-            await AskAsync(_images.PullImageAsync, pull, limit.Token, isLong: true);
+            await CallAsync(_images.PullImageAsync, pull, limit.Token, isLongRunning: true);
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
@@ -118,5 +119,5 @@ internal sealed class CriClient : IImageSource, IDisposable
 internal sealed class CriException(StatusCode code, string message) : IOException(message)
 {
     /// <summary>Whether no response arrived, so the call may still have taken effect.</summary>
-    public bool IsUnanswered => code is StatusCode.Unavailable or StatusCode.Cancelled;
+    public bool IsOutcomeUnknown => code is StatusCode.Unavailable or StatusCode.Cancelled;
 }

@@ -35,7 +35,7 @@ internal sealed class CriConfigs(string data)
     public SandboxConfig SandboxOf(Pod pod, string cgroupParent) => new()
     {
         Metadata = new() { Name = pod.Metadata.Name, Namespace = pod.Metadata.Namespace, Uid = pod.Metadata.Uid },
-        Hostname = pod.Spec.HostNetwork == true ? "" : NameFiles.HostNameOf(pod),
+        Hostname = pod.Spec.HostNetwork == true ? "" : EtcFiles.HostNameOf(pod),
         LogDirectory = data,
         Labels = { Labels },
         Linux = new()
@@ -57,7 +57,7 @@ internal sealed class CriConfigs(string data)
 
     /// <param name="target">The ID of the container whose PID namespace to join, or null.</param>
     /// <exception cref="ConfigurationMissingException">The <c>securityContext</c> cannot be satisfied.</exception>
-    public RunConfig RunOf(Pod pod, Container container, int attempt, StoredImage image,
+    public RunConfig ContainerOf(Pod pod, Container container, int attempt, StoredImage image,
         Dictionary<string, string> environment, IEnumerable<BindMount> mounts, string? target, int oomScore)
     {
         // Omit the default PATH: containerd adds the image's variables, and the image's PATH must win.
@@ -125,7 +125,7 @@ internal sealed class CriConfigs(string data)
     private static RunSecurity SecurityOf(Pod pod, Container container, StoredImage image, string? target)
     {
         var (own, shared) = (container.SecurityContext, pod.Spec.SecurityContext);
-        var rights = ImageContainers.RightsOf(pod, container);
+        var security = NativeContainers.SecurityOf(pod, container);
         var name = image.Program.User is { Length: > 0 } named ? named : "0";
         var user = own?.RunAsUser ?? shared?.RunAsUser
             ?? (int.TryParse(name, NumberStyles.None, CultureInfo.InvariantCulture, out var number) ? number : null);
@@ -136,13 +136,13 @@ internal sealed class CriConfigs(string data)
             UserName = user is null ? name : "",
             Group = (own?.RunAsGroup ?? shared?.RunAsGroup) is { } group ? new() { Value = group } : null,
             Groups = { RunAs.GroupsOf(pod).Select(other => (long)other) },
-            Capabilities = new() { Drop = { "ALL" }, Add = { rights.CapabilityNames } },
-            Privileged = rights.IsPrivileged,
-            NoNewPrivileges = !rights.MayEscalate,
-            Seccomp = new() { IsUnconfined = !rights.IsFiltered },
+            Capabilities = new() { Drop = { "ALL" }, Add = { security.CapabilityNames } },
+            Privileged = security.IsPrivileged,
+            NoNewPrivileges = !security.AllowsPrivilegeEscalation,
+            Seccomp = new() { IsUnconfined = !security.HasSeccompFilter },
             ReadOnlyRoot = own?.ReadOnlyRootFilesystem == true,
-            MaskedPaths = { MachinePaths.HiddenFiles, MachinePaths.HiddenFolders },
-            ReadOnlyPaths = { MachinePaths.ReadOnly },
+            MaskedPaths = { ProtectedPaths.MaskedFiles, ProtectedPaths.MaskedDirectories },
+            ReadOnlyPaths = { ProtectedPaths.ReadOnly },
             Namespaces = NamespacesOf(pod, target),
         };
     }

@@ -26,9 +26,9 @@ internal static class CriLog
         if (!File.Exists(PathOf(stem))) return;
         using var source = Open(PathOf(stem));
         using var log = Open(stem + ".log");
-        using var note = Open(stem + ".copied");
+        using var progress = Open(stem + ".copied");
         Span<long> done = [0, 0];
-        RandomAccess.Read(note, MemoryMarshal.AsBytes(done), 0);
+        RandomAccess.Read(progress, MemoryMarshal.AsBytes(done), 0);
         for (var end = RandomAccess.GetLength(source); done[0] < end;)
         {
             var part = new byte[Math.Min(PartSizeBytes, end - done[0])];
@@ -39,16 +39,16 @@ internal static class CriLog
             }
 
             if (lines.IsEmpty) return;
-            var text = TextOf(lines);
+            var text = ExtractMessages(lines);
             RandomAccess.Write(log, text, done[1]);
             done[0] += lines.Length;
             done[1] += text.Length;
-            RandomAccess.Write(note, MemoryMarshal.AsBytes(done), 0);
+            RandomAccess.Write(progress, MemoryMarshal.AsBytes(done), 0);
             _ = Native.Fallocate(source, Native.FallocatePunchHole | Native.FallocateKeepSize, 0, done[0]);
         }
     }
 
-    private static ReadOnlySpan<byte> TextOf(ReadOnlySpan<byte> lines)
+    private static ReadOnlySpan<byte> ExtractMessages(ReadOnlySpan<byte> lines)
     {
         var text = new ArrayBufferWriter<byte>(lines.Length);
         foreach (var range in lines.Split((byte)'\n'))

@@ -10,11 +10,11 @@ namespace ControlPlane.Agent.Oci;
 /// Tracks this agent's containerd containers, keyed by the path stem of their files. It polls CRI for their state, and
 /// retries a failed stop request at the next poll.
 /// </summary>
-internal sealed class CriRuns(CriClient cri, CriConfigs configs, LogKeeper logs, TimeProvider time)
+internal sealed class CriRuns(CriClient cri, CriConfigs configs, LogRotator logs, TimeProvider time)
 {
     private readonly ConcurrentDictionary<string, Run> _runs = new();
 
-    public void Follow(string stem, string id, int container, int attempt, Action<PodInput> report)
+    public void Track(string stem, string id, int container, int attempt, Action<PodInput> report)
     {
         logs.Add(stem);
         _runs[stem] = new(id, container, attempt, report);
@@ -30,58 +30,63 @@ internal sealed class CriRuns(CriClient cri, CriConfigs configs, LogKeeper logs,
     public void Signal(string stem, bool isKill)
     {
         if (!_runs.TryGetValue(stem, out var run)) return;
-        if (isKill) run.MustDie = true;
-        else run.MustEnd = true;
+        if (isKill) run.IsKillRequested = true;
+        else run.IsStopRequested = true;
     }
 
     /// <summary>Copies logs, sends pending stop requests and reports exits. Must not be called concurrently.</summary>
-    public async Task LookAsync(CancellationToken cancellationToken)
+    public async Task PollAsync(CancellationToken cancellationToken)
     {
         // Take the snapshot before listing, so that a run that starts in between is not mistaken for lost.
         var runs = _runs.ToArray();
-        var ours = new ListRuns { Filter = new() { Labels = { configs.Labels } } };
-        var states = (await cri.AskAsync(cri.Runtime.ListContainersAsync, ours, cancellationToken)).Items
+        var request = new ListRuns { Filter = new() { Labels = { configs.Labels } } };
+        var states = (await cri.CallAsync(cri.Runtime.ListContainersAsync, request, cancellationToken)).Items
             .ToDictionary(item => item.Id, item => item.State);
-        await Task.WhenAll(runs.Select(pair => LookAtAsync(pair.Key, pair.Value,
+        await Task.WhenAll(runs.Select(pair => SyncRunAsync(pair.Key, pair.Value,
             states.TryGetValue(pair.Value.Id, out var state) ? state : null, cancellationToken)));
-        logs.LookAtAll();
+        logs.PollAll();
     }
 
     /// <param name="state">Null if containerd has no such container.</param>
-    private async Task LookAtAsync(string stem, Run run, RunState? state, CancellationToken cancellationToken)
+    private async Task SyncRunAsync(string stem, Run run, RunState? state, CancellationToken cancellationToken)
     {
-        Task<ContainerStatusResponse> AskAsync() => cri.AskAsync(
+        Task<ContainerStatusResponse> GetStatusAsync() => cri.CallAsync(
             cri.Runtime.ContainerStatusAsync, new CriStatusRequest { Id = run.Id, Verbose = true }, cancellationToken);
-        Task StopAsync(long graceSeconds) => cri.AskAsync(cri.Runtime.StopContainerAsync,
-            new StopRun { Id = run.Id, GraceSeconds = graceSeconds }, cancellationToken, isLong: true);
+        Task StopAsync(long graceSeconds) => cri.CallAsync(cri.Runtime.StopContainerAsync,
+            new StopRun { Id = run.Id, GraceSeconds = graceSeconds }, cancellationToken, isLongRunning: true);
         switch (state)
         {
             case null:
-                End(stem, run, LostRuns.EndOf(run.Container, run.Attempt, time.GetUtcNow()));
+                ReportExit(stem, run, LostRuns.UnknownExit(run.Container, run.Attempt, time.GetUtcNow()));
                 break;
             case RunState.Exited:
-                var end = (await AskAsync()).Status;
-                End(stem, run, new(run.Container, run.Attempt, end.ExitCode,
+                var end = (await GetStatusAsync()).Status;
+                ReportExit(stem, run, new(run.Container, run.Attempt, end.ExitCode,
                     DateTimeOffset.UnixEpoch.AddTicks(end.FinishedAtNanoseconds / TimeSpan.NanosecondsPerTick),
                     end.Reason is "" ? null : end.Reason, end.Message is "" ? null : end.Message));
                 break;
             case RunState.Created:
                 // The agent or containerd exited during the start, so the subPaths are no longer pinned. Remove the
                 // container; the next poll reports it as lost.
-                await cri.AskAsync(cri.Runtime.RemoveContainerAsync, new CriName { Text = run.Id }, cancellationToken);
+                await cri.CallAsync(cri.Runtime.RemoveContainerAsync, new CriName { Text = run.Id }, cancellationToken);
                 break;
             default:
                 // The agent enforces the grace period itself, since a later request can shorten it.
-                if (run.MustEnd && run.Ending is not { IsFaulted: false }) run.Ending = StopAsync(int.MaxValue);
-                var mustDie = run.MustDie || state == RunState.Unknown;
-                if (mustDie && run.Dying is not { IsFaulted: false }) run.Dying = StopAsync(0);
-                run.Pid ??= (int?)JsonNode.Parse((await AskAsync()).Info.GetValueOrDefault("info", "{}")).Number("pid");
+                if (run.IsStopRequested && run.StopCall is not { IsFaulted: false })
+                {
+                    run.StopCall = StopAsync(int.MaxValue);
+                }
+
+                var mustKill = run.IsKillRequested || state == RunState.Unknown;
+                if (mustKill && run.KillCall is not { IsFaulted: false }) run.KillCall = StopAsync(0);
+                run.Pid ??= (int?)JsonNode.Parse((await GetStatusAsync()).Info.GetValueOrDefault("info", "{}")).Number(
+                    "pid");
                 CriLog.Copy(stem);
                 break;
         }
     }
 
-    private void End(string stem, Run run, PodInput.Exited end)
+    private void ReportExit(string stem, Run run, PodInput.Exited end)
     {
         try
         {
@@ -100,14 +105,14 @@ internal sealed class CriRuns(CriClient cri, CriConfigs configs, LogKeeper logs,
     {
         public int? Pid { get; set; }
 
-        public bool MustEnd { get; set; }
+        public bool IsStopRequested { get; set; }
 
-        public bool MustDie { get; set; }
+        public bool IsKillRequested { get; set; }
 
         /// <summary>The graceful stop call. It completes when the container exits or the agent stops.</summary>
-        public Task? Ending { get; set; }
+        public Task? StopCall { get; set; }
 
         /// <summary>The stop call with no grace period.</summary>
-        public Task? Dying { get; set; }
+        public Task? KillCall { get; set; }
     }
 }

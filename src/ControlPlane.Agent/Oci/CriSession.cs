@@ -18,7 +18,7 @@ namespace ControlPlane.Agent.Oci;
 internal sealed class CriSession
 {
     // Stream IDs. A session has either stderr or resize, never both.
-    private const int Status = 1, Output = 3, Errors = 5, Sizes = 5, Input = 7;
+    private const int Status = 1, Stdout = 3, Stderr = 5, ResizeStream = 5, Stdin = 7;
 
     private static readonly HttpMessageInvoker Http =
         new(new SocketsHttpHandler { UseProxy = false, SslOptions = ClientTls.TrustingMachineRoots() });
@@ -30,16 +30,16 @@ internal sealed class CriSession
     private readonly Dictionary<int, DescriptorStream> _pipes = [];
 
     /// <param name="open">Requests the session's streaming URL from containerd.</param>
-    public static JoinedProgram Join(Func<CancellationToken, Task<CriName>> open, bool hasInput, bool hasTerminal)
+    public static AttachedProcess Open(Func<CancellationToken, Task<CriName>> open, bool hasInput, bool hasTerminal)
     {
         var session = new CriSession();
-        return new(hasInput ? session.AddPipe(Input) : null, session.AddPipe(Output),
-            hasTerminal ? null : session.AddPipe(Errors), hasTerminal, session.RunAsync(open, hasTerminal),
+        return new(hasInput ? session.AddPipe(Stdin) : null, session.AddPipe(Stdout),
+            hasTerminal ? null : session.AddPipe(Stderr), hasTerminal, session.RunAsync(open, hasTerminal),
             session._ending.Cancel)
         {
             Resize = size => session._frames.Writer.TryWrite(
-                Data(Sizes, JsonSerializer.SerializeToUtf8Bytes(size, PodSessionJson.Default.TerminalSize))),
-            Leave = session._ending.Cancel,
+                Data(ResizeStream, JsonSerializer.SerializeToUtf8Bytes(size, PodSessionJson.Default.TerminalSize))),
+            CloseTransport = session._ending.Cancel,
         };
     }
 
@@ -47,8 +47,8 @@ internal sealed class CriSession
     private DescriptorStream AddPipe(int stream)
     {
         var (reader, writer) = DescriptorStream.Pipe();
-        _pipes[stream] = new(stream == Input ? reader : writer);
-        return new(stream == Input ? writer : reader);
+        _pipes[stream] = new(stream == Stdin ? reader : writer);
+        return new(stream == Stdin ? writer : reader);
     }
 
     private async Task<int> RunAsync(Func<CancellationToken, Task<CriName>> open, bool hasTerminal)
@@ -56,10 +56,10 @@ internal sealed class CriSession
         var sending = Task.CompletedTask;
         try
         {
-            using var answer = await UpgradeAsync((await open(_ending.Token)).Text);
-            await using var connection = await answer.Content.ReadAsStreamAsync(_ending.Token);
+            using var response = await UpgradeAsync((await open(_ending.Token)).Text);
+            await using var connection = await response.Content.ReadAsStreamAsync(_ending.Token);
             List<string> types = ["error", "stdout", hasTerminal ? "resize" : "stderr"];
-            if (_pipes.ContainsKey(Input)) types.Add("stdin");
+            if (_pipes.ContainsKey(Stdin)) types.Add("stdin");
             foreach (var (index, type) in types.Index())
             {
                 await connection.WriteAsync(SpdyFrame.Open((2 * index) + 1, type), _ending.Token);
@@ -91,9 +91,10 @@ internal sealed class CriSession
         request.Headers.Connection.Add("Upgrade");
         request.Headers.Upgrade.Add(new("SPDY", "3.1"));
         request.Headers.Add("X-Stream-Protocol-Version", "v4.channel.k8s.io");
-        var answer = await Http.SendAsync(request, _ending.Token);
-        if (answer.StatusCode == HttpStatusCode.SwitchingProtocols) return answer;
-        using (answer) throw new IOException($"containerd: {await answer.Content.ReadAsStringAsync(_ending.Token)}");
+        var response = await Http.SendAsync(request, _ending.Token);
+        if (response.StatusCode == HttpStatusCode.SwitchingProtocols) return response;
+        using (response) throw new IOException(
+            $"containerd: {await response.Content.ReadAsStringAsync(_ending.Token)}");
     }
 
     /// <returns>The process's exit code.</returns>
@@ -123,12 +124,12 @@ internal sealed class CriSession
 
     private async Task ReadInputAsync()
     {
-        if (!_pipes.TryGetValue(Input, out var pipe)) return;
+        if (!_pipes.TryGetValue(Stdin, out var pipe)) return;
         var buffer = new byte[SpdyFrame.DataSizeMaxBytes];
         for (var count = 1; count > 0;)
         {
             count = await pipe.ReadAsync(buffer, _ending.Token);
-            await _frames.Writer.WriteAsync(Data(Input, buffer.AsSpan(0, count)), _ending.Token);
+            await _frames.Writer.WriteAsync(Data(Stdin, buffer.AsSpan(0, count)), _ending.Token);
         }
     }
 

@@ -14,34 +14,35 @@ namespace ControlPlane.Agent.Oci;
 /// Runs every container with containerd, regardless of the pod's runtime choice (ADR 52). The agent still handles
 /// environment variables, volumes, DNS, Services and logs.
 /// </summary>
-internal sealed class OciRuntime : IMachineRuntime
+internal sealed class OciRuntime : IHostRuntime
 {
     // The maximum delay before a container exit or a log line is noticed.
-    private static readonly TimeSpan LookInterval = TimeSpan.FromMilliseconds(200);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
 
     private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan LastSweepPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan LastSweepTimeout = TimeSpan.FromSeconds(10);
 
     private readonly string _data;
-    private readonly Func<HostFacts> _node;
-    private readonly MachineNetwork _network;
+    private readonly Func<HostInfo> _node;
+    private readonly HostNetworking _network;
     private readonly TimeProvider _time;
     private readonly CriClient _cri;
     private readonly CriConfigs _configs;
     private readonly CriSandboxes _sandboxes;
     private readonly CriRuns _runs;
     private readonly PodImages _images;
-    private readonly ContainerSupplies _supplies;
+    private readonly ContainerDependencies _dependencies;
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _working;
-    private string? _lookTrouble;
-    private string? _sweepTrouble;
+    private string? _pollError;
+    private string? _sweepError;
 
     /// <param name="socket">The path of containerd's socket, or null for the default.</param>
     /// <param name="node">Called at every container start.</param>
     /// <param name="network">Disposed by the runtime.</param>
-    public OciRuntime(string? socket, string data, Func<HostFacts> node, ISourceReader sources, IPodJournal journal,
-        MachineNetwork network, TimeProvider time, long logSizeMaxBytes)
+    public OciRuntime(string? socket, string data, Func<HostInfo> node, ISourceReader sources,
+        IPodEventRecorder journal,
+        HostNetworking network, TimeProvider time, long logSizeMaxBytes)
     {
         (_data, _node, _network, _time) = (Path.GetFullPath(data), node, network, time);
         _cri = new(socket ?? "/run/containerd/containerd.sock");
@@ -49,19 +50,20 @@ internal sealed class OciRuntime : IMachineRuntime
         _sandboxes = new(_cri, _configs, _data);
         _runs = new(_cri, _configs, new(time, logSizeMaxBytes), time);
         _images = new(_cri, sources, journal, time);
-        _supplies = new(_data, sources);
-        Entry = new CriEntry(_cri, _sandboxes, (pod, index, attempt) => _runs.IdOf(StemOf(pod, index, attempt)));
+        _dependencies = new(_data, sources);
+        Access = new CriContainerAccess(
+            _cri, _sandboxes, (pod, index, attempt) => _runs.IdOf(StemOf(pod, index, attempt)));
         Directory.CreateDirectory(PodDirectory.Root(_data));
-        PinnedPaths.Tidy(_data);
-        _working = Task.WhenAll(RepeatAsync(_runs.LookAsync, LookInterval, trouble => _lookTrouble = trouble),
-            RepeatAsync(_sandboxes.SweepAsync, SweepInterval, trouble => _sweepTrouble = trouble));
+        PinnedPaths.CleanUp(_data);
+        _working = Task.WhenAll(RepeatAsync(_runs.PollAsync, PollInterval, error => _pollError = error),
+            RepeatAsync(_sandboxes.SweepAsync, SweepInterval, error => _sweepError = error));
     }
 
     public string Scheme => "oci";
 
-    public IContainerEntry Entry { get; }
+    public IContainerAccess Access { get; }
 
-    public string Limits => $"{_lookTrouble ?? _sweepTrouble} {_network.Limit}".Trim();
+    public string Limitations => $"{_pollError ?? _sweepError} {_network.Warning}".Trim();
 
     public async Task<PodInput> StartAsync(
         Pod pod, int container, int attempt, Action<PodInput> report, CancellationToken cancellationToken)
@@ -71,63 +73,64 @@ internal sealed class OciRuntime : IMachineRuntime
         {
             directory.Create();
             var image = await _images.FindAsync(pod, container);
-            var sandbox = await _sandboxes.EnsureAsync(pod, _network.Range, cancellationToken);
+            var sandbox = await _sandboxes.EnsureAsync(pod, _network.PodCidr, cancellationToken);
             var network = _sandboxes.NetworkOf(pod) is not { } made ? null : _network.Connect(
                 pod, container, made, PodNetworks.LinkTo(made.Address), isFirst: container == 0 && attempt == 0);
             var node = network is null ? _node() : _network.AsSeenFrom(network, _node());
-            var (variables, volumes) = await _supplies.GatherAsync(pod, specification, node, image, cancellationToken);
-            var target = await MakeWayAsync(sandbox, specification, cancellationToken);
+            var (variables, volumes) = await _dependencies.ResolveAsync(
+                pod, specification, node, image, cancellationToken);
+            var target = await RemoveOldRunsAsync(sandbox, specification, cancellationToken);
             var stem = directory.PrepareRun(specification.Name, attempt);
             using var pinned = new PinnedPaths(_data);
-            var mounts = NameFiles.AddTo(volumes, pod, directory.Names, network, _network.NameServerFor(pod, network))
+            var mounts = EtcFiles.AddTo(volumes, pod, directory.Etc, network, _network.NameServerFor(pod, network))
                 .Select(pinned.Pin);
-            var config = _configs.RunOf(pod, specification, attempt, image, variables,
+            var config = _configs.ContainerOf(pod, specification, attempt, image, variables,
                 TerminationMessages.AddMount(mounts, specification, stem), target,
                 ContainerResources.OomScoreOf(pod, specification, node.Allocatable));
             var sandboxConfig = await _sandboxes.ConfigOfAsync(pod, cancellationToken);
             var id = await RunAsync(
                 new() { SandboxId = sandbox, Sandbox = sandboxConfig, Config = config }, stem, cancellationToken);
-            _runs.Follow(stem, id, container, attempt, WithMessage(report, pod));
+            _runs.Track(stem, id, container, attempt, WithMessage(report, pod));
             return new PodInput.Started(container, attempt, _time.GetUtcNow(), image.Digest);
         }
-        catch (Exception failure) when (StartFailures.AnswerTo(failure, container, attempt) is { } answer)
+        catch (Exception failure) when (StartFailures.Classify(failure, container, attempt) is { } response)
         {
-            return answer;
+            return response;
         }
     }
 
     public void Signal(Pod pod, int container, int attempt, bool isKill) =>
         _runs.Signal(StemOf(pod, container, attempt), isKill);
 
-    public void Remember(Pod pod, PodState state) => DirectoryOf(pod).Save(pod, state, Release);
+    public void Persist(Pod pod, PodState state) => DirectoryOf(pod).Save(pod, state, Release);
 
-    public PodState? Recall(Pod pod, Action<PodInput> report)
+    public PodState? Recover(Pod pod, Action<PodInput> report)
     {
         var now = _time.GetUtcNow();
         if (DirectoryOf(pod).LoadState() is not { } known) return LostRuns.Of(pod, now);
-        if (!known.IsOver) _network.Resume(pod, _sandboxes.NetworkOf(pod));
-        var state = PodMachine.Resume(known);
+        if (!known.IsOver) _network.AdoptPod(pod, _sandboxes.NetworkOf(pod));
+        var state = PodStateMachine.Resume(known);
         foreach (var (index, container) in state.Containers.Index().Where(pair => pair.Item.IsAlive))
         {
             var attempt = container.StartCount - 1;
             var stem = StemOf(pod, index, attempt);
-            PodInput news = LostRuns.NotBegun(index, attempt);
+            PodInput input = LostRuns.InterruptedStart(index, attempt);
             if (File.Exists(IdFileOf(stem)))
             {
-                news = new PodInput.Started(index, attempt, container.StartedAt ?? now, container.ImageId);
-                _runs.Follow(stem, File.ReadAllText(IdFileOf(stem)), index, attempt, WithMessage(report, pod));
+                input = new PodInput.Started(index, attempt, container.StartedAt ?? now, container.ImageId);
+                _runs.Track(stem, File.ReadAllText(IdFileOf(stem)), index, attempt, WithMessage(report, pod));
                 // The previous agent may have exited before it sent the stop request.
                 if (container.TermSent || container.KillSent) _runs.Signal(stem, container.KillSent);
             }
 
             var starting = state.With(index, container with { Phase = ContainerPhase.Starting });
-            state = PodMachine.Fold(pod, starting, news, now);
+            state = PodStateMachine.Apply(pod, starting, input, now);
         }
 
         return state;
     }
 
-    public IEnumerable<Pod> Remembered() => PodDirectory.PodsIn(_data);
+    public IEnumerable<Pod> PersistedPods() => PodDirectory.PodsIn(_data);
 
     public string? AddressOf(Pod pod, string node) =>
         pod.Spec.HostNetwork == true ? node : _sandboxes.NetworkOf(pod)?.Address.ToString();
@@ -140,15 +143,16 @@ internal sealed class OciRuntime : IMachineRuntime
 
         // An update does not change the OOM score.
         var limits = CriConfigs.LimitsOf(pod, pod.Spec.ContainerAt(container), oomScore: 0);
-        await _cri.AskAsync(
+        await _cri.CallAsync(
             _cri.Runtime.UpdateContainerResourcesAsync, new ResizeRun { Id = id, Limits = limits }, cancellationToken);
     }
 
-    public async Task<long> WrittenBytesAsync(Pod pod, int container, int attempt, CancellationToken cancellationToken)
+    public async Task<long> UsedBytesAsync(Pod pod, int container, int attempt, CancellationToken cancellationToken)
     {
-        var logs = DirectoryOf(pod).WrittenBytes(pod.Spec.ContainerAt(container).Name);
+        var logs = DirectoryOf(pod).UsedBytes(pod.Spec.ContainerAt(container).Name);
         if (_runs.IdOf(StemOf(pod, container, attempt)) is not { } id) return logs;
-        var stats = await _cri.AskAsync(_cri.Runtime.ContainerStatsAsync, new CriName { Text = id }, cancellationToken);
+        var stats = await _cri.CallAsync(
+            _cri.Runtime.ContainerStatsAsync, new CriName { Text = id }, cancellationToken);
         return logs + (stats.Stats?.WritableLayer?.UsedBytes?.Value ?? 0);
     }
 
@@ -158,17 +162,17 @@ internal sealed class OciRuntime : IMachineRuntime
     public void Release(Pod pod)
     {
         // Once this directory is gone, the next sweep removes the sandbox.
-        _network.Leave(pod, DirectoryOf(pod).Network);
+        _network.TearDownPod(pod, DirectoryOf(pod).Network);
         DirectoryOf(pod).UnmountVolumes(pod);
     }
 
     public void ReleaseAll()
     {
-        foreach (var pod in Remembered()) Release(pod);
+        foreach (var pod in PersistedPods()) Release(pod);
         _network.Clear();
     }
 
-    public void Forget(Pod pod)
+    public void Remove(Pod pod)
     {
         _images.Forget(pod);
         Release(pod);
@@ -180,7 +184,7 @@ internal sealed class OciRuntime : IMachineRuntime
         await _stopping.CancelAsync();
         await _working;
         // If this fails, the sandboxes are swept when the agent next starts.
-        using var limit = new CancellationTokenSource(LastSweepPatience, _time);
+        using var limit = new CancellationTokenSource(LastSweepTimeout, _time);
         await _sandboxes.SweepAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await _images.DisposeAsync();
         await _network.DisposeAsync();
@@ -190,13 +194,14 @@ internal sealed class OciRuntime : IMachineRuntime
 
     /// <summary>Removes a container's earlier runs.</summary>
     /// <returns>The ID of its target container, or null if it has none.</returns>
-    private async Task<string?> MakeWayAsync(string sandbox, Container container, CancellationToken cancellationToken)
+    private async Task<string?> RemoveOldRunsAsync(
+        string sandbox, Container container, CancellationToken cancellationToken)
     {
         var ofPod = new ListRuns { Filter = new() { SandboxId = sandbox } };
-        var runs = (await _cri.AskAsync(_cri.Runtime.ListContainersAsync, ofPod, cancellationToken)).Items;
+        var runs = (await _cri.CallAsync(_cri.Runtime.ListContainersAsync, ofPod, cancellationToken)).Items;
         foreach (var run in runs.Where(run => run.Metadata.Name == container.Name))
         {
-            await _cri.AskAsync(_cri.Runtime.RemoveContainerAsync, new CriName { Text = run.Id }, cancellationToken);
+            await _cri.CallAsync(_cri.Runtime.RemoveContainerAsync, new CriName { Text = run.Id }, cancellationToken);
         }
 
         if (container.TargetContainerName is not { Length: > 0 } name) return null;
@@ -207,29 +212,29 @@ internal sealed class OciRuntime : IMachineRuntime
     /// <returns>The ID of a container that has started, or may have.</returns>
     private async Task<string> RunAsync(CreateRun run, string stem, CancellationToken cancellationToken)
     {
-        var id = await _cri.AskAsync(_cri.Runtime.CreateContainerAsync, run, cancellationToken);
+        var id = await _cri.CallAsync(_cri.Runtime.CreateContainerAsync, run, cancellationToken);
         File.WriteAllBytes(stem + ".log", []);
         File.WriteAllText(IdFileOf(stem), id.Text);
         try
         {
-            await _cri.AskAsync(_cri.Runtime.StartContainerAsync, id, cancellationToken);
+            await _cri.CallAsync(_cri.Runtime.StartContainerAsync, id, cancellationToken);
             return id.Text;
         }
         catch (CriException failure)
         {
             // Without a response, the container may be running and must not be started twice. The next poll finds out.
-            return failure.IsUnanswered ? id.Text : throw new CannotRunException(failure.Message);
+            return failure.IsOutcomeUnknown ? id.Text : throw new CannotRunException(failure.Message);
         }
     }
 
-    /// <param name="note">Called after each round with the error message, or null on success.</param>
-    private async Task RepeatAsync(Func<CancellationToken, Task> work, TimeSpan interval, Action<string?> note)
+    /// <param name="onResult">Called after each round with the error message, or null on success.</param>
+    private async Task RepeatAsync(Func<CancellationToken, Task> work, TimeSpan interval, Action<string?> onResult)
     {
         while (!_stopping.IsCancellationRequested)
         {
             var round = work(_stopping.Token);
             await round.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            note(round.Exception?.InnerException?.Message);
+            onResult(round.Exception?.InnerException?.Message);
             await Task.Delay(interval, _time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }

@@ -10,12 +10,12 @@ namespace ControlPlane.Agent.Oci;
 /// <param name="data">The agent's data directory.</param>
 internal sealed class PinnedPaths(string data) : IDisposable
 {
-    private readonly List<string> _places = [];
+    private readonly List<string> _mountPoints = [];
 
     /// <summary>Removes mounts left by an agent that was killed during a container start.</summary>
-    public static void Tidy(string data)
+    public static void CleanUp(string data)
     {
-        foreach (var place in Directory.GetFileSystemEntries(FolderOf(data))) Remove(place);
+        foreach (var mountPoint in Directory.GetFileSystemEntries(DirectoryOf(data))) Remove(mountPoint);
     }
 
     /// <exception cref="IOException">The path does not exist, or the agent is not permitted to mount.</exception>
@@ -24,17 +24,18 @@ internal sealed class PinnedPaths(string data) : IDisposable
         if (mount.Volume is null) return mount;
         const long bind = 4096;
         var path = Path.GetRelativePath(mount.Volume, mount.Source);
-        var volume = FileCalls.Open(mount.Volume, FileCalls.PathOnly);
-        var part = FileCalls.OpenInRoot(volume, FileCalls.NameOf(path), FileCalls.PathOnly);
+        var volume = FileSyscalls.Open(mount.Volume, FileSyscalls.PathOnly);
+        var part = FileSyscalls.OpenInRoot(volume, FileSyscalls.NameOf(path), FileSyscalls.PathOnly);
         _ = Native.Close(volume);
-        if (part < 0) throw new IOException($"open subPath {path}: {FileCalls.ErrorText(part)}");
+        if (part < 0) throw new IOException($"open subPath {path}: {FileSyscalls.ErrorMessage(part)}");
         try
         {
-            var (opened, place) = ($"/proc/self/fd/{part}", Path.Combine(FolderOf(data), $"{Guid.NewGuid():n}"));
-            if (Directory.Exists(opened)) Directory.CreateDirectory(place);
-            else File.WriteAllBytes(place, []);
-            _places.Add(place);
-            return Native.Mount(opened, place, null, bind, null) == 0 ? mount with { Source = place }
+            var (opened, mountPoint) = ($"/proc/self/fd/{part}",
+                Path.Combine(DirectoryOf(data), $"{Guid.NewGuid():n}"));
+            if (Directory.Exists(opened)) Directory.CreateDirectory(mountPoint);
+            else File.WriteAllBytes(mountPoint, []);
+            _mountPoints.Add(mountPoint);
+            return Native.Mount(opened, mountPoint, null, bind, null) == 0 ? mount with { Source = mountPoint }
                 : throw new IOException($"mount subPath {path}: {Marshal.GetLastPInvokeErrorMessage()}");
         }
         finally
@@ -43,16 +44,16 @@ internal sealed class PinnedPaths(string data) : IDisposable
         }
     }
 
-    public void Dispose() => _places.ForEach(Remove);
+    public void Dispose() => _mountPoints.ForEach(Remove);
 
-    private static string FolderOf(string data) => Directory.CreateDirectory(Path.Combine(data, "pinned"),
+    private static string DirectoryOf(string data) => Directory.CreateDirectory(Path.Combine(data, "pinned"),
         UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute).FullName;
 
     // Never delete recursively: if it is still mounted, that would delete the volume's files.
-    private static void Remove(string place)
+    private static void Remove(string mountPoint)
     {
-        _ = Native.Unmount(place, Native.UnmountDetach);
-        if (Directory.Exists(place)) Directory.Delete(place);
-        else File.Delete(place);
+        _ = Native.Unmount(mountPoint, Native.UnmountDetach);
+        if (Directory.Exists(mountPoint)) Directory.Delete(mountPoint);
+        else File.Delete(mountPoint);
     }
 }

@@ -14,9 +14,9 @@ internal static class CommandLine
     public static List<string> Resolve(
         Container container, IReadOnlyDictionary<string, string> environment, string workingDirectory)
     {
-        var words = container.Command.Concat(container.Args)
+        var argv = container.Command.Concat(container.Args)
             .Select(word => VariableExpansion.Expand(word, environment)).ToList();
-        if (words.Count == 0)
+        if (argv.Count == 0)
         {
             throw new CannotRunException($"container {container.Name} has no command: the process runtime does not "
                 + $"read images, so the entrypoint of {Image(container)} is unknown; set command in the manifest");
@@ -24,31 +24,32 @@ internal static class CommandLine
 
         // Without a command, args are meant for an entrypoint that is unknown here. Run them only if they form a
         // command themselves.
-        if (Find(words[0], environment.GetValueOrDefault("PATH") ?? "", workingDirectory) is { } program)
+        if (Find(argv[0], environment.GetValueOrDefault("PATH") ?? "", workingDirectory) is { } executable)
         {
-            words[0] = program;
-            return words;
+            argv[0] = executable;
+            return argv;
         }
 
         throw new CannotRunException(container.Command.IsEmpty
-            ? $"container {container.Name} has args but no command, and \"{words[0]}\" is not an executable "
+            ? $"container {container.Name} has args but no command, and \"{argv[0]}\" is not an executable "
                 + $"on this host: the process runtime does not read images, so the entrypoint of {Image(container)} "
                 + "is unknown; set command in the manifest"
-            : $"exec: \"{words[0]}\": executable file not found in $PATH: install it on the node, or use "
+            : $"exec: \"{argv[0]}\": executable file not found in $PATH: install it on the node, or use "
                 + "another command");
     }
 
     /// <summary>Returns the absolute path of an executable, or null if it is not found.</summary>
-    public static string? Find(string program, string path, string workingDirectory)
+    public static string? Find(string executable, string path, string workingDirectory)
     {
-        if (program.Contains('/'))
+        if (executable.Contains('/'))
         {
-            var full = Path.GetFullPath(program, workingDirectory);
+            var full = Path.GetFullPath(executable, workingDirectory);
             return IsExecutable(full) ? full : null;
         }
 
-        return program.Length == 0 ? null : path.Split(':').Select(
-            folder => Path.Combine(Path.GetFullPath(folder.Length == 0 ? "." : folder, workingDirectory), program))
+        return executable.Length == 0 ? null : path.Split(':').Select(
+            directory =>
+                Path.Combine(Path.GetFullPath(directory.Length == 0 ? "." : directory, workingDirectory), executable))
             .FirstOrDefault(IsExecutable);
     }
 

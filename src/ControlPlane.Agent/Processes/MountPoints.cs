@@ -21,7 +21,7 @@ internal sealed class MountPoints
     public MountPoints(string data, Func<string, bool> isLive)
     {
         _path = Path.Combine(data, "mount-points.json");
-        if (!File.Exists(_path) || Parsed() is not { } known) return;
+        if (!File.Exists(_path) || TryLoad() is not { } known) return;
         foreach (var (path, users) in known) _usersOf[path] = [.. users!.AsArray().Select(user => (string)user!)];
         foreach (
             var dead in _usersOf.Values.SelectMany(users => users).Distinct().Where(stem => !isLive(stem)).ToList())
@@ -32,7 +32,7 @@ internal sealed class MountPoints
 
     /// <summary>Creates and references the missing mount points of a run.</summary>
     /// <param name="stem">Identifies the run. See <see cref="Shim"/>.</param>
-    public void Take(string stem, IEnumerable<BindMount> mounts)
+    public void Acquire(string stem, IEnumerable<BindMount> mounts)
     {
         lock (_gate)
         {
@@ -97,7 +97,7 @@ internal sealed class MountPoints
         yield return path;
     }
 
-    private JsonObject? Parsed()
+    private JsonObject? TryLoad()
     {
         try
         {

@@ -25,7 +25,7 @@ namespace ControlPlane.Agent.Processes;
 /// </summary>
 internal sealed class PodDirectory
 {
-    private const string LayerNoteName = "layers";
+    private const string LayerReferencesName = "layers";
 
     // Striped by UID, since instances of this class are created per call.
     private static readonly Lock[] VolumeLocks = [.. Enumerable.Range(0, 64).Select(_ => new Lock())];
@@ -55,10 +55,10 @@ internal sealed class PodDirectory
     public string Work => Path.Combine(_path, "work");
 
     /// <summary>The file that lists the layers in use. See <see cref="Images.ImageStore.TryUse"/>.</summary>
-    public string LayerNote => Path.Combine(_path, LayerNoteName);
+    public string LayerReferenceFile => Path.Combine(_path, LayerReferencesName);
 
     /// <summary>The directory for <c>hosts</c>, <c>hostname</c> and <c>resolv.conf</c>.</summary>
-    public string Names => Path.Combine(_path, "names");
+    public string Etc => Path.Combine(_path, "names");
 
     public string Network => Path.Combine(_path, "network");
 
@@ -77,7 +77,7 @@ internal sealed class PodDirectory
     }
 
     /// <summary>Returns an empty directory to mount over a hidden one.</summary>
-    public string Cover(int number)
+    public string MaskDirectory(int number)
     {
         var path = Path.Combine(_path, "covers", number.ToString(CultureInfo.InvariantCulture));
         Directory.CreateDirectory(path);
@@ -86,9 +86,10 @@ internal sealed class PodDirectory
 
     public static string Root(string data) => Path.Combine(data, "pods");
 
-    /// <summary>Returns the <see cref="LayerNote"/> of each pod that has one.</summary>
-    public static IEnumerable<string> LayerNotes(string data) => !Directory.Exists(Root(data)) ? []
-        : Directory.EnumerateDirectories(Root(data)).Select(pod => Path.Combine(pod, LayerNoteName)).Where(File.Exists);
+    /// <summary>Returns the <see cref="LayerReferenceFile"/> of each pod that has one.</summary>
+    public static IEnumerable<string> LayerReferenceFiles(string data) => !Directory.Exists(Root(data)) ? []
+        : Directory.EnumerateDirectories(Root(data)).Select(pod => Path.Combine(pod, LayerReferencesName)).Where(
+            File.Exists);
 
     /// <summary>Creates the pod's directory, with mode 0700, and its working directory.</summary>
     public void Create()
@@ -111,7 +112,7 @@ internal sealed class PodDirectory
         var logs = Path.Combine(_path, "logs");
         return Directory.Exists(logs) && Directory.EnumerateDirectories(logs)
             .Any(container => Directory.EnumerateFiles(container, "*.pid").Any()) ? false
-            : File.Exists(LayerNote) ? true : null;
+            : File.Exists(LayerReferenceFile) ? true : null;
     }
 
     /// <summary>Prepares the directory for a run and deletes old runs.</summary>
@@ -120,7 +121,7 @@ internal sealed class PodDirectory
     {
         var stem = Stem(container, attempt);
         Directory.CreateDirectory(Path.GetDirectoryName(stem)!);
-        DropRunsBefore(container, attempt - 1);
+        DeleteRunsBefore(container, attempt - 1);
 
         // A start of the same attempt that was interrupted by a crash may have left files.
         foreach (var stale in Directory.EnumerateFiles(Path.GetDirectoryName(stem)!, Path.GetFileName(stem) + ".*"))
@@ -133,7 +134,7 @@ internal sealed class PodDirectory
 
     /// <summary>Returns the pods that have a directory.</summary>
     public static IEnumerable<Pod> PodsIn(string data) => Directory.EnumerateDirectories(Root(data))
-        .Select(folder => Path.GetFileName(folder))
+        .Select(directory => Path.GetFileName(directory))
         // Skip directories that are being deleted, or were half deleted when an agent was killed.
         .Where(name => !name.StartsWith('.'))
         .Select(uid => new PodDirectory(data, uid).LoadPod()).OfType<Pod>();
@@ -147,7 +148,7 @@ internal sealed class PodDirectory
             // The disk may be full, so write nothing until the pod has terminated and its files are deleted.
             if (!state.IsOver) return;
             release(pod);
-            DropWritten();
+            DeleteWrittenFiles();
         }
 
         Create();
@@ -166,7 +167,7 @@ internal sealed class PodDirectory
 
         foreach (var volume in pod.Spec.Volumes.Where(volume => volume.EmptyDir?.Medium == "Memory"))
         {
-            MemoryFolders.Drop(Volume(volume.Name));
+            Tmpfs.Unmount(Volume(volume.Name));
         }
     }
 
@@ -184,11 +185,11 @@ internal sealed class PodDirectory
     /// <summary>
     /// Deletes the files of runs before <paramref name="attempt"/>. Callers keep the current and the previous run.
     /// </summary>
-    public void DropRunsBefore(string container, int attempt)
+    public void DeleteRunsBefore(string container, int attempt)
     {
-        var folder = Path.Combine(_path, "logs", container);
-        if (!Directory.Exists(folder)) return;
-        foreach (var file in Directory.EnumerateFiles(folder))
+        var directory = Path.Combine(_path, "logs", container);
+        if (!Directory.Exists(directory)) return;
+        foreach (var file in Directory.EnumerateFiles(directory))
         {
             if (int.TryParse(Path.GetFileNameWithoutExtension(file), CultureInfo.InvariantCulture, out var number)
                 && number < attempt)
@@ -200,24 +201,24 @@ internal sealed class PodDirectory
 
     public void Delete()
     {
-        lock (VolumeLock) FolderRemoval.Delete(_path);
+        lock (VolumeLock) RecursiveDelete.Delete(_path);
     }
 
     /// <summary>Returns the pod's disk usage: logs, writable layers and volumes other than claims.</summary>
-    public long WrittenBytes() => DiskUsage.Of(_path);
+    public long UsedBytes() => DiskUsage.Of(_path);
 
     /// <summary>
     /// Returns a container's disk usage: its logs and what it wrote outside volumes. Excludes containerd's writable
     /// layer.
     /// </summary>
-    public long WrittenBytes(string container) =>
+    public long UsedBytes(string container) =>
         DiskUsage.Of(Path.Combine(_path, "logs", container)) + DiskUsage.Of(Path.Combine(_path, "tmp", container));
 
     /// <summary>Deletes the files that the pod wrote, except logs. Call only after the pod has terminated.</summary>
-    public void DropWritten()
+    public void DeleteWrittenFiles()
     {
-        lock (VolumeLock) FolderRemoval.Delete(Volumes);
-        foreach (var folder in (string[])[Work, Path.Combine(_path, "tmp")]) FolderRemoval.Delete(folder);
+        lock (VolumeLock) RecursiveDelete.Delete(Volumes);
+        foreach (var directory in (string[])[Work, Path.Combine(_path, "tmp")]) RecursiveDelete.Delete(directory);
     }
 
     private void Replace(string name, ReadOnlySpan<byte> bytes)

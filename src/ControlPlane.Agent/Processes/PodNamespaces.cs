@@ -39,7 +39,7 @@ internal sealed class PodNamespaces(string directory)
     /// <exception cref="IOException">A system call failed or a sysctl value was rejected.</exception>
     public void Ensure(Pod pod, PodNetwork? network)
     {
-        const long noSetUserDevicesOrExecute = 2 | 4 | 8, bind = 4096;
+        const long noSuidNoDevNoExec = 2 | 4 | 8, bind = 4096;
         if (MountTable.IsMountPoint(SharedMemory)) return;
         Directory.CreateDirectory(SharedMemory);
         _ = Native.Unmount(Ipc, Native.UnmountDetach);
@@ -48,13 +48,13 @@ internal sealed class PodNamespaces(string directory)
         // /proc/sys shows the namespaces of the calling thread.
         NetworkThread.Run(() =>
         {
-            Require("create an IPC namespace", Native.Unshare(CommonCalls.NewMessages));
+            Require("create an IPC namespace", Native.Unshare(CommonSyscalls.CloneNewIpc));
             if (network is not null)
             {
-                var file = FileCalls.Open(network.File, Native.OpenReadOnly);
-                var entered = NetworkCalls.EnterNetwork(file);
+                var file = FileSyscalls.Open(network.File, Native.OpenReadOnly);
+                var entered = NetworkSyscalls.EnterNetwork(file);
                 _ = Native.Close(file);
-                if (entered < 0) throw new IOException($"join the pod's network: {FileCalls.ErrorText(entered)}");
+                if (entered < 0) throw new IOException($"join the pod's network: {FileSyscalls.ErrorMessage(entered)}");
             }
 
             foreach (var sysctl in SysctlsOf(pod, hasOwnNetwork: network is not null)) Set(sysctl);
@@ -62,7 +62,7 @@ internal sealed class PodNamespaces(string directory)
             return true;
         });
         Require("mount /dev/shm",
-            Native.Mount("shm", SharedMemory, "tmpfs", noSetUserDevicesOrExecute, "mode=1777,size=65536k"));
+            Native.Mount("shm", SharedMemory, "tmpfs", noSuidNoDevNoExec, "mode=1777,size=65536k"));
     }
 
     /// <summary>Returns the PID of the pause process, starting it if necessary.</summary>
@@ -84,7 +84,7 @@ internal sealed class PodNamespaces(string directory)
     }
 
     private int? FindPause() =>
-        ContainerRun.ReadProgram(PauseStem) is { } pid && Shim.IsAt(pid, PauseStem) ? pid : null;
+        ContainerRun.ReadPid(PauseStem) is { } pid && Shim.BelongsTo(pid, PauseStem) ? pid : null;
 
     private static void Set(Sysctl sysctl)
     {

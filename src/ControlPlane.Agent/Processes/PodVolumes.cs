@@ -21,7 +21,7 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
     /// <exception cref="ConfigurationMissingException">
     /// A source is missing and the volume has no content yet.
     /// </exception>
-    public string Project(Volume volume, HostFacts node, IReadOnlyDictionary<SourceName, SourceData?> sources)
+    public string Project(Volume volume, HostInfo node, IReadOnlyDictionary<SourceName, SourceData?> sources)
     {
         var path = directory.Volume(volume.Name);
         lock (directory.VolumeLock)
@@ -48,12 +48,12 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
         if (volume.EmptyDir?.Medium == "Memory")
         {
             var isLimited = Quantity.TryParse(volume.EmptyDir.SizeLimit ?? "", out var size) && size.Value > 0;
-            MemoryFolders.Make(path, isLimited ? size.Value : null);
+            Tmpfs.Mount(path, isLimited ? size.Value : null);
         }
 
         // World-writable as in Kubernetes, since a pod's containers may run as different users.
         File.SetUnixFileMode(path, File.GetUnixFileMode(path) | (UnixFileMode)0x1ff);
-        if (Group is { } group) FolderGroup.GiveOnce(path, group);
+        if (Group is { } group) VolumeOwnership.ApplyOnRootMismatch(path, group);
         if (pod.Spec.InitContainers.Concat(pod.Spec.Containers).SelectMany(container => container.VolumeMounts)
             .Any(mount => mount.Name == volume.Name && PropagationOf(mount) == MountPropagation.Bidirectional))
         {
@@ -74,13 +74,13 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
         var mounts = new List<(BindMount Mount, bool IsProjected)>();
         foreach (var (index, (mount, volume)) in MountsOf(container).Index())
         {
-            var isProjected = ProjectedFiles.Covers(volume);
+            var isProjected = ProjectedFiles.IsProjected(volume);
             var isReadOnly = isProjected || mount.ReadOnly == true || volume.PersistentVolumeClaim?.ReadOnly == true;
             var target = Path.TrimEndingDirectorySeparator(Path.GetFullPath(mount.MountPath, "/"));
             var bind = new BindMount(paths[volume.Name], target, isReadOnly) { Propagation = PropagationOf(mount) };
             if (SubPathOf(mount, variables) is { Length: > 0 } subPath)
             {
-                bind = !isProjected ? Below(bind, subPath)
+                bind = !isProjected ? WithSubPath(bind, subPath)
                     : bind with { Source = Snapshot(bind.Source, subPath, directory.SubPath(container.Name, index)) };
             }
 
@@ -161,7 +161,7 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
     {
         lock (directory.VolumeLock)
         {
-            FolderRemoval.Delete(copy);
+            RecursiveDelete.Delete(copy);
             AtomicWriter.WriteFiles(
                 copy, AtomicWriter.Read(volume).Where(file => MountTable.Contains(subPath, file.Key)), Group);
 
@@ -172,7 +172,7 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
     }
 
     /// <summary>Narrows a mount to a path in a writable volume. A missing path is created as a directory.</summary>
-    private static BindMount Below(BindMount mount, string subPath)
+    private static BindMount WithSubPath(BindMount mount, string subPath)
     {
         var volume = Path.TrimEndingDirectorySeparator(Path.GetFullPath(mount.Source));
         var source = Path.Combine(volume, subPath);
@@ -183,27 +183,27 @@ internal sealed class PodVolumes(Pod pod, PodDirectory directory, bool hasImage)
                 + "symbolic link, which could escape the volume; use the link's target instead");
         }
 
-        if (!Path.Exists(source)) MakeBelow(volume, subPath);
+        if (!Path.Exists(source)) CreateSubPath(volume, subPath);
         return mount with { Source = source, Volume = volume };
     }
 
     /// <summary>
     /// Creates a directory with its volume's mode. Does not follow symlinks, which a running container could insert.
     /// </summary>
-    private static void MakeBelow(string volume, string path)
+    private static void CreateSubPath(string volume, string path)
     {
         var mode = File.GetUnixFileMode(volume);
-        var folder = FileCalls.Open(volume, FileCalls.PathOnly);
-        foreach (var name in FileCalls.NameOf(path).Split('/'))
+        var parent = FileSyscalls.Open(volume, FileSyscalls.PathOnly);
+        foreach (var name in FileSyscalls.NameOf(path).Split('/'))
         {
-            var isNew = FileCalls.MakeFolder(folder, name, (int)mode) == 0;
-            var inner = FileCalls.OpenAt(folder, name, FileCalls.IsFolder | FileCalls.NoFollow);
-            _ = Native.Close(folder);
-            if (inner < 0) throw new IOException($"create subPath {path}: {FileCalls.ErrorText(inner)}");
-            if (isNew) _ = FileCalls.ChangeMode(inner, ".", (int)mode);
-            folder = inner;
+            var isNew = FileSyscalls.MakeDirectory(parent, name, (int)mode) == 0;
+            var inner = FileSyscalls.OpenAt(parent, name, FileSyscalls.DirectoryOnly | FileSyscalls.NoFollow);
+            _ = Native.Close(parent);
+            if (inner < 0) throw new IOException($"create subPath {path}: {FileSyscalls.ErrorMessage(inner)}");
+            if (isNew) _ = FileSyscalls.ChangeMode(inner, ".", (int)mode);
+            parent = inner;
         }
 
-        _ = Native.Close(folder);
+        _ = Native.Close(parent);
     }
 }

@@ -18,12 +18,12 @@ namespace ControlPlane.Agent.Processes;
 /// if it uses the host's network, unless they specify a host. Commands run with the container's environment, working
 /// directory and file system.
 /// </summary>
-internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : IProber
+internal sealed class ProcessProber(IContainerAccess access, TimeProvider time) : IProber
 {
     // The output retained for the event message. The rest is read and discarded.
     private const int OutputSizeMaxBytes = 4096;
 
-    public async Task<string?> AskAsync(
+    public async Task<string?> ProbeOnceAsync(
         Pod pod, int container, int attempt, Probe probe, CancellationToken cancellationToken)
     {
         var seconds = Math.Max(1, probe.TimeoutSeconds ?? 1);
@@ -33,10 +33,10 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
         {
             return await DescribeFailureAsync(probe switch
             {
-                { HttpGet: { } http } => AskHttpAsync(pod, container, http, timeout.Token),
-                { TcpSocket: { } tcp } => AskTcpAsync(pod, container, tcp, timeout.Token),
-                { Grpc: { } grpc } => AskGrpcAsync(pod, grpc, timeout.Token),
-                { Exec: { } exec } => AskCommandAsync(
+                { HttpGet: { } http } => ProbeHttpAsync(pod, container, http, timeout.Token),
+                { TcpSocket: { } tcp } => ProbeTcpAsync(pod, container, tcp, timeout.Token),
+                { Grpc: { } grpc } => ProbeGrpcAsync(pod, grpc, timeout.Token),
+                { Exec: { } exec } => RunCommandAsync(
                     pod, container, attempt, Expand(exec, pod.Spec.ContainerAt(container)), timeout.Token),
                 _ => Task.FromResult<string?>(null),
             });
@@ -52,7 +52,7 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
         DescribeFailureAsync(hook switch
         {
             { HttpGet: { } http } => CallHttpHookAsync(pod, container, http, cancellationToken),
-            { Exec: { } exec } => AskCommandAsync(pod, container, attempt, exec.Command, cancellationToken),
+            { Exec: { } exec } => RunCommandAsync(pod, container, attempt, exec.Command, cancellationToken),
             _ => Task.FromResult<string?>(null),
         });
 
@@ -85,7 +85,7 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
         }
     }
 
-    private async Task<string?> AskHttpAsync(
+    private async Task<string?> ProbeHttpAsync(
         Pod pod, int container, HttpGetAction http, CancellationToken cancellationToken)
     {
         var code = await HttpProbe.GetAsync(http, HostOf(pod, http.Host),
@@ -115,7 +115,7 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
     }
 
     // The gRPC health check request and response each have one field, after the compression flag and the length prefix.
-    private async Task<string?> AskGrpcAsync(Pod pod, GrpcAction grpc, CancellationToken cancellationToken)
+    private async Task<string?> ProbeGrpcAsync(Pod pod, GrpcAction grpc, CancellationToken cancellationToken)
     {
         const byte serviceField = 0x0a, statusField = 0x08, serving = 1;
         using var message = new MemoryStream();
@@ -135,7 +135,7 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
             ? null : "the gRPC health check did not return SERVING";
     }
 
-    private async Task<string?> AskTcpAsync(
+    private async Task<string?> ProbeTcpAsync(
         Pod pod, int container, TcpSocketAction tcp, CancellationToken cancellationToken)
     {
         using var client = new TcpClient();
@@ -144,21 +144,21 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
         return null;
     }
 
-    private async Task<string?> AskCommandAsync(
+    private async Task<string?> RunCommandAsync(
         Pod pod, int container, int attempt, IReadOnlyList<string> command, CancellationToken cancellationToken)
     {
         // Wait for the mounts. Otherwise the command would see the host's files instead of the volumes.
-        while (entry.IsMounting(pod, container, attempt))
+        while (access.IsMounting(pod, container, attempt))
         {
             await Task.Delay(TimeSpan.FromMilliseconds(10), time, cancellationToken);
         }
 
-        using var program = entry.Start(pod, container, attempt, command, hasTerminal: false);
-        await using var stopping = cancellationToken.Register(program.Kill);
-        program.Input?.Dispose();
-        var output = ReadAsync(program.Output);
-        var errors = ReadAsync(program.Errors!);
-        var code = await program.Ended;
+        using var session = access.Exec(pod, container, attempt, command, hasTerminal: false);
+        await using var stopping = cancellationToken.Register(session.Kill);
+        session.Stdin?.Dispose();
+        var output = ReadAsync(session.Stdout);
+        var errors = ReadAsync(session.Stderr!);
+        var code = await session.Exited;
         cancellationToken.ThrowIfCancellationRequested();
         return code == 0 ? null : $"{await output} {await errors}".Trim();
 
@@ -178,7 +178,7 @@ internal sealed class ProcessProber(IContainerEntry entry, TimeProvider time) : 
     }
 
     private string HostOf(Pod pod, string? host) =>
-        !string.IsNullOrEmpty(host) ? host : entry.AddressOf(pod).ToString();
+        !string.IsNullOrEmpty(host) ? host : access.AddressOf(pod).ToString();
 
     private static int PortOf(Container container, IntOrString port) =>
         port.Text is not { } name ? port.Number

@@ -8,7 +8,7 @@ namespace ControlPlane.Agent.Processes;
 /// <summary>The user and groups of a host process, if they differ from the agent's.</summary>
 internal sealed record RunAs(uint User, uint Group, IReadOnlyList<uint> Groups)
 {
-    private const string Switcher = "/usr/bin/setpriv";
+    private const string SetprivPath = "/usr/bin/setpriv";
 
     /// <summary>
     /// Returns the identity that <c>securityContext</c> requests, or null to use the agent's. Container settings
@@ -25,10 +25,10 @@ internal sealed record RunAs(uint User, uint Group, IReadOnlyList<uint> Groups)
         // A nested user namespace maps the agent's only UID to the requested one, by default the real UID.
         if (UserNamespace.Owner is { } owner) return new((uint)(user ?? own), (uint)(group ?? owner.Group), []);
         if (user is null && group is null || (own == user && group is null)) return null;
-        if (own != 0 || !File.Exists(Switcher))
+        if (own != 0 || !File.Exists(SetprivPath))
         {
             var why = own == 0
-                ? $"{Switcher} (util-linux) is missing on the node"
+                ? $"{SetprivPath} (util-linux) is missing on the node"
                 : $"the agent itself runs as user {own}; start it as root";
             throw new ConfigurationMissingException(
                 $"container {container.Name} requests a user or group other than the agent's, but {why}");
@@ -63,7 +63,7 @@ internal sealed record RunAs(uint User, uint Group, IReadOnlyList<uint> Groups)
 
     private IReadOnlyList<string> SwitchPrefix =>
     [
-        Switcher,
+        SetprivPath,
         string.Create(CultureInfo.InvariantCulture, $"--reuid={User}"),
         string.Create(CultureInfo.InvariantCulture, $"--regid={Group}"),
         Groups.Count == 0 ? "--clear-groups" : $"--groups={string.Join(',', Groups)}",

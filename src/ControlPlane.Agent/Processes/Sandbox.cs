@@ -10,9 +10,9 @@ namespace ControlPlane.Agent.Processes;
 /// not a security boundary: a process that runs as root can escape it.
 /// </summary>
 /// <param name="Mounts">The bind mounts, in order.</param>
-/// <param name="OnMachine">The mounts whose targets must exist on the host.</param>
+/// <param name="OnHost">The mounts whose targets must exist on the host.</param>
 /// <param name="Work">The pod's working directory as the process sees it, or "" if a volume covers it.</param>
-internal sealed record Sandbox(IReadOnlyList<BindMount> Mounts, IReadOnlyList<BindMount> OnMachine, string Work)
+internal sealed record Sandbox(IReadOnlyList<BindMount> Mounts, IReadOnlyList<BindMount> OnHost, string Work)
 {
     private const string Temporary = "/tmp";
 
@@ -45,17 +45,17 @@ internal sealed record Sandbox(IReadOnlyList<BindMount> Mounts, IReadOnlyList<Bi
             covers.Add(new(directory.Temporary(container.Name), Temporary, IsReadOnly: false));
         }
 
-        foreach (var folder in hidden.Where(folder => !IsBelow(folder, Temporary)))
+        foreach (var hiddenPath in hidden.Where(hiddenPath => !IsBelow(hiddenPath, Temporary)))
         {
-            if (!covers.Any(cover => IsBelow(folder, cover.Target)))
+            if (!covers.Any(cover => IsBelow(hiddenPath, cover.Target)))
             {
-                covers.Add(new(directory.Cover(covers.Count), folder, IsReadOnly: false));
+                covers.Add(new(directory.MaskDirectory(covers.Count), hiddenPath, IsReadOnly: false));
             }
         }
 
         // Mount the covers last, with their submounts already in place, since they hide the source paths.
         var mounts = new List<BindMount>();
-        var onMachine = new List<BindMount>();
+        var onHost = new List<BindMount>();
         foreach (var mount in volumes.Append(new BindMount(directory.Work, directory.Work, IsReadOnly: false)))
         {
             var cover = covers.Find(cover => IsBelow(mount.Target, cover.Target));
@@ -68,7 +68,7 @@ internal sealed record Sandbox(IReadOnlyList<BindMount> Mounts, IReadOnlyList<Bi
                 mounts.Add(mount);
 
                 // If the target is inside another of the container's mounts, the mount script creates it there.
-                if (!volumes.Any(outer => outer != mount && IsBelow(mount.Target, outer.Target))) onMachine.Add(mount);
+                if (!volumes.Any(outer => outer != mount && IsBelow(mount.Target, outer.Target))) onHost.Add(mount);
             }
         }
 
@@ -76,13 +76,14 @@ internal sealed record Sandbox(IReadOnlyList<BindMount> Mounts, IReadOnlyList<Bi
 
         // A rootless agent cannot create a mount point in a directory such as /srv, so the container gets a writable
         // shadow of it.
-        var shadows = onMachine.Select(mount => UnwritableParentOf(mount.Target)).OfType<string>().Distinct()
+        var shadows = onHost.Select(mount => UnwritableParentOf(mount.Target)).OfType<string>().Distinct()
             .OrderBy(parent => parent.Length).ToList();
-        onMachine.RemoveAll(mount => UnwritableParentOf(mount.Target) is not null);
-        return new([.. mounts, .. covers], onMachine, isWorkReachable ? directory.Work : "")
+        onHost.RemoveAll(mount => UnwritableParentOf(mount.Target) is not null);
+        return new([.. mounts, .. covers], onHost, isWorkReachable ? directory.Work : "")
         {
             Shadows = [.. shadows.Select(
-                (parent, index) => new BindMount(directory.Cover(covers.Count + index), parent, IsReadOnly: false))],
+                (parent, index) =>
+                    new BindMount(directory.MaskDirectory(covers.Count + index), parent, IsReadOnly: false))],
         };
     }
 
@@ -100,12 +101,12 @@ internal sealed record Sandbox(IReadOnlyList<BindMount> Mounts, IReadOnlyList<Bi
     private static bool TryMount()
     {
         if (Native.EffectiveUserId() != 0 || Shim.UnsharePath is not { } unshare) return false;
-        string[] words = ["--mount", Shim.Shell, "-c", "mount --rbind / /"];
-        var start = new ProcessStartInfo(unshare, words) { RedirectStandardError = true };
+        string[] arguments = ["--mount", Shim.Shell, "-c", "mount --rbind / /"];
+        var start = new ProcessStartInfo(unshare, arguments) { RedirectStandardError = true };
         using var trial = Process.Start(start);
         trial?.WaitForExit();
         return trial?.ExitCode == 0;
     }
 
-    private static bool IsBelow(string path, string folder) => MountTable.Contains(folder, path);
+    private static bool IsBelow(string path, string directory) => MountTable.Contains(directory, path);
 }

@@ -82,7 +82,7 @@ internal static class Shim
     /// <c>/bin/sh</c> drops them, and passing them on the command line would expose their values to every user on the
     /// host.
     /// </summary>
-    public static string? ThoroughShell { get; } = new[] { "/bin/bash", "/usr/bin/bash" }.FirstOrDefault(File.Exists);
+    public static string? BashPath { get; } = new[] { "/bin/bash", "/usr/bin/bash" }.FirstOrDefault(File.Exists);
 
     /// <summary>The path of util-linux's unshare, or null.</summary>
     public static string? UnsharePath { get; } =
@@ -91,9 +91,9 @@ internal static class Shim
     /// <summary>Returns the argv that runs a command under the shim.</summary>
     /// <param name="stem">
     /// The path of the attempt's files, without extension. It is never reused, so it identifies the process
-    /// (<see cref="IsAt"/>).
+    /// (<see cref="BelongsTo"/>).
     /// </param>
-    /// <param name="program">
+    /// <param name="command">
     /// The command, starting with an absolute path, since a bare name could be a shell builtin.
     /// </param>
     /// <param name="mounts">The bind mounts. They require root and util-linux.</param>
@@ -101,7 +101,7 @@ internal static class Shim
     /// The directory as the process sees it, or "" to keep the shim's. Used only with mounts.
     /// </param>
     /// <param name="shell">
-    /// <see cref="Shell"/> or <see cref="ThoroughShell"/>. The latter must not execute files named in the environment
+    /// <see cref="Shell"/> or <see cref="BashPath"/>. The latter must not execute files named in the environment
     /// (<c>BASH_ENV</c>).
     /// </param>
     /// <param name="cgroups">
@@ -109,11 +109,11 @@ internal static class Shim
     /// records the exit code.
     /// </param>
     /// <param name="shadows">See <see cref="Sandbox.Shadows"/>.</param>
-    public static List<string> Arguments(string stem, IReadOnlyList<string> program, IReadOnlyList<BindMount> shadows,
+    public static List<string> Arguments(string stem, IReadOnlyList<string> command, IReadOnlyList<BindMount> shadows,
         IReadOnlyList<BindMount> mounts, string workingDirectory, string shell, IReadOnlyList<string> cgroups,
         int oomScore)
     {
-        Invariant.That(program[0].Contains('/'));
+        Invariant.That(command[0].Contains('/'));
         var start = ScriptPrefix(shell);
 
         // A negative score needs CAP_SYS_RESOURCE.
@@ -138,13 +138,13 @@ internal static class Shim
             arguments.AddRange(["--", workingDirectory]);
         }
 
-        arguments.AddRange(program);
+        arguments.AddRange(command);
         return arguments;
     }
 
     /// <summary>Returns the arguments to prepend to a command line so that it runs in a container's cgroup.</summary>
     public static List<string> JoinPrefix(IReadOnlyList<string> cgroups) =>
-        [.. ScriptPrefix(ThoroughShell ?? Shell), $"{JoinCommands(cgroups)}exec \"$@\"", "join"];
+        [.. ScriptPrefix(BashPath ?? Shell), $"{JoinCommands(cgroups)}exec \"$@\"", "join"];
 
     /// <summary>Returns the argv of the process that copies a run's output to its log.</summary>
     public static List<string> ReaderArguments(string stem) => [Shell, "-c", ReaderScript, stem];
@@ -181,7 +181,7 @@ internal static class Shim
     /// Returns whether a PID belongs to this attempt. PIDs are reused, so it checks for the unique path in the command
     /// line.
     /// </summary>
-    public static bool IsAt(int pid, string stem)
+    public static bool BelongsTo(int pid, string stem)
     {
         try
         {

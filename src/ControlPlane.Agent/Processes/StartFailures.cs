@@ -16,22 +16,22 @@ internal static class StartFailures
     private static readonly TimeSpan VolumeRetryInterval = TimeSpan.FromMilliseconds(200);
 
     /// <returns>Null if the exception is unexpected and indicates a bug.</returns>
-    public static PodInput.NotStarted? AnswerTo(Exception failure, int container, int attempt)
+    public static PodInput.NotStarted? Classify(Exception failure, int container, int attempt)
     {
         return failure switch
         {
-            ImageMissingException missing => Later(missing.Reason, missing.RetryAfter) with { IsTold = true },
-            ContainerStartException { IsProgramMissing: true } => Final("StartError"),
-            CannotRunException refused => Final(refused.Reason),
-            ConfigurationMissingException => Later("CreateContainerConfigError", RetryInterval),
-            VolumeMountException => Later("ContainerCreating", RetryInterval) with { EventReason = "FailedMount" },
-            VolumePendingException => Later("ContainerCreating", VolumeRetryInterval),
+            ImageMissingException missing => Retry(missing.Reason, missing.RetryAfter) with { IsEventRecorded = true },
+            ContainerStartException { IsExecutableMissing: true } => Final("StartError"),
+            CannotRunException cannotRun => Final(cannotRun.Reason),
+            ConfigurationMissingException => Retry("CreateContainerConfigError", RetryInterval),
+            VolumeMountException => Retry("ContainerCreating", RetryInterval) with { EventReason = "FailedMount" },
+            VolumePendingException => Retry("ContainerCreating", VolumeRetryInterval),
             ContainerStartException or IOException or UnauthorizedAccessException or SpawnException
-                or SourceUnavailableException => Later("CreateContainerError", RetryInterval),
+                or SourceUnavailableException => Retry("CreateContainerError", RetryInterval),
             _ => null,
         };
 
-        PodInput.NotStarted Later(string reason, TimeSpan pause) =>
+        PodInput.NotStarted Retry(string reason, TimeSpan pause) =>
             new(container, attempt, IsFinal: false, 0, reason, failure.Message, pause);
 
         PodInput.NotStarted Final(string reason) =>

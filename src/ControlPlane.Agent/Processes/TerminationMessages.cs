@@ -33,7 +33,7 @@ internal static class TerminationMessages
         if (input is not PodInput.Exited exited) return input;
         var container = pod.Spec.ContainerAt(exited.Container);
         var stem = directory.Stem(container.Name, exited.Attempt);
-        var bytesMax = Math.Min(ContainerBytesMax, PodBytesMax / pod.Spec.OwnCount());
+        var bytesMax = Math.Min(ContainerBytesMax, PodBytesMax / pod.Spec.NonEphemeralCount());
         string message;
         try
         {

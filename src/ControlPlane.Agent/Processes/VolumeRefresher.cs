@@ -11,7 +11,7 @@ namespace ControlPlane.Agent.Processes;
 /// </summary>
 /// <param name="data">The absolute path of the agent's data directory.</param>
 internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string data, ISourceReader reader,
-    Func<HostFacts> node, IPodJournal journal, TimeProvider time)
+    Func<HostInfo> node, IPodEventRecorder journal, TimeProvider time)
 {
     private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(2);
 
@@ -46,7 +46,7 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
             from actor in pods()
             where actor.State is { IsOver: false }
             let pod = actor.Pod
-            from volume in pod.Spec.Volumes.Where(ProjectedFiles.Covers)
+            from volume in pod.Spec.Volumes.Where(ProjectedFiles.IsProjected)
             let path = new PodDirectory(data, actor.Uid).Volume(volume.Name)
             where Directory.Exists(path)
             select (pod, volume, path, AtomicWriter.VersionOf(path))).ToList();
@@ -54,8 +54,8 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
         var errors = new HashSet<(string, string)>();
         foreach (var (pod, volume, path, version) in mounted)
         {
-            var home = pod.Metadata.Namespace!;
-            if (!fetched.TryGetValue(home, out var sources)) fetched[home] = sources = [];
+            var podNamespace = pod.Metadata.Namespace!;
+            if (!fetched.TryGetValue(podNamespace, out var sources)) fetched[podNamespace] = sources = [];
             try
             {
                 var volumeLock = new PodDirectory(data, pod.Metadata.Uid).VolumeLock;
@@ -102,6 +102,6 @@ internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string d
         return ProjectedFiles.Of(pod, volume, node(), sources);
     }
 
-    private void Report(Pod pod, string message) => journal.Tell(
+    private void Report(Pod pod, string message) => journal.RecordEvent(
         pod, pod.Spec.InitContainers.Length, "Warning", "FailedMount", $"{message}; the volume keeps its files");
 }

@@ -15,14 +15,14 @@ internal sealed class ImagePuller(ImageStore store, RegistryClient registry) : I
     private const int CachedManifestsMax = 256;
     private const int CachedManifestSizeMaxBytes = 64 << 10;
 
-    private readonly SharedTasks<(ImageReference, RegistryLogin?), StoredImage> _pulls = new();
+    private readonly SingleFlight<(ImageReference, RegistryLogin?), StoredImage> _pulls = new();
     private readonly ConcurrentDictionary<ImageReference, PullProgress> _progress = new();
 
     // Cached by repository and digest, since Docker Hub's rate limit counts every manifest GET, including retries.
     private readonly ConcurrentDictionary<ImageReference, ImageManifest> _manifests = new();
 
     public Task<StoredImage?> FindAsync(ImageReference name, CancellationToken cancellationToken) =>
-        Task.FromResult(FindWhole(name));
+        Task.FromResult(FindComplete(name));
 
     public string? ProgressOf(ImageReference name) => _progress.GetValueOrDefault(name)?.ToString();
 
@@ -84,7 +84,7 @@ internal sealed class ImagePuller(ImageStore store, RegistryClient registry) : I
         }
 
         var current = await repository.ResolveAsync(cancellationToken);
-        var known = FindWhole(name);
+        var known = FindComplete(name);
         if (known is not null && known.Digest == current?.ToString()) return known;
         var (top, digest) = await ReadAsync(name.Version, current);
         if (known is not null && known.Digest == digest.ToString()) return known;
@@ -132,6 +132,6 @@ internal sealed class ImagePuller(ImageStore store, RegistryClient registry) : I
         }
     }
 
-    private StoredImage? FindWhole(ImageReference name) =>
-        store.Find(name) is { } known && store.IsWhole(known) ? known : null;
+    private StoredImage? FindComplete(ImageReference name) =>
+        store.Find(name) is { } known && store.IsComplete(known) ? known : null;
 }

@@ -12,7 +12,8 @@ namespace ControlPlane.Agent.Pulling;
 /// Provides each container's image according to its pull policy. Pulls run in the background, so a slow registry does
 /// not block other pods. Every failed pull is recorded as an event with the kubelet's reasons and retried with backoff.
 /// </summary>
-internal sealed class PodImages(IImageSource images, ISourceReader sources, IPodJournal journal, TimeProvider time)
+internal sealed class PodImages(
+    IImageSource images, ISourceReader sources, IPodEventRecorder journal, TimeProvider time)
     : IAsyncDisposable
 {
     public static readonly TimeSpan BackoffBase = TimeSpan.FromSeconds(10);
@@ -39,9 +40,9 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
     private readonly CancellationTokenSource _stopping = new();
 
     /// <summary>Returns the image to start a container from.</summary>
-    /// <param name="advice">A hint to append to failure messages, or empty.</param>
+    /// <param name="hint">A hint to append to failure messages, or empty.</param>
     /// <exception cref="ImageMissingException">The image is not available yet. Retry later.</exception>
-    public async Task<StoredImage> FindAsync(Pod pod, int container, string advice = "")
+    public async Task<StoredImage> FindAsync(Pod pod, int container, string hint = "")
     {
         var specification = pod.Spec.ContainerAt(container);
         var text = specification.Image ?? "";
@@ -51,25 +52,25 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
         if (attempt is null or { RetryAt: not null })
         {
             // Check even during backoff: the image may have been loaded, or pulled for another pod.
-            var name = Parse(pod, container, text, advice);
+            var name = Parse(pod, container, text, hint);
             if (specification.ImagePullPolicy != "Always" && await images.FindAsync(name, _stopping.Token) is { } known)
             {
                 Abandon(key);
-                journal.Tell(pod, container, "Normal", "Pulled",
+                journal.RecordEvent(pod, container, "Normal", "Pulled",
                     $"Container image \"{text}\" already present on machine");
                 return known;
             }
 
             if (specification.ImagePullPolicy == "Never")
             {
-                var missing = Advised($"Container image \"{text}\" is not present with pull policy of Never", advice);
-                journal.Tell(pod, container, "Warning", "ErrImageNeverPull", missing);
+                var missing = WithHint($"Container image \"{text}\" is not present with pull policy of Never", hint);
+                journal.RecordEvent(pod, container, "Warning", "ErrImageNeverPull", missing);
                 throw new ImageMissingException("ErrImageNeverPull", missing, BackoffBase);
             }
 
             if (attempt?.RetryAt is { } at && time.GetUtcNow() < at) throw BackOff(pod, container, attempt, at);
             Abandon(key);
-            attempt = _attempts[key] = Begin(pod, container, text, name, attempt);
+            attempt = _attempts[key] = StartPull(pod, container, text, name, attempt);
         }
 
         await Task.WhenAny(attempt.Pull, Task.Delay(InlineWait, time));
@@ -78,19 +79,19 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
         {
             var image = await attempt.Pull;
             Abandon(key);
-            var seconds = (time.GetUtcNow() - attempt.BeganAt).TotalSeconds;
-            journal.Tell(pod, container, "Normal", "Pulled", string.Create(CultureInfo.InvariantCulture,
+            var seconds = (time.GetUtcNow() - attempt.StartedAt).TotalSeconds;
+            journal.RecordEvent(pod, container, "Normal", "Pulled", string.Create(CultureInfo.InvariantCulture,
                 $"Successfully pulled image \"{text}\" in {seconds:0.###}s. Image size: {image.SizeBytes} bytes."));
             return image;
         }
         catch (Exception failure) when (!_stopping.IsCancellationRequested)
         {
             // Catch everything, including unexpected decoder errors. Otherwise the pod would wait without a retry.
-            attempt.Failure = Advised(failure.Message, advice);
+            attempt.Failure = WithHint(failure.Message, hint);
             attempt.RetryAt = time.GetUtcNow() + attempt.Backoff;
             var message = $"Failed to pull image \"{text}\": {attempt.Failure}";
-            journal.Tell(pod, container, "Warning", "Failed", message);
-            journal.Tell(pod, container, "Warning", "Failed", "Error: ErrImagePull");
+            journal.RecordEvent(pod, container, "Warning", "Failed", message);
+            journal.RecordEvent(pod, container, "Warning", "Failed", "Error: ErrImagePull");
             throw new ImageMissingException("ErrImagePull", message, FailureShown);
         }
     }
@@ -120,10 +121,10 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
         }
     }
 
-    private static string Advised(string failure, string advice) =>
-        advice.Length == 0 ? failure : $"{failure.TrimEnd('.')}. {advice}";
+    private static string WithHint(string failure, string hint) =>
+        hint.Length == 0 ? failure : $"{failure.TrimEnd('.')}. {hint}";
 
-    private ImageReference Parse(Pod pod, int container, string text, string advice)
+    private ImageReference Parse(Pod pod, int container, string text, string hint)
     {
         try
         {
@@ -131,24 +132,24 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
         }
         catch (FormatException wrong)
         {
-            var message = Advised(text.Length == 0
-                ? $"container {pod.Spec.ContainerAt(container).Name} has no image" : wrong.Message, advice);
-            journal.Tell(pod, container, "Warning", "InspectFailed", message);
-            journal.Tell(pod, container, "Warning", "Failed", "Error: InvalidImageName");
+            var message = WithHint(text.Length == 0
+                ? $"container {pod.Spec.ContainerAt(container).Name} has no image" : wrong.Message, hint);
+            journal.RecordEvent(pod, container, "Warning", "InspectFailed", message);
+            journal.RecordEvent(pod, container, "Warning", "Failed", "Error: InvalidImageName");
             throw new ImageMissingException("InvalidImageName", message, BackoffMax);
         }
     }
 
-    private Attempt Begin(Pod pod, int container, string text, ImageReference name, Attempt? last)
+    private Attempt StartPull(Pod pod, int container, string text, ImageReference name, Attempt? last)
     {
-        journal.Tell(pod, container, "Normal", "Pulling", $"Pulling image \"{text}\"");
+        journal.RecordEvent(pod, container, "Normal", "Pulling", $"Pulling image \"{text}\"");
         return new(cancellation => PullAsync(pod, container, name, cancellation))
         {
             Image = text,
             Name = name,
-            BeganAt = time.GetUtcNow(),
+            StartedAt = time.GetUtcNow(),
             Backoff = last is null ? BackoffBase : Min(last.Backoff * 2, BackoffMax),
-            FailureBefore = last?.Failure,
+            PreviousFailure = last?.Failure,
         };
     }
 
@@ -195,7 +196,7 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
 
         if (unusable.Count > 0)
         {
-            journal.Tell(pod, container, "Warning", "FailedToRetrieveImagePullSecret",
+            journal.RecordEvent(pod, container, "Warning", "FailedToRetrieveImagePullSecret",
                 $"Unable to retrieve some image pull secrets ({string.Join(", ", unusable)}); attempting to pull the "
                     + "image may not succeed.");
         }
@@ -206,11 +207,11 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
     private ImageMissingException BackOff(Pod pod, int container, Attempt attempt, DateTimeOffset retryAt)
     {
         var message = $"Back-off pulling image \"{attempt.Image}\"";
-        if (!attempt.IsBackoffTold)
+        if (!attempt.IsBackoffReported)
         {
-            journal.Tell(pod, container, "Normal", "BackOff", message);
-            journal.Tell(pod, container, "Warning", "Failed", "Error: ImagePullBackOff");
-            attempt.IsBackoffTold = true;
+            journal.RecordEvent(pod, container, "Normal", "BackOff", message);
+            journal.RecordEvent(pod, container, "Warning", "Failed", "Error: ImagePullBackOff");
+            attempt.IsBackoffReported = true;
         }
 
         return new("ImagePullBackOff", $"{message}: {attempt.Failure}", retryAt - time.GetUtcNow());
@@ -218,18 +219,18 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
 
     private ImageMissingException StillPulling(Pod pod, int container, Attempt attempt)
     {
-        var elapsed = time.GetUtcNow() - attempt.BeganAt;
+        var elapsed = time.GetUtcNow() - attempt.StartedAt;
         if (elapsed >= attempt.ReportAfter)
         {
             attempt.ReportAfter = elapsed + Min(elapsed, ProgressIntervalMax);
             var progress = images.ProgressOf(attempt.Name) is { } known ? $": {known}" : "";
-            journal.Tell(pod, container, "Normal", "Pulling",
+            journal.RecordEvent(pod, container, "Normal", "Pulling",
                 $"Still pulling image \"{attempt.Image}\" after {(long)elapsed.TotalSeconds}s{progress}");
         }
 
         // Poll long pulls less often. Completion is noticed at most a quarter of the duration late.
         var pause = elapsed / 4 < InlineWait ? InlineWait : Min(elapsed / 4, PollIntervalMax);
-        return attempt.FailureBefore is { } failure ? new("ImagePullBackOff", failure, pause)
+        return attempt.PreviousFailure is { } failure ? new("ImagePullBackOff", failure, pause)
             : new("ContainerCreating", "", pause);
     }
 
@@ -252,22 +253,22 @@ internal sealed class PodImages(IImageSource images, ISourceReader sources, IPod
 
         public required ImageReference Name { get; init; }
 
-        public required DateTimeOffset BeganAt { get; init; }
+        public required DateTimeOffset StartedAt { get; init; }
 
         /// <summary>The backoff to apply if this pull fails.</summary>
         public required TimeSpan Backoff { get; init; }
 
-        public required string? FailureBefore { get; init; }
+        public required string? PreviousFailure { get; init; }
 
         public string? Failure { get; set; }
 
         /// <summary>When to retry, or null if the pull has not failed.</summary>
         public DateTimeOffset? RetryAt { get; set; }
 
-        /// <summary>When the next progress event is due, relative to <see cref="BeganAt"/>.</summary>
+        /// <summary>When the next progress event is due, relative to <see cref="StartedAt"/>.</summary>
         public TimeSpan ReportAfter { get; set; } = FirstProgressAfter;
 
-        public bool IsBackoffTold { get; set; }
+        public bool IsBackoffReported { get; set; }
 
         /// <summary>Cancels the pull and waits for it to finish.</summary>
         public async Task CancelAsync()

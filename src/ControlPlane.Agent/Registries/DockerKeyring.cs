@@ -53,19 +53,19 @@ internal sealed class DockerKeyring
 
     private static RegistryLogin? LoginOf(JsonObject entry)
     {
-        string Text(string name) => (string?)entry[name] ?? "";
-        var (user, password) = (Text("username"), Text("password"));
-        if (Text("auth").Trim() is { Length: > 0 } auth)
+        string StringOf(string name) => (string?)entry[name] ?? "";
+        var (user, password) = (StringOf("username"), StringOf("password"));
+        if (StringOf("auth").Trim() is { Length: > 0 } auth)
         {
-            var padded = auth + new string('=', -auth.Count(letter => !char.IsWhiteSpace(letter)) & 3);
+            var padded = auth + new string('=', -auth.Count(character => !char.IsWhiteSpace(character)) & 3);
             (user, password) = Encoding.UTF8.GetString(Convert.FromBase64String(padded)).Split(':', 2)
                 is [var name, var secret] ? (name, secret) : throw new FormatException("auth is not USER:PASSWORD");
         }
 
         var login = new RegistryLogin(user, password)
         {
-            IdentityToken = Text("identitytoken"),
-            RegistryToken = Text("registrytoken"),
+            IdentityToken = StringOf("identitytoken"),
+            RegistryToken = StringOf("registrytoken"),
         };
         return login == new RegistryLogin("", "") ? null : login;
     }

@@ -22,7 +22,7 @@ internal sealed class PullProgress
         _retrying = null;
     }
 
-    public void NoteRetry(string reason) => _retrying = reason;
+    public void RecordRetry(string reason) => _retrying = reason;
 
     public override string ToString()
     {

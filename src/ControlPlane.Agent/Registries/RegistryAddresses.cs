@@ -11,7 +11,7 @@ namespace ControlPlane.Agent.Registries;
 public sealed class RegistryAddresses
 {
     /// <summary>The default, with no mirrors.</summary>
-    public static readonly RegistryAddresses Usual = new([]);
+    public static readonly RegistryAddresses Default = new([]);
 
     private const string Upstream = "upstream";
 

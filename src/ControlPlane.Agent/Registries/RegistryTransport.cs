@@ -81,8 +81,8 @@ internal sealed class RegistryTransport(HttpMessageInvoker http, TimeProvider ti
     public async Task<byte[]> ReadDocumentAsync(HttpResponseMessage response, CancellationToken cancellationToken)
     {
         using var document = new MemoryStream();
-        await ReadAsync(response, piece => document.Length + piece.Length <= DocumentSizeMaxBytes
-            ? document.WriteAsync(piece, cancellationToken)
+        await ReadAsync(response, chunk => document.Length + chunk.Length <= DocumentSizeMaxBytes
+            ? document.WriteAsync(chunk, cancellationToken)
             : throw new RegistryException(
                 $"{OriginOf(response.RequestMessage!.RequestUri!)}: the response is longer than 4 MiB"),
             cancellationToken);

@@ -76,7 +76,7 @@ internal sealed class RepositoryClient(RegistryTransport transport, RepositorySe
             }
             catch (RegistryException failure) when (fallbacks.Count > 0)
             {
-                progress.NoteRetry(failure.Message);
+                progress.RecordRetry(failure.Message);
             }
         }
 
@@ -106,18 +106,18 @@ internal sealed class RepositoryClient(RegistryTransport transport, RepositorySe
         // A server may ignore the range or start earlier than requested.
         var skip = length - (response.StatusCode != HttpStatusCode.PartialContent ? 0
             : Math.Min(length, response.Content.Headers.ContentRange?.From ?? length));
-        await transport.ReadAsync(response, piece =>
+        await transport.ReadAsync(response, chunk =>
         {
-            var known = (int)Math.Min(skip, piece.Length);
-            (skip, piece) = (skip - known, piece[known..]);
-            if ((length += piece.Length) > blob.Size)
+            var known = (int)Math.Min(skip, chunk.Length);
+            (skip, chunk) = (skip - known, chunk[known..]);
+            if ((length += chunk.Length) > blob.Size)
             {
                 throw new RegistryException($"{blob.Digest} is longer than the {blob.Size} bytes announced");
             }
 
-            hash.AppendData(piece.Span);
-            progress.AddReceived(piece.Length);
-            return target.WriteAsync(piece, cancellationToken);
+            hash.AppendData(chunk.Span);
+            progress.AddReceived(chunk.Length);
+            return target.WriteAsync(chunk, cancellationToken);
         }, cancellationToken);
         return length == blob.Size ? length : throw new RegistryException(
             $"{image.Registry}: {blob.Digest} ended after {length} of {blob.Size} bytes", RegistryFailure.Transient);
@@ -142,7 +142,7 @@ internal sealed class RepositoryClient(RegistryTransport transport, RepositorySe
             {
                 failures = download?.Length > before ? 0 : failures + 1;
                 if (failures == AttemptsMax || failure.RetryAfter > RetryAfterMax) throw;
-                progress.NoteRetry(failure.Message);
+                progress.RecordRetry(failure.Message);
                 var pause = RetryInterval * failures;
                 await Task.Delay(
                     failure.RetryAfter > pause ? failure.RetryAfter.Value : pause, time, cancellationToken);

@@ -90,7 +90,7 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
         using var response = await EnsureSuccessAsync(
             await RequestTokenAsync(realm, service, scopes, cancellationToken), cancellationToken);
         var document = ParseObject(await transport.ReadDocumentAsync(response, cancellationToken));
-        var token = TextOf(document?["token"]) ?? TextOf(document?["access_token"])
+        var token = StringOf(document?["token"]) ?? StringOf(document?["access_token"])
             ?? throw new RegistryException($"{realm} responded without a token");
         var lifetime = document?["expires_in"] is JsonValue value && value.TryGetValue(out long seconds) && seconds > 0
             ? Saturating.Seconds(seconds) : DefaultTokenLifetime;
@@ -138,7 +138,7 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
         HttpResponseMessage response, CancellationToken cancellationToken)
     {
         var body = ParseObject(await transport.ReadDocumentAsync(response, cancellationToken));
-        var detail = body?["errors"] is JsonArray and [JsonObject first, ..] ? TextOf(first["message"]) : null;
+        var detail = body?["errors"] is JsonArray and [JsonObject first, ..] ? StringOf(first["message"]) : null;
         var what = $"{image}: {(int)response.StatusCode} {detail ?? response.ReasonPhrase}";
         var message = response.StatusCode switch
         {
@@ -170,6 +170,6 @@ internal sealed class RepositorySession(RegistryTransport transport, RegistryEnd
         }
     }
 
-    private static string? TextOf(JsonNode? node) =>
+    private static string? StringOf(JsonNode? node) =>
         node is JsonValue value && value.TryGetValue(out string? text) && text.Length > 0 ? text : null;
 }

@@ -27,7 +27,7 @@ internal sealed class LockedMap<TKey, TValue> where TKey : notnull where TValue 
     }
 
     /// <summary>Returns the key's existing value, or adds and returns the given one.</summary>
-    public TValue FindOrAdd(TKey key, TValue value)
+    public TValue GetOrAdd(TKey key, TValue value)
     {
         lock (_lock) return _values.TryAdd(key, value) ? value : _values[key];
     }

@@ -18,13 +18,13 @@ internal sealed class PodAdmitter(IResourceClient client, string nodeName)
     private volatile Node? _node;
 
     /// <summary>Updates the cached Node object.</summary>
-    public void Learn(Node node) => _node = node;
+    public void OnNodeChanged(Node node) => _node = node;
 
     /// <summary>
     /// Registers a newly seen pod before any worker processes it. Pods are admitted in registration order, so a new pod
     /// never displaces one that was running before the agent restarted.
     /// </summary>
-    public void Expect(PodActor actor)
+    public void Register(PodActor actor)
     {
         var decided = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         lock (_admitted)
@@ -85,12 +85,17 @@ internal sealed class PodAdmitter(IResourceClient client, string nodeName)
             PendingResize? pending = null;
             if (InPlaceResize.IsRequested(pod, state))
             {
-                if (isNew || state.ResizedAt is null) state = state with { ResizedAt = PodMachine.WholeSeconds(now) };
+                if (isNew || state.ResizedAt is null)
+                {
+                    state = state with { ResizedAt = PodStateMachine.TruncateToSeconds(now) };
+                }
+
                 var since = state.ResizedAt!.Value;
                 pending = _node is not { } node ? new("Deferred", "The agent has not read its node yet", since)
-                    : NodeFit.CheckResources(pod, node, []) is { } never ? new("Infeasible", never.Message, since)
-                    : NodeFit.CheckResources(pod, node, OthersOf(actor)) is { } later
-                        ? new("Deferred", later.Message, since) : null;
+                    : NodeFit.CheckResources(pod, node, []) is { } infeasible
+                        ? new("Infeasible", infeasible.Message, since)
+                    : NodeFit.CheckResources(pod, node, OthersOf(actor)) is { } deferred
+                        ? new("Deferred", deferred.Message, since) : null;
             }
 
             if (pending is null) state = InPlaceResize.Allocate(pod, state);

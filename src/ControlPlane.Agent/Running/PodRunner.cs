@@ -10,7 +10,7 @@ using Microsoft.Extensions.Logging;
 namespace ControlPlane.Agent.Running;
 
 /// <summary>
-/// Syncs the agent's pods: applies pending inputs to a pod's state, executes the actions that <see cref="PodMachine"/>
+/// Syncs the agent's pods: applies pending inputs to a pod's state, executes the actions that <see cref="PodStateMachine"/>
 /// decides on, and queues a status update. Different pods sync concurrently, but each on only one worker at a time.
 /// </summary>
 internal sealed class PodRunner : IAsyncDisposable
@@ -19,7 +19,7 @@ internal sealed class PodRunner : IAsyncDisposable
     // starts.
     private const int WorkerCount = 8;
 
-    private static readonly TimeSpan TroubleRetryInterval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ErrorRetryInterval = TimeSpan.FromSeconds(10);
 
     private readonly LockedMap<string, PodActor> _actors = new();
 
@@ -27,11 +27,11 @@ internal sealed class PodRunner : IAsyncDisposable
     private readonly Channel<PodActor> _ready = Channel.CreateUnbounded<PodActor>();
     private readonly IContainerRuntime _runtime;
     private readonly StatusWriter _status;
-    private readonly IPodJournal _journal;
-    private readonly Deadlines _deadlines;
+    private readonly IPodEventRecorder _journal;
+    private readonly DeadlineQueue _deadlines;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
-    private readonly ProbeKeeper? _probes;
+    private readonly ProbeRunner? _probes;
     private readonly PodAdmitter? _admitter;
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task[] _workers;
@@ -40,7 +40,7 @@ internal sealed class PodRunner : IAsyncDisposable
     /// <param name="probes">If null, no probes run and running containers count as ready.</param>
     /// <param name="admitter">If null, every pod is admitted.</param>
     public PodRunner(IContainerRuntime runtime, StatusWriter status,
-        IPodJournal journal, Deadlines deadlines, TimeProvider time, ILogger logger, ProbeKeeper? probes,
+        IPodEventRecorder journal, DeadlineQueue deadlines, TimeProvider time, ILogger logger, ProbeRunner? probes,
         PodAdmitter? admitter = null)
     {
         _admitter = admitter;
@@ -66,8 +66,8 @@ internal sealed class PodRunner : IAsyncDisposable
     {
         if (Find(pod.Metadata.Uid) is not { } actor)
         {
-            actor = _actors.FindOrAdd(pod.Metadata.Uid, new(pod));
-            _admitter?.Expect(actor);
+            actor = _actors.GetOrAdd(pod.Metadata.Uid, new(pod));
+            _admitter?.Register(actor);
         }
 
         // A stale or restored server can return the pod without an ephemeral container that is already running.
@@ -82,7 +82,7 @@ internal sealed class PodRunner : IAsyncDisposable
     {
         if (Find(uid) is not { } actor) return;
         _admitter?.Release(uid);
-        actor.Tell(new PodInput.Stop(StopCause.Gone, PodMachine.GraceOf(actor.Pod)));
+        actor.Enqueue(new PodInput.Stop(StopCause.Gone, PodStateMachine.GracePeriodOf(actor.Pod)));
         Enqueue(actor);
     }
 
@@ -99,11 +99,11 @@ internal sealed class PodRunner : IAsyncDisposable
     {
         foreach (var actor in Actors)
         {
-            actor.Tell(new PodInput.Stop(StopCause.AgentStops, PodMachine.GraceOf(actor.Pod)));
+            actor.Enqueue(new PodInput.Stop(StopCause.AgentStops, PodStateMachine.GracePeriodOf(actor.Pod)));
             Enqueue(actor);
         }
 
-        while (Actors.Any(actor => actor.State is not { } state || !IsAtRest(state)))
+        while (Actors.Any(actor => actor.State is not { } state || !IsQuiescent(state)))
         {
             await Task.Delay(TimeSpan.FromMilliseconds(20), _time, cancellationToken);
         }
@@ -112,7 +112,7 @@ internal sealed class PodRunner : IAsyncDisposable
     }
 
     // Until the stop request has been applied, a waiting container can still start.
-    private static bool IsAtRest(PodState state) =>
+    private static bool IsQuiescent(PodState state) =>
         state.IsOver || (state.Stop is not null && !state.Containers.Any(container => container.IsAlive));
 
     /// <summary>Stops syncing. Containers keep running.</summary>
@@ -136,7 +136,7 @@ internal sealed class PodRunner : IAsyncDisposable
             {
                 // Clear the flag first, so that an input that arrives during the sync triggers another.
                 actor.UnmarkQueued();
-                await TurnExclusivelyAsync(actor, cancellationToken);
+                await SyncExclusivelyAsync(actor, cancellationToken);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
@@ -145,9 +145,9 @@ internal sealed class PodRunner : IAsyncDisposable
         }
     }
 
-    private async Task TurnExclusivelyAsync(PodActor actor, CancellationToken cancellationToken)
+    private async Task SyncExclusivelyAsync(PodActor actor, CancellationToken cancellationToken)
     {
-        if (!actor.TryBeginTurn())
+        if (!actor.TryBeginSync())
         {
             // Another worker is syncing this pod and will sync it once more.
             return;
@@ -157,29 +157,29 @@ internal sealed class PodRunner : IAsyncDisposable
         {
             try
             {
-                await TurnAsync(actor, cancellationToken);
+                await SyncAsync(actor, cancellationToken);
             }
             catch (Exception exception)
                 when (exception is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
             {
                 // One pod's failure must not stop the others. I/O errors, typically a full disk, need no stack trace.
-                var (pod, seconds) = (actor.Pod, TroubleRetryInterval.TotalSeconds);
+                var (pod, seconds) = (actor.Pod, ErrorRetryInterval.TotalSeconds);
                 _logger.LogError(exception is IOException or HttpRequestException ? null : exception,
                     "failed to sync pod {Namespace}/{Name}, retrying in {Seconds} s: {Reason}",
                     pod.Metadata.Namespace, pod.Metadata.Name, seconds, exception.Message);
-                _journal.Tell(pod, 0, "Warning", "FailedSync",
+                _journal.RecordEvent(pod, 0, "Warning", "FailedSync",
                     $"Error syncing pod, retrying in {seconds}s: {exception.Message}");
-                _deadlines.Add(_time.GetUtcNow() + TroubleRetryInterval, () => Enqueue(actor));
+                _deadlines.Add(_time.GetUtcNow() + ErrorRetryInterval, () => Enqueue(actor));
             }
         }
-        while (!actor.TryEndTurn());
+        while (!actor.TryEndSync());
     }
 
-    private async Task TurnAsync(PodActor actor, CancellationToken cancellationToken)
+    private async Task SyncAsync(PodActor actor, CancellationToken cancellationToken)
     {
         var pod = actor.Pod;
-        var state = actor.Unsaved ?? actor.State ?? await BeginAsync(actor, pod, cancellationToken);
-        while (actor.TryTake(out var input)) state = Fold(pod, state, input!);
+        var state = actor.Unsaved ?? actor.State ?? await InitializeAsync(actor, pod, cancellationToken);
+        while (actor.TryDequeue(out var input)) state = Apply(pod, state, input!);
         state = ObserveDeletion(actor, pod, state);
         state = _admitter?.Allocate(actor, pod, state, _time.GetUtcNow()) ?? state;
         pod = InPlaceResize.AsAllocated(pod, state);
@@ -187,10 +187,10 @@ internal sealed class PodRunner : IAsyncDisposable
         for (var mustDecide = true; mustDecide;)
         {
             actor.Unsaved = state;
-            var decision = PodMachine.Decide(pod, state, _time.GetUtcNow());
+            var decision = PodStateMachine.Decide(pod, state, _time.GetUtcNow());
             state = PodStatusDocument.MarkConditions(pod, decision.State, _time.GetUtcNow());
             if (state.Conditions != decision.State.Conditions) state = ShareConditions(state);
-            Keep(actor, pod, state);
+            Commit(actor, pod, state);
             actor.Unsaved = null;
             mustDecide = false;
             foreach (var action in decision.Actions)
@@ -198,26 +198,27 @@ internal sealed class PodRunner : IAsyncDisposable
                 switch (action)
                 {
                     case PodAction.Start start:
-                        var answer = await _runtime.StartAsync(
-                            pod, start.Container, start.Attempt, news => Report(actor, news), cancellationToken);
-                        if (answer is PodInput.Started { ImageId: null } plain && !actor.IsImageNoticed)
+                        var result = await _runtime.StartAsync(
+                            pod, start.Container, start.Attempt, podEvent =>
+                                Report(actor, podEvent), cancellationToken);
+                        if (result is PodInput.Started { ImageId: null } hostProcess && !actor.IsImageIgnoredReported)
                         {
-                            _journal.ImageIgnored(pod, plain.WhyWithoutImage);
-                            actor.IsImageNoticed = true;
+                            _journal.ImageIgnored(pod, hostProcess.ImageIgnoredReason);
+                            actor.IsImageIgnoredReported = true;
                         }
 
-                        state = Fold(pod, state, answer);
+                        state = Apply(pod, state, result);
                         mustDecide = true;
                         break;
                     case PodAction.Resize resize:
-                        state = Fold(pod, state, await ResizeAsync(pod, resize, cancellationToken));
+                        state = Apply(pod, state, await ResizeAsync(pod, resize, cancellationToken));
                         mustDecide = true;
                         break;
                     case PodAction.Signal { IsKill: true } kill:
                         _runtime.Signal(pod, kill.Container, kill.Attempt, isKill: true);
                         break;
                     case PodAction.Signal signal:
-                        AskToEnd(pod, signal.Container, signal.Attempt);
+                        StopGracefully(pod, signal.Container, signal.Attempt);
                         break;
                 }
             }
@@ -225,12 +226,12 @@ internal sealed class PodRunner : IAsyncDisposable
             if (decision.WakeAt is { } wakeAt && !mustDecide) _deadlines.Add(wakeAt, () => Enqueue(actor));
         }
 
-        _probes?.Observe(actor, news => Report(actor, news));
+        _probes?.Observe(actor, podEvent => Report(actor, podEvent));
         if (state is { IsOver: true, Stop.Cause: StopCause.Gone })
         {
             _actors.Remove(actor.Uid);
             _admitter?.Release(actor.Uid);
-            _runtime.Forget(pod);
+            _runtime.Remove(pod);
         }
     }
 
@@ -239,7 +240,7 @@ internal sealed class PodRunner : IAsyncDisposable
     {
         try
         {
-            await ((IMachineRuntime)_runtime).ResizeAsync(pod, resize.Container, resize.Attempt, cancellationToken);
+            await ((IHostRuntime)_runtime).ResizeAsync(pod, resize.Container, resize.Attempt, cancellationToken);
             return new PodInput.Resized(resize.Container, resize.Attempt, null);
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
@@ -263,38 +264,38 @@ internal sealed class PodRunner : IAsyncDisposable
     }
 
     // A preStop hook runs within the grace period. SIGKILL does not wait for it.
-    private void AskToEnd(Pod pod, int container, int attempt)
+    private void StopGracefully(Pod pod, int container, int attempt)
     {
         var specification = pod.Spec.ContainerAt(container);
         _journal.Killing(pod, specification.Name);
         if (_probes is null || specification.Lifecycle?.PreStop is not { } hook) Signal(null);
         else _probes.RunHook(pod, container, attempt, hook, Signal);
 
-        void Signal(string? trouble)
+        void Signal(string? error)
         {
             _runtime.Signal(pod, container, attempt, isKill: false);
-            if (trouble is null) return;
-            _journal.Tell(pod, container, "Warning", "FailedPreStopHook", $"PreStopHook failed: {trouble}");
+            if (error is null) return;
+            _journal.RecordEvent(pod, container, "Warning", "FailedPreStopHook", $"PreStopHook failed: {error}");
         }
     }
 
-    private async ValueTask<PodState> BeginAsync(PodActor actor, Pod pod, CancellationToken cancellationToken)
+    private async ValueTask<PodState> InitializeAsync(PodActor actor, Pod pod, CancellationToken cancellationToken)
     {
         try
         {
-            if (_runtime.Recall(pod, news => Report(actor, news)) is { } known)
+            if (_runtime.Recover(pod, podEvent => Report(actor, podEvent)) is { } known)
             {
-                actor.IsImageNoticed = true;
+                actor.IsImageIgnoredReported = true;
                 if (!known.IsOver) _admitter?.Adopt(actor);
                 return known;
             }
 
             actor.IsForeign = pod.IsFinished;
-            var state = PodMachine.Accept(pod, _time.GetUtcNow());
+            var state = PodStateMachine.Accept(pod, _time.GetUtcNow());
             if (actor.IsForeign) return state with { Stop = new(StopCause.Deleted, _time.GetUtcNow(), TimeSpan.Zero) };
             return _admitter is not null && !pod.Metadata.IsBeingDeleted
                 && await _admitter.AdmitAsync(actor, cancellationToken) is { } rejection
-                ? Fold(pod, state, new PodInput.Rejected(rejection)) : state;
+                ? Apply(pod, state, new PodInput.Rejected(rejection)) : state;
         }
         finally
         {
@@ -302,9 +303,9 @@ internal sealed class PodRunner : IAsyncDisposable
         }
     }
 
-    private PodState Fold(Pod pod, PodState state, PodInput input)
+    private PodState Apply(Pod pod, PodState state, PodInput input)
     {
-        _journal.Note(pod, input);
+        _journal.RecordInput(pod, input);
         if (input is PodInput.Exited { ExitCode: not 0 } exited
             && state.Containers[exited.Container] is { IsAlive: true, TermSent: false })
         {
@@ -312,7 +313,7 @@ internal sealed class PodRunner : IAsyncDisposable
             _journal.Failed(pod, exited.Container, exited.ExitCode, log is null ? "" : LogReader.LastLine(log));
         }
 
-        return PodMachine.Fold(pod, state, input, _time.GetUtcNow(), ignoresProbes: _probes is null);
+        return PodStateMachine.Apply(pod, state, input, _time.GetUtcNow(), ignoresProbes: _probes is null);
     }
 
     private PodState ObserveDeletion(PodActor actor, Pod pod, PodState state)
@@ -320,29 +321,29 @@ internal sealed class PodRunner : IAsyncDisposable
         if (!pod.Metadata.IsBeingDeleted) return state;
         var grace = pod.Metadata.DeletionGracePeriodSeconds is { } seconds
             ? Saturating.Seconds(seconds)
-            : PodMachine.GraceOf(pod);
+            : PodStateMachine.GracePeriodOf(pod);
         if (actor.DeletionGrace <= grace) return state;
         actor.DeletionGrace = grace;
-        return Fold(pod, state, new PodInput.Stop(StopCause.Deleted, grace));
+        return Apply(pod, state, new PodInput.Stop(StopCause.Deleted, grace));
     }
 
-    private void Keep(PodActor actor, Pod pod, PodState state)
+    private void Commit(PodActor actor, Pod pod, PodState state)
     {
         if (ReferenceEquals(actor.State, state))
         {
-            if (StatusWriter.IsContradicted(pod, state)) _status.Enqueue(actor);
+            if (StatusWriter.IsReadinessStale(pod, state)) _status.Enqueue(actor);
             return;
         }
 
-        if (!actor.IsForeign) _runtime.Remember(pod, state);
+        if (!actor.IsForeign) _runtime.Persist(pod, state);
         if (state.IsOver && actor.State is not { IsOver: true }) _runtime.Release(pod);
         actor.State = state;
         _status.Enqueue(actor);
     }
 
-    private void Report(PodActor actor, PodInput news)
+    private void Report(PodActor actor, PodInput podEvent)
     {
-        actor.Tell(news);
+        actor.Enqueue(podEvent);
         Enqueue(actor);
     }
 }

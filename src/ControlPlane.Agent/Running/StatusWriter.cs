@@ -18,18 +18,18 @@ namespace ControlPlane.Agent.Running;
 internal sealed class StatusWriter : IAsyncDisposable
 {
     // The retry interval for errors that are not transient, such as 403.
-    private static readonly TimeSpan RefusedRetryInterval = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan RejectedRetryInterval = TimeSpan.FromSeconds(30);
 
     // Unbounded, but a pod is queued or being written at most once, so an older status never overwrites a newer one.
     private readonly Channel<PodActor> _unwritten = Channel.CreateUnbounded<PodActor>();
     private readonly IResourceClient _client;
-    private readonly Deadlines _deadlines;
+    private readonly DeadlineQueue _deadlines;
     private readonly TimeProvider _time;
     private readonly string _scheme;
     private readonly string _address;
     private readonly Func<Pod, string, string?> _addressOf;
     private readonly ILogger _logger;
-    private readonly Random _chance;
+    private readonly Random _random;
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task[] _writers;
     private int _pending;
@@ -38,10 +38,10 @@ internal sealed class StatusWriter : IAsyncDisposable
     /// <param name="address">The nodes' IP address.</param>
     /// <param name="addressOf">See <see cref="Runtimes.IContainerRuntime.AddressOf"/>.</param>
     /// <param name="parallelism">The maximum number of patches in flight.</param>
-    /// <param name="chance">The source of retry jitter.</param>
-    public StatusWriter(IResourceClient client, Deadlines deadlines,
+    /// <param name="random">The source of retry jitter.</param>
+    public StatusWriter(IResourceClient client, DeadlineQueue deadlines,
         TimeProvider time, string scheme, string address, Func<Pod, string, string?> addressOf, int parallelism,
-        ILogger logger, Random chance)
+        ILogger logger, Random random)
     {
         _client = client;
         _deadlines = deadlines;
@@ -50,7 +50,7 @@ internal sealed class StatusWriter : IAsyncDisposable
         _address = address;
         _addressOf = addressOf;
         _logger = logger;
-        _chance = chance;
+        _random = random;
         _writers = [.. Enumerable.Range(0, parallelism).Select(_ => Task.Run(() => WriteAsync(_stopping.Token)))];
     }
 
@@ -105,7 +105,7 @@ internal sealed class StatusWriter : IAsyncDisposable
     /// Returns whether the API shows a ready pod as not ready. The control plane marks the pods of an unreachable node
     /// that way and does not undo it.
     /// </summary>
-    public static bool IsContradicted(Pod pod, PodState state) =>
+    public static bool IsReadinessStale(Pod pod, PodState state) =>
         !pod.IsReady && state.Conditions.TryGetValue("Ready", out var ready) && ready.IsTrue;
 
     /// <returns>The delay before a retry, or null if none is needed.</returns>
@@ -122,10 +122,10 @@ internal sealed class StatusWriter : IAsyncDisposable
             {
                 var status = StatusOf(pod, state);
                 var digest = XxHash128.HashToUInt128(status);
-                if (actor.WrittenStatus != digest || IsContradicted(pod, state))
+                if (actor.WrittenStatusHash != digest || IsReadinessStale(pod, state))
                 {
                     await _client.ReportAsync(key, status, cancellationToken);
-                    actor.WrittenStatus = digest;
+                    actor.WrittenStatusHash = digest;
                 }
             }
 
@@ -137,30 +137,30 @@ internal sealed class StatusWriter : IAsyncDisposable
             actor.WriteFailures = 0;
             return null;
         }
-        catch (ApiException refusal) when (refusal.IsNotFound)
+        catch (ApiException rejection) when (rejection.IsNotFound)
         {
             // The watch will deliver the deletion, which stops the pod.
             return null;
         }
-        catch (ApiException refusal) when (refusal.IsConflict)
+        catch (ApiException rejection) when (rejection.IsConflict)
         {
             // Either the name belongs to a new pod, or the write kept losing to concurrent updates. Retry only the
             // latter.
             return await IsGoneAsync(key, pod.Metadata.Uid, cancellationToken)
                 ? null
-                : Backoff.Connections.After(++actor.WriteFailures, _chance.NextDouble());
+                : Backoff.Connections.After(++actor.WriteFailures, _random.NextDouble());
         }
-        catch (ApiException refusal) when (refusal.Status.Code is >= 400 and < 500 and not 408 and not 429)
+        catch (ApiException rejection) when (rejection.Status.Code is >= 400 and < 500 and not 408 and not 429)
         {
             _logger.LogWarning("status of pod {Namespace}/{Name} was rejected: {Reason}; retrying in {Seconds} s",
-                key.Namespace, key.Name, refusal.Message, RefusedRetryInterval.TotalSeconds);
-            return RefusedRetryInterval;
+                key.Namespace, key.Name, rejection.Message, RejectedRetryInterval.TotalSeconds);
+            return RejectedRetryInterval;
         }
         catch (Exception exception)
             when (exception is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
         {
             // The server is unavailable. Pods keep running, and their status is reported when it returns.
-            return Backoff.Connections.After(++actor.WriteFailures, _chance.NextDouble());
+            return Backoff.Connections.After(++actor.WriteFailures, _random.NextDouble());
         }
     }
 
@@ -173,10 +173,10 @@ internal sealed class StatusWriter : IAsyncDisposable
         {
             return (await _client.GetAsync(key, cancellationToken)).Uid != uid;
         }
-        catch (ApiException refusal)
+        catch (ApiException rejection)
         {
             // 403 means that a pod with this name is now bound to another node.
-            return refusal.IsNotFound || refusal.Status.Code == 403;
+            return rejection.IsNotFound || rejection.Status.Code == 403;
         }
         catch (Exception exception)
             when (exception is not OperationCanceledException || !cancellationToken.IsCancellationRequested)

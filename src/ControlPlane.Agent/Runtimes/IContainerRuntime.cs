@@ -20,17 +20,17 @@ internal interface IContainerRuntime
     /// <summary>Sends the stop signal or SIGKILL to a container. Does nothing if it has exited.</summary>
     void Signal(Pod pod, int container, int attempt, bool isKill);
 
-    /// <summary>Persists the state for <see cref="Recall"/>. May do nothing.</summary>
-    void Remember(Pod pod, PodState state);
+    /// <summary>Persists the state for <see cref="Recover"/>. May do nothing.</summary>
+    void Persist(Pod pod, PodState state);
 
     /// <summary>
     /// Recovers the state of a pod that may have run before the agent started, and resumes monitoring its live
     /// containers. Returns null if it never ran.
     /// </summary>
-    PodState? Recall(Pod pod, Action<PodInput> report);
+    PodState? Recover(Pod pod, Action<PodInput> report);
 
     /// <summary>Returns the persisted pods, running or not.</summary>
-    IEnumerable<Pod> Remembered();
+    IEnumerable<Pod> PersistedPods();
 
     /// <summary>Returns a pod's IP address, or null if it currently has none.</summary>
     /// <param name="node">The address of the pod's node.</param>
@@ -40,7 +40,7 @@ internal interface IContainerRuntime
     void Release(Pod pod);
 
     /// <summary>Deletes a pod's directory and logs.</summary>
-    void Forget(Pod pod);
+    void Remove(Pod pod);
 
     /// <summary>Opens the log of one run. Returns null if there is none.</summary>
     Logs.LogSource? OpenLog(Pod pod, string container, int attempt);

@@ -21,12 +21,12 @@ internal sealed class SimulatedRuntime : IContainerRuntime
     public const string ExitCodeAnnotation = "controlplane.dev/exit-code";
 
     private readonly LockedMap<(string Uid, int Container), Run> _runs = new();
-    private readonly Deadlines _deadlines;
+    private readonly DeadlineQueue _deadlines;
     private readonly TimeProvider _time;
     private readonly TimeSpan _runTime;
 
     /// <param name="runTime">The default run time of pods with restart policy Never or OnFailure.</param>
-    public SimulatedRuntime(Deadlines deadlines, TimeProvider time, TimeSpan runTime)
+    public SimulatedRuntime(DeadlineQueue deadlines, TimeProvider time, TimeSpan runTime)
     {
         _deadlines = deadlines;
         _time = time;
@@ -39,7 +39,7 @@ internal sealed class SimulatedRuntime : IContainerRuntime
         Pod pod, int container, int attempt, Action<PodInput> report, CancellationToken cancellationToken)
     {
         var now = _time.GetUtcNow();
-        Play(pod, container, attempt, now, report);
+        StartRun(pod, container, attempt, now, report);
         return Task.FromResult<PodInput>(new PodInput.Started(container, attempt, now));
     }
 
@@ -47,18 +47,18 @@ internal sealed class SimulatedRuntime : IContainerRuntime
     {
         if (_runs.Find((pod.Metadata.Uid, container)) is { } run && run.Attempt == attempt)
         {
-            End(pod.Metadata.Uid, container, run, isKill ? 137 : 143);
+            Exit(pod.Metadata.Uid, container, run, isKill ? 137 : 143);
         }
     }
 
-    public void Remember(Pod pod, PodState state)
+    public void Persist(Pod pod, PodState state)
     {
     }
 
-    public PodState? Recall(Pod pod, Action<PodInput> report)
+    public PodState? Recover(Pod pod, Action<PodInput> report)
     {
         if (pod.Status.StartTime is null || pod.IsFinished) return null;
-        var state = PodMachine.Accept(pod, _time.GetUtcNow());
+        var state = PodStateMachine.Accept(pod, _time.GetUtcNow());
         foreach (var reported in pod.Status.InitContainerStatuses.Concat(pod.Status.ContainerStatuses))
         {
             var index = pod.Spec.IndexOf(reported.Name);
@@ -66,14 +66,15 @@ internal sealed class SimulatedRuntime : IContainerRuntime
             var container = state.Containers[index] with { StartCount = reported.RestartCount + 1 };
             if (reported.State.Running is { StartedAt: { } startedAt })
             {
-                state = PodMachine.Fold(pod, state.With(index, container with { Phase = ContainerPhase.Starting }),
+                state = PodStateMachine.Apply(
+                    pod, state.With(index, container with { Phase = ContainerPhase.Starting }),
                     new PodInput.Started(index, reported.RestartCount, startedAt),
                     _time.GetUtcNow(), ignoresProbes: true);
-                Play(pod, index, reported.RestartCount, startedAt, report);
+                StartRun(pod, index, reported.RestartCount, startedAt, report);
             }
             else if (reported.State.Terminated is { } ended)
             {
-                var end = new ContainerEnd(reported.RestartCount, ended.ExitCode,
+                var end = new ContainerTermination(reported.RestartCount, ended.ExitCode,
                     ended.Reason ?? "Error", ended.Message, ended.StartedAt, ended.FinishedAt ?? _time.GetUtcNow());
                 state = state.With(index, container with { Phase = ContainerPhase.Exited, LastEnd = end });
             }
@@ -82,7 +83,7 @@ internal sealed class SimulatedRuntime : IContainerRuntime
         return state;
     }
 
-    public IEnumerable<Pod> Remembered() => [];
+    public IEnumerable<Pod> PersistedPods() => [];
 
     public string AddressOf(Pod pod, string node) => node;
 
@@ -90,7 +91,7 @@ internal sealed class SimulatedRuntime : IContainerRuntime
     {
     }
 
-    public void Forget(Pod pod)
+    public void Remove(Pod pod)
     {
         for (var container = 0; container < pod.Spec.InitContainers.Length + pod.Spec.Containers.Length; container++)
         {
@@ -109,7 +110,7 @@ internal sealed class SimulatedRuntime : IContainerRuntime
     public static TimeSpan? RunTimeOf(Pod pod, int container, TimeSpan runTime)
     {
         // Init containers exit immediately, and sidecars keep running.
-        if (PodMachine.IsSidecar(pod, container)) return null;
+        if (PodStateMachine.IsSidecar(pod, container)) return null;
         if (container < pod.Spec.InitContainers.Length) return TimeSpan.Zero;
         if (pod.Metadata.Annotations?.GetValueOrDefault(RunSecondsAnnotation) is { } text)
         {
@@ -121,19 +122,19 @@ internal sealed class SimulatedRuntime : IContainerRuntime
         return pod.Spec.RestartPolicy is "Never" or "OnFailure" ? runTime : null;
     }
 
-    private void Play(Pod pod, int container, int attempt, DateTimeOffset startedAt, Action<PodInput> report)
+    private void StartRun(Pod pod, int container, int attempt, DateTimeOffset startedAt, Action<PodInput> report)
     {
         var run = new Run(attempt, report);
         _runs.Set((pod.Metadata.Uid, container), run);
-        if (RunTimeOf(pod, container, _runTime) is not { } lasts) return;
+        if (RunTimeOf(pod, container, _runTime) is not { } duration) return;
         var isMain = container >= pod.Spec.InitContainers.Length;
         var exitCode = isMain && int.TryParse(pod.Metadata.Annotations?.GetValueOrDefault(ExitCodeAnnotation),
             CultureInfo.InvariantCulture, out var code) ? code & 0xff : 0;
         var uid = pod.Metadata.Uid;
-        _deadlines.Add(Saturating.Add(startedAt, lasts), () => End(uid, container, run, exitCode));
+        _deadlines.Add(Saturating.Add(startedAt, duration), () => Exit(uid, container, run, exitCode));
     }
 
-    private void End(string uid, int container, Run run, int exitCode)
+    private void Exit(string uid, int container, Run run, int exitCode)
     {
         // Only the call that removes the run reports its exit, so a timer that fires after a signal does nothing.
         if (_runs.TryRemove((uid, container), run))

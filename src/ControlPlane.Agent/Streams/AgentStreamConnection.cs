@@ -22,7 +22,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
     private const int NodesMax = 4_000;
 
     // A connection that lasts this long resets the reconnect backoff.
-    private static readonly TimeSpan SettledAfter = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan StableAfter = TimeSpan.FromSeconds(10);
 
     // Well below the 1 MiB message limit, so that log output can be interleaved.
     private const int ChunkSizeBytes = 64 * 1024;
@@ -33,15 +33,15 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
     private readonly Uri _address;
     private readonly StreamSettings _settings;
     private readonly IReadOnlyList<string> _nodes;
-    private readonly LogDesk _logs;
-    private readonly SessionDesk _sessions;
+    private readonly LogHandler _logs;
+    private readonly SessionHandler _sessions;
     private readonly IUsageMeter _meter;
     private readonly Action<AgentSettings> _onSettings;
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
 
-    public AgentStreamConnection(Uri address, StreamSettings settings, IReadOnlyList<string> nodes, LogDesk logs,
-        SessionDesk sessions, IUsageMeter meter, Action<AgentSettings> onSettings)
+    public AgentStreamConnection(Uri address, StreamSettings settings, IReadOnlyList<string> nodes, LogHandler logs,
+        SessionHandler sessions, IUsageMeter meter, Action<AgentSettings> onSettings)
     {
         _sessions = sessions;
         _meter = meter;
@@ -69,7 +69,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
             try
             {
                 using var socket = await (_settings.ConnectAsync
-                    ?? AgentStreams.ConnectPlainlyAsync)(_address, cancellationToken);
+                    ?? AgentStreams.ConnectAnonymouslyAsync)(_address, cancellationToken);
                 await using var session = new Session(socket, _logs, _meter, _onSettings, ServeSessionAsync);
                 openedAt = _settings.Time.GetTimestamp();
                 foreach (var (index, nodes) in _nodes.Chunk(NodesMax).Index())
@@ -82,7 +82,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
                     _settings.Logger.LogInformation("log stream to {Server} reconnected", _address.Authority);
                 }
 
-                await session.RunAsync(BeatAsync, _settings.OnHeard, cancellationToken);
+                await session.RunAsync(SendHeartbeatsAsync, _settings.OnHeartbeatAck, cancellationToken);
                 throw new WebSocketException(
                     socket.CloseStatusDescription is { Length: > 0 } reason
                         ? $"the server closed it: {reason}"
@@ -91,7 +91,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
             catch (Exception exception)
                 when (exception is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
             {
-                if (openedAt is { } start && _settings.Time.GetElapsedTime(start) >= SettledAfter) failures = 0;
+                if (openedAt is { } start && _settings.Time.GetElapsedTime(start) >= StableAfter) failures = 0;
                 if (failures == 0)
                 {
                     _settings.Logger.LogWarning("log stream to {Server} interrupted: {Reason}; retrying",
@@ -107,7 +107,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
             try
             {
                 await Task.Delay(
-                    Backoff.Connections.After(failures, _settings.Chance.NextDouble()), _settings.Time,
+                    Backoff.Connections.After(failures, _settings.Random.NextDouble()), _settings.Time,
                     cancellationToken);
             }
             catch (OperationCanceledException)
@@ -118,7 +118,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
     }
 
     /// <summary>Sends heartbeats for all nodes four times per grace period, until the session ends.</summary>
-    private async Task BeatAsync(Session session, AgentSettings server, CancellationToken cancellationToken)
+    private async Task SendHeartbeatsAsync(Session session, AgentSettings server, CancellationToken cancellationToken)
     {
         var interval = Saturating.TimerWait(Saturating.Seconds(server.NodeGraceSeconds / 4));
         while (interval > TimeSpan.Zero)
@@ -126,8 +126,8 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
             var wereRegistered = _settings.WhenRegistered.IsCompleted;
             foreach (var (index, nodes) in _nodes.Chunk(NodesMax).Index())
             {
-                var beat = new NodeBeat(_settings.Time.GetUtcNow(), index * NodesMax, nodes);
-                await session.SendAsync(new() { Beat = beat }, cancellationToken);
+                var heartbeat = new NodeBeat(_settings.Time.GetUtcNow(), index * NodesMax, nodes);
+                await session.SendAsync(new() { Beat = heartbeat }, cancellationToken);
             }
 
             // The leader accepts heartbeats only for registered nodes. Send another as soon as registration completes,
@@ -151,7 +151,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         try
         {
             using var socket = await (_settings.ConnectAsync
-                ?? AgentStreams.ConnectPlainlyAsync)(address, _stopping.Token);
+                ?? AgentStreams.ConnectAnonymouslyAsync)(address, _stopping.Token);
             await _sessions.ServeAsync(socket, _stopping.Token);
         }
         catch (Exception exception) when (exception is WebSocketException or OperationCanceledException or IOException
@@ -163,16 +163,16 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
     }
 
     /// <summary>One connected socket and its active requests.</summary>
-    private sealed class Session(WebSocket socket, LogDesk logs, IUsageMeter meter, Action<AgentSettings> onSettings,
+    private sealed class Session(WebSocket socket, LogHandler logs, IUsageMeter meter, Action<AgentSettings> onSettings,
         Func<string, Task> serveSession) : IAsyncDisposable
     {
         private readonly SemaphoreSlim _sending = new(1, 1);
         private readonly CancellationTokenSource _ending = new();
         private readonly ConcurrentDictionary<int, Request> _requests = new();
-        private Task? _beating;
+        private Task? _heartbeatLoop;
 
-        public async Task RunAsync(Func<Session, AgentSettings, CancellationToken, Task> beat,
-            Action<BeatAnswer> onHeard, CancellationToken cancellationToken)
+        public async Task RunAsync(Func<Session, AgentSettings, CancellationToken, Task> heartbeat,
+            Action<BeatAnswer> onHeartbeatAck, CancellationToken cancellationToken)
         {
             var buffer = new byte[MessageSizeMaxBytes];
             while (await ReceiveAsync(buffer, cancellationToken) is { } message)
@@ -180,9 +180,9 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
                 if (message.Settings is { } settings)
                 {
                     onSettings(settings);
-                    _beating ??= beat(this, settings, _ending.Token);
+                    _heartbeatLoop ??= heartbeat(this, settings, _ending.Token);
                 }
-                else if (message.Heard is { } heard) onHeard(heard);
+                else if (message.Heard is { } ack) onHeartbeatAck(ack);
                 else if (message.OpenLog is { } log)
                 {
                     Open(log.Id, "reading the log", open => logs.ServeAsync(
@@ -215,7 +215,7 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
         {
             await _ending.CancelAsync();
             // Ignore heartbeat errors: a broken socket also fails the receive loop, which reports it.
-            if (_beating is not null) await _beating.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (_heartbeatLoop is not null) await _heartbeatLoop.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             foreach (var request in _requests.Values) await request.Serving;
             _ending.Dispose();
             _sending.Dispose();
@@ -243,36 +243,36 @@ internal sealed class AgentStreamConnection : IAsyncDisposable
             }
         }
 
-        /// <param name="deed">Describes the operation in an error response.</param>
+        /// <param name="operation">Describes the operation in an error response.</param>
         /// <param name="serve">
         /// Sends the response data. Returns null on success, or the reason why nothing was sent.
         /// </param>
-        private void Open(int id, string deed, Func<Request, Task<AgentRefusal?>> serve)
+        private void Open(int id, string operation, Func<Request, Task<AgentRefusal?>> serve)
         {
             var open = new Request(CancellationTokenSource.CreateLinkedTokenSource(_ending.Token));
             _requests[id] = open;
-            open.Serving = ServeAsync(id, deed, serve, open);
+            open.Serving = ServeAsync(id, operation, serve, open);
         }
 
-        private async Task ServeAsync(int id, string deed, Func<Request, Task<AgentRefusal?>> serve, Request open)
+        private async Task ServeAsync(int id, string operation, Func<Request, Task<AgentRefusal?>> serve, Request open)
         {
             // Leave the receive loop immediately, so that a long log does not block a close request.
             await Task.Yield();
             try
             {
-                AgentRefusal? refusal;
+                AgentRefusal? rejection;
                 try
                 {
-                    refusal = await serve(open);
+                    rejection = await serve(open);
                 }
                 catch (Exception exception) when (
                     exception is not (OperationCanceledException or WebSocketException or ObjectDisposedException))
                 {
                     // Always respond, whatever the error. Otherwise the client would wait forever.
-                    refusal = new(500, "InternalError", $"{deed}: {exception.Message}");
+                    rejection = new(500, "InternalError", $"{operation}: {exception.Message}");
                 }
 
-                await SendAsync(new() { End = new(id, refusal) }, open.Token);
+                await SendAsync(new() { End = new(id, rejection) }, open.Token);
             }
             catch (Exception exception)
                 when (exception is OperationCanceledException or WebSocketException or ObjectDisposedException)

@@ -18,22 +18,22 @@ namespace ControlPlane.Agent.Streams;
 internal sealed class AgentStreams : IAsyncDisposable
 {
     // The maximum delay before connecting to a new server. Logs remain available through the others.
-    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan DiscoveryInterval = TimeSpan.FromSeconds(10);
 
     private readonly StreamSettings _settings;
     private readonly IReadOnlyList<string> _nodes;
-    private readonly LogDesk _logs;
-    private readonly SessionDesk _sessions;
+    private readonly LogHandler _logs;
+    private readonly SessionHandler _sessions;
     private readonly IUsageMeter _meter;
     private readonly Action<TimeSpan> _onGracePeriod;
     private readonly ConcurrentDictionary<Uri, TimeSpan> _gracePeriods = new();
     private readonly CancellationTokenSource _stopping = new();
     private readonly Dictionary<Uri, AgentStreamConnection> _connections = [];
     private volatile ImmutableList<Uri> _servers;
-    private Task _looking = Task.CompletedTask;
+    private Task _discovery = Task.CompletedTask;
 
     /// <param name="onGracePeriod">Called with the shortest node grace period that any server announced.</param>
-    public AgentStreams(StreamSettings settings, IReadOnlyList<string> nodes, LogDesk logs, SessionDesk sessions,
+    public AgentStreams(StreamSettings settings, IReadOnlyList<string> nodes, LogHandler logs, SessionHandler sessions,
         IUsageMeter meter, Action<TimeSpan> onGracePeriod)
     {
         _sessions = sessions;
@@ -48,17 +48,17 @@ internal sealed class AgentStreams : IAsyncDisposable
     /// <summary>The address of one API server, or null if none is known.</summary>
     public Uri? AnyServer => _servers.FirstOrDefault();
 
-    public void Start() => _looking = LookAsync(_stopping.Token);
+    public void Start() => _discovery = DiscoveryLoopAsync(_stopping.Token);
 
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
-        await _looking;
+        await _discovery;
         foreach (var connection in _connections.Values) await connection.DisposeAsync();
         _stopping.Dispose();
     }
 
-    private async Task LookAsync(CancellationToken cancellationToken)
+    private async Task DiscoveryLoopAsync(CancellationToken cancellationToken)
     {
         try
         {
@@ -68,7 +68,7 @@ internal sealed class AgentStreams : IAsyncDisposable
                 _servers = await DiscoverAsync(cancellationToken);
                 _settings.OnServersKnown([.. _servers]);
                 await ConnectAsync();
-                await Task.Delay(LookInterval, _settings.Time, cancellationToken);
+                await Task.Delay(DiscoveryInterval, _settings.Time, cancellationToken);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
@@ -84,7 +84,7 @@ internal sealed class AgentStreams : IAsyncDisposable
             if (!_connections.ContainsKey(server))
             {
                 _connections[server] = new(StreamAddress(server), _settings, _nodes, _logs, _sessions, _meter,
-                    settings => Heed(server, settings));
+                    settings => OnServerSettings(server, settings));
             }
         }
 
@@ -97,7 +97,7 @@ internal sealed class AgentStreams : IAsyncDisposable
     }
 
     // Any server can become the leader, so use the shortest grace period.
-    private void Heed(Uri server, AgentSettings settings)
+    private void OnServerSettings(Uri server, AgentSettings settings)
     {
         if (settings.NodeGraceSeconds <= 0) return;
         _gracePeriods[server] = Saturating.Seconds(settings.NodeGraceSeconds);
@@ -131,7 +131,7 @@ internal sealed class AgentStreams : IAsyncDisposable
         { Scheme = server.Scheme == Uri.UriSchemeHttp ? "ws" : "wss", Path = AgentStream.Path }.Uri;
 
     /// <summary>Connects without credentials, for servers that do not require any.</summary>
-    public static async Task<WebSocket> ConnectPlainlyAsync(Uri address, CancellationToken cancellationToken)
+    public static async Task<WebSocket> ConnectAnonymouslyAsync(Uri address, CancellationToken cancellationToken)
     {
         var socket = new ClientWebSocket();
         try

@@ -25,12 +25,12 @@ internal sealed record StreamSettings
     public required Task WhenRegistered { get; init; }
 
     /// <summary>Called with each heartbeat response, on any thread.</summary>
-    public required Action<BeatAnswer> OnHeard { get; init; }
+    public required Action<BeatAnswer> OnHeartbeatAck { get; init; }
 
     public required TimeProvider Time { get; init; }
 
     /// <summary>The source of retry jitter. Must be thread-safe.</summary>
-    public required Random Chance { get; init; }
+    public required Random Random { get; init; }
 
     public required ILogger Logger { get; init; }
 }

@@ -13,24 +13,24 @@ internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
     private static readonly TimeSpan SampleInterval = TimeSpan.FromSeconds(15);
 
     private readonly PodRunner _runner;
-    private readonly IMachineRuntime _runtime;
+    private readonly IHostRuntime _runtime;
     private readonly string _node;
     private readonly ITimer _timer;
     private volatile Samples _samples;
 
-    public ProcessMeter(PodRunner runner, IMachineRuntime runtime, string node, TimeProvider time)
+    public ProcessMeter(PodRunner runner, IHostRuntime runtime, string node, TimeProvider time)
     {
         (_runner, _runtime, _node) = (runner, runtime, node);
-        var first = MachineSample.Read();
+        var first = HostSample.Read();
         _samples = new(first, first);
         _timer = time.CreateTimer(
-            _ => _samples = new(_samples.Newer, MachineSample.Read()), null, SampleInterval, SampleInterval);
+            _ => _samples = new(_samples.Newer, HostSample.Read()), null, SampleInterval, SampleInterval);
     }
 
     public UsageReport Read(string? node)
     {
         if (node is not null && node != _node) return new([], []);
-        var (before, now) = (_samples.Older, MachineSample.Read());
+        var (before, now) = (_samples.Older, HostSample.Read());
         var pods = new List<PodUsage>();
         foreach (var actor in _runner.Actors)
         {
@@ -46,14 +46,14 @@ internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
             if (containers.Count > 0) pods.Add(new(actor.Uid, containers));
         }
 
-        var machine = Average(now.Busy - before.Busy, now.At - before.At, now.MemoryBytes);
-        return new([new(_node, machine with { CpuSeconds = now.Busy.TotalSeconds })], pods);
+        var host = Average(now.Busy - before.Busy, now.At - before.At, now.MemoryBytes);
+        return new([new(_node, host with { CpuSeconds = now.Busy.TotalSeconds })], pods);
     }
 
     public ValueTask DisposeAsync() => _timer.DisposeAsync();
 
     /// <summary>Returns a session's usage between two samples, or since its start if it started in between.</summary>
-    internal static ResourceUsage UsageOf(int session, MachineSample before, MachineSample now)
+    internal static ResourceUsage UsageOf(int session, HostSample before, HostSample now)
     {
         var used = now.Sessions[session];
         var usage = before.Sessions.TryGetValue(session, out var earlier) && earlier.Started == used.Started
@@ -70,5 +70,5 @@ internal sealed class ProcessMeter : IUsageMeter, IAsyncDisposable
             window.TotalSeconds);
     }
 
-    private sealed record Samples(MachineSample Older, MachineSample Newer);
+    private sealed record Samples(HostSample Older, HostSample Newer);
 }

@@ -18,14 +18,14 @@ internal sealed class SimulatedMeter(PodRunner runner, IReadOnlyCollection<strin
         var pods = new List<PodUsage>();
         foreach (var actor in runner.Actors)
         {
-            if (actor.Pod.Spec.NodeName is not { } home || !totals.ContainsKey(home)) continue;
+            if (actor.Pod.Spec.NodeName is not { } nodeName || !totals.ContainsKey(nodeName)) continue;
             var containers = new List<ContainerUsage>();
             foreach (var (index, _) in actor.Running())
             {
                 var container = actor.Pod.Spec.ContainerAt(index);
                 var (cpu, memory) = (RequestOf(container, "cpu"), RequestOf(container, "memory"));
                 containers.Add(new(container.Name, Write(cpu, memory)));
-                totals[home] = (totals[home].Cpu + cpu, totals[home].Memory + memory);
+                totals[nodeName] = (totals[nodeName].Cpu + cpu, totals[nodeName].Memory + memory);
             }
 
             if (containers.Count > 0) pods.Add(new(actor.Uid, containers));

@@ -15,7 +15,7 @@ namespace ControlPlane.Agent.Usage;
 /// </summary>
 /// <param name="data">The absolute path of the agent's data directory.</param>
 internal sealed class StorageLimitMonitor(
-    PodRunner runner, IMachineRuntime runtime, string data, TimeProvider time, ILogger logger)
+    PodRunner runner, IHostRuntime runtime, string data, TimeProvider time, ILogger logger)
 {
     private const string Resource = "ephemeral-storage";
 
@@ -88,7 +88,7 @@ internal sealed class StorageLimitMonitor(
         foreach (var (index, attempt) in actor.Running())
         {
             var container = pod.Spec.ContainerAt(index);
-            var bytes = await runtime.WrittenBytesAsync(pod, index, attempt, cancellationToken);
+            var bytes = await runtime.UsedBytesAsync(pod, index, attempt, cancellationToken);
             if (LimitOf(container.Resources?.Limits?.GetValueOrDefault(Resource)) is { } limit && bytes > limit.Value)
             {
                 return $"Container {container.Name} exceeded its local ephemeral storage limit \"{limit}\". ";

@@ -35,7 +35,7 @@ internal static class AtomicWriter
     /// <summary>Returns whether the volume contains exactly these files.</summary>
     public static bool IsCurrent(string volume, IReadOnlyDictionary<string, VolumeFile> files) =>
         VersionOf(volume) is { } version
-            && files.All(file => Holds(Path.Combine(volume, version, file.Key), file.Value))
+            && files.All(file => HasContent(Path.Combine(volume, version, file.Key), file.Value))
             && PathsIn(Path.Combine(volume, version)).All(
                 path => files.ContainsKey(path) || IsMountPoint(volume, version, path));
 
@@ -65,7 +65,7 @@ internal static class AtomicWriter
             // this layout.
             var isStale = entry.Name.StartsWith("..", StringComparison.Ordinal)
                 || (isLink ? !visible.Remove(entry.Name) : previous is null);
-            if (isStale) FolderRemoval.Delete(entry.FullName);
+            if (isStale) RecursiveDelete.Delete(entry.FullName);
             else visible.Remove(entry.Name);
         }
 
@@ -84,7 +84,7 @@ internal static class AtomicWriter
             File.SetUnixFileMode(target, file.Mode);
         }
 
-        if (group is not null) FolderGroup.GiveToRead(directory, group.Value);
+        if (group is not null) VolumeOwnership.ApplyReadOnly(directory, group.Value);
     }
 
     /// <summary>Creates the mount point of another volume inside this one, which containers see read-only.</summary>
@@ -107,17 +107,17 @@ internal static class AtomicWriter
         File.GetUnixFileMode(Path.Combine(volume, version, path)).HasFlag(UnixFileMode.StickyBit);
 
     // Modes are not compared: they come from the pod's spec, which cannot change.
-    private static bool Holds(string path, VolumeFile file) =>
+    private static bool HasContent(string path, VolumeFile file) =>
         File.Exists(path) && File.ReadAllBytes(path).AsSpan().SequenceEqual(file.Content);
 
     private static void Link(string volume, string name, string target)
     {
-        var directory = FileCalls.Open(volume, FileCalls.PathOnly);
-        _ = FileCalls.Remove(directory, Temporary);
-        var result = FileCalls.MakeLink(FileCalls.NameOf(target), directory, Temporary);
-        if (result == 0) result = FileCalls.Rename(directory, Temporary, directory, FileCalls.NameOf(name));
+        var directory = FileSyscalls.Open(volume, FileSyscalls.PathOnly);
+        _ = FileSyscalls.Remove(directory, Temporary);
+        var result = FileSyscalls.MakeSymlink(FileSyscalls.NameOf(target), directory, Temporary);
+        if (result == 0) result = FileSyscalls.Rename(directory, Temporary, directory, FileSyscalls.NameOf(name));
         _ = Native.Close(directory);
-        if (result < 0) throw new IOException($"link {name} in {volume}: {FileCalls.ErrorText(result)}");
+        if (result < 0) throw new IOException($"link {name} in {volume}: {FileSyscalls.ErrorMessage(result)}");
     }
 
     private static void CreateDirectory(string path)

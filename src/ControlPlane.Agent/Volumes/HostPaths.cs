@@ -25,8 +25,8 @@ internal static class HostPaths
             "Directory" or "DirectoryOrCreate" => (FileStatus.DirectoryType, "directory"),
             "File" or "FileOrCreate" => (FileStatus.RegularType, "file"),
             "Socket" => (FileStatus.SocketType, "socket file"),
-            "CharDevice" => (FileCalls.CharacterDevice, "character device"),
-            "BlockDevice" => (FileCalls.BlockDevice, "block device"),
+            "CharDevice" => (FileSyscalls.CharacterDevice, "character device"),
+            "BlockDevice" => (FileSyscalls.BlockDevice, "block device"),
             _ => (0, ""),
         };
         return wanted == 0 || TypeOf(host.Path) == wanted ? host.Path : throw new VolumeMountException(volume,
@@ -36,9 +36,9 @@ internal static class HostPaths
     // Follows symlinks, as the mount will.
     private static int? TypeOf(string path)
     {
-        var file = FileCalls.Open(path, FileCalls.PathOnly);
+        var file = FileSyscalls.Open(path, FileSyscalls.PathOnly);
         if (file < 0) return null;
-        var type = FileCalls.OwnerOf(file)?.Mode & 0xf000;
+        var type = FileSyscalls.OwnerOf(file)?.Mode & 0xf000;
         _ = Native.Close(file);
         return type;
     }

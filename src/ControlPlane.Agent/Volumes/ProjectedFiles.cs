@@ -11,7 +11,7 @@ internal static class ProjectedFiles
     private const int DefaultMode = 0x1a4;
 
     /// <summary>Returns whether the volume's files come from API objects.</summary>
-    public static bool Covers(Volume volume) =>
+    public static bool IsProjected(Volume volume) =>
         volume is not { ConfigMap: null, Secret: null, DownwardAPI: null, Projected: null };
 
     public static IEnumerable<SourceName> SourcesOf(Volume volume) =>
@@ -21,7 +21,7 @@ internal static class ProjectedFiles
     /// <param name="sources">The objects from <see cref="SourcesOf"/>, with null for those not found.</param>
     /// <exception cref="ConfigurationMissingException">A required object, key or field is missing.</exception>
     public static Dictionary<string, VolumeFile> Of(
-        Pod pod, Volume volume, HostFacts node, IReadOnlyDictionary<SourceName, SourceData?> sources)
+        Pod pod, Volume volume, HostInfo node, IReadOnlyDictionary<SourceName, SourceData?> sources)
     {
         var files = new Dictionary<string, VolumeFile>(StringComparer.Ordinal);
         var defaultMode = volume.ConfigMap?.DefaultMode ?? volume.Secret?.DefaultMode
@@ -39,7 +39,7 @@ internal static class ProjectedFiles
 
         void AddKeys(Keys keys)
         {
-            var (kind, name) = (keys.Source.Word, keys.Source.Name);
+            var (kind, name) = (keys.Source.KindName, keys.Source.Name);
             if (sources.GetValueOrDefault(keys.Source) is not { } data)
             {
                 if (keys.IsOptional) return;
@@ -71,7 +71,7 @@ internal static class ProjectedFiles
         }
     }
 
-    private static string ValueOf(DownwardApiFile item, Pod pod, HostFacts node)
+    private static string ValueOf(DownwardApiFile item, Pod pod, HostInfo node)
     {
         var container = pod.Spec.Containers.Concat(pod.Spec.InitContainers)
             .FirstOrDefault(other => other.Name == item.ResourceFieldRef?.ContainerName);
@@ -83,7 +83,7 @@ internal static class ProjectedFiles
             _ => null,
         };
         return value ?? throw new ConfigurationMissingException($"downwardAPI file {item.Path}: name a resource of "
-            + $"one of the pod's containers, or one of the fields {DownwardField.Offered}");
+            + $"one of the pod's containers, or one of the fields {DownwardField.Supported}");
     }
 
     private static ImmutableArray<VolumeProjection> ProjectionsOf(Volume volume) => volume.Projected?.Sources ??

@@ -21,7 +21,7 @@ public sealed class LogLines
         foreach (var letter in text)
         {
             if (letter != '\n') _rest.Append(letter);
-            if (letter == '\n' || _rest.Length == LineCharsMax) lines.Add(Take());
+            if (letter == '\n' || _rest.Length == LineCharsMax) lines.Add(FlushLine());
         }
 
         return lines;
@@ -30,9 +30,9 @@ public sealed class LogLines
     /// <summary>
     /// Returns the unterminated last line at the end of the stream, or an empty list if there is none.
     /// </summary>
-    public IReadOnlyList<string> End() => _rest.Length == 0 ? [] : [Take()];
+    public IReadOnlyList<string> End() => _rest.Length == 0 ? [] : [FlushLine()];
 
-    private string Take()
+    private string FlushLine()
     {
         var line = _rest.ToString();
         _rest.Clear();

@@ -13,13 +13,13 @@ public sealed class GivenWorld : World, IKnownObjects
 {
     private readonly ImmutableSortedDictionary<string, ResourceObject> _objects;
     private readonly long _revision;
-    private readonly ImmutableDictionary<(string Key, string Input), string> _answers;
+    private readonly ImmutableDictionary<(string Key, string Input), string> _callResults;
 
     private GivenWorld(
         ImmutableSortedDictionary<string, ResourceObject> objects, long revision, DateTimeOffset now,
-        ImmutableDictionary<(string Key, string Input), string> answers)
+        ImmutableDictionary<(string Key, string Input), string> callResults)
     {
-        _answers = answers;
+        _callResults = callResults;
         _objects = objects;
         _revision = revision;
         Now = now;
@@ -33,11 +33,11 @@ public sealed class GivenWorld : World, IKnownObjects
     public override DateTimeOffset Now { get; }
 
     /// <summary>Returns a copy of this world at another time.</summary>
-    public GivenWorld At(DateTimeOffset now) => new(_objects, _revision, now, _answers);
+    public GivenWorld At(DateTimeOffset now) => new(_objects, _revision, now, _callResults);
 
     /// <summary>Returns a copy of this world with a stubbed result for a <see cref="Plan.Call"/>.</summary>
-    public GivenWorld Answering(string key, string input, string answer) =>
-        new(_objects, _revision, Now, _answers.SetItem((key, input), answer));
+    public GivenWorld WithCallResult(string key, string input, string result) =>
+        new(_objects, _revision, Now, _callResults.SetItem((key, input), result));
 
     /// <summary>Returns a copy of this world with the object added or replaced.</summary>
     public GivenWorld With(IResource item)
@@ -75,7 +75,15 @@ public sealed class GivenWorld : World, IKnownObjects
     public override IEnumerable<Pod> PodsOnNode(string nodeName) =>
         All<Pod>().Where(pod => pod.Spec.NodeName == nodeName);
 
-    public override string? Answer(string key, string input) => _answers.GetValueOrDefault((key, input));
+    public override string? CallResult(string key, string input) => _callResults.GetValueOrDefault((key, input));
+
+    /// <summary>The deprecated name of <c>CallResult</c>.</summary>
+    [Obsolete("Use CallResult.")]
+    public override string? Answer(string key, string input) => CallResult(key, input);
+
+    /// <summary>The deprecated name of <c>WithCallResult</c>.</summary>
+    [Obsolete("Use WithCallResult.")]
+    public GivenWorld Answering(string key, string input, string answer) => WithCallResult(key, input, answer);
 
     /// <inheritdoc/>
     public bool IsOwnedKind(ResourceDescriptor resource) => true;
@@ -97,7 +105,7 @@ public sealed class GivenWorld : World, IKnownObjects
     {
         PlanStep.Create create when Find(KeyOf(create.Resource, create.Document)) is null =>
             With(create.Resource, (JsonObject)create.Document.DeepClone()),
-        PlanStep.Delete delete => new(_objects.Remove(delete.Key.ToString()), _revision + 1, Now, _answers),
+        PlanStep.Delete delete => new(_objects.Remove(delete.Key.ToString()), _revision + 1, Now, _callResults),
         PlanStep.Patch patch when Find(patch.Key) is { } existing => With(
             patch.Key.Resource,
             Patches.Patch.Apply(patch.Kind, existing.ToDocument(), patch.Body, patch.Key.Resource)),
@@ -113,7 +121,7 @@ public sealed class GivenWorld : World, IKnownObjects
         var item = new ResourceObject(
             resource, key.Namespace, key.Name, metadata.Text("uid"), revision,
             JsonSerializer.SerializeToUtf8Bytes(document));
-        return new(_objects.SetItem(key.ToString(), item), revision, Now, _answers);
+        return new(_objects.SetItem(key.ToString(), item), revision, Now, _callResults);
     }
 
     private static ResourceKey KeyOf(ResourceDescriptor resource, JsonObject document) => new(

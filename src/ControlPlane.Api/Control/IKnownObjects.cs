@@ -6,7 +6,7 @@ namespace ControlPlane.Api.Control;
 public interface IKnownObjects
 {
     /// <summary>
-    /// Returns whether the reconciler's interest declares the kind with <c>AndOwned</c>. Only such kinds are available.
+    /// Returns whether the reconciler's interest declares the kind with <c>Owns</c>. Only such kinds are available.
     /// </summary>
     bool IsOwnedKind(ResourceDescriptor resource);
 

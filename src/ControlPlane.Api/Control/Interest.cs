@@ -5,58 +5,58 @@ namespace ControlPlane.Api.Control;
 
 /// <summary>
 /// Declares the kinds that a reconciler watches. The primary kind is the one that it reconciles. A change to an owned
-/// object enqueues its owner. A change to any other watched object enqueues the primary objects that the <c>wakes</c>
+/// object enqueues its owner. A change to any other watched object enqueues the primary objects that the <c>map</c>
 /// function returns, if there is one.
 /// </summary>
 public sealed record Interest(ResourceDescriptor Primary, ImmutableArray<Interest.Source> Sources)
 {
-    public static Interest In<T>() where T : class, IResource<T> => new(T.Resource, []);
+    public static Interest For<T>() where T : class, IResource<T> => new(T.Resource, []);
 
     /// <summary>
     /// Declares the primary kind with a filter, for a reconciler that handles only a few objects of that kind.
     /// </summary>
-    /// <param name="concerns">
+    /// <param name="predicate">
     /// A change enqueues the object only if this predicate is true for its old or new state.
     /// </param>
-    public static Interest In<T>(Func<T, bool> concerns) where T : class, IResource<T> =>
-        In<T>() with { Concerns = item => concerns(item.As<T>()) };
+    public static Interest For<T>(Func<T, bool> predicate) where T : class, IResource<T> =>
+        For<T>() with { Concerns = item => predicate(item.As<T>()) };
 
     /// <summary>The predicate that filters changes to primary objects, or null to reconcile on every change.</summary>
     public Func<ResourceObject, bool>? Concerns { get; private init; }
 
     /// <summary>Watches objects whose controller owner reference points to a primary object.</summary>
-    /// <param name="gatherTime">
+    /// <param name="debounce">
     /// The delay between a change and the owner's reconcile, which coalesces a burst of changes. Null means no delay.
     /// </param>
-    public Interest AndOwned<T>(TimeSpan? gatherTime = null) where T : class, IResource<T> =>
-        this with { Sources = Sources.Add(new(T.Resource, true, null, null, gatherTime ?? TimeSpan.Zero)) };
+    public Interest Owns<T>(TimeSpan? debounce = null) where T : class, IResource<T> =>
+        this with { Sources = Sources.Add(new(T.Resource, true, null, null, debounce ?? TimeSpan.Zero)) };
 
     /// <summary>Watches a kind that the reconciler reads.</summary>
-    /// <param name="wakes">
+    /// <param name="map">
     /// Maps a changed object to the primary objects to reconcile. If null, changes trigger nothing.
     /// </param>
-    /// <param name="isCurrent">
+    /// <param name="waitForCache">
     /// Whether this kind's cache must catch up to the primary object's <c>resourceVersion</c> before a reconcile.
     /// </param>
-    public Interest AndReads<T>(
-        Func<T, IEnumerable<ObjectName>>? wakes = null, bool isCurrent = false) where T : class, IResource<T>
+    public Interest Watches<T>(
+        Func<T, IEnumerable<ObjectName>>? map = null, bool waitForCache = false) where T : class, IResource<T>
     {
-        var source = new Source(T.Resource, false, wakes is null ? null : changed => wakes(changed.As<T>()));
-        return this with { Sources = Sources.Add(source with { IsCurrent = isCurrent }) };
+        var source = new Source(T.Resource, false, map is null ? null : changed => map(changed.As<T>()));
+        return this with { Sources = Sources.Add(source with { IsCurrent = waitForCache }) };
     }
 
     /// <summary>Watches a kind that the reconciler reads, with a mapping function that can query the world.</summary>
-    /// <param name="wakes">
+    /// <param name="map">
     /// Maps a changed object to the primary objects to reconcile. It is called on every change, for the old state as
     /// well as the new, so it must be fast.
     /// </param>
-    /// <param name="gatherTime">See <see cref="AndOwned"/>.</param>
-    public Interest AndReads<T>(
-        Func<T, World, IEnumerable<ObjectName>> wakes, TimeSpan? gatherTime = null) where T : class, IResource<T>
+    /// <param name="debounce">See <see cref="Owns"/>.</param>
+    public Interest Watches<T>(
+        Func<T, World, IEnumerable<ObjectName>> map, TimeSpan? debounce = null) where T : class, IResource<T>
     {
-        var source = new Source(T.Resource, false, null, GatherTime: gatherTime ?? TimeSpan.Zero)
+        var source = new Source(T.Resource, false, null, GatherTime: debounce ?? TimeSpan.Zero)
         {
-            WakesInWorld = (changed, world) => wakes(changed.As<T>(), world),
+            WakesInWorld = (changed, world) => map(changed.As<T>(), world),
         };
         return this with { Sources = Sources.Add(source) };
     }
@@ -65,21 +65,53 @@ public sealed record Interest(ResourceDescriptor Primary, ImmutableArray<Interes
     /// Watches a kind that the reconciler reads. Only objects with the given name trigger a reconcile, and changes to
     /// the others are not deserialized.
     /// </summary>
-    public Interest AndReads<T>(string name, Func<T, IEnumerable<ObjectName>> wakes) where T : class, IResource<T> =>
+    public Interest Watches<T>(string name, Func<T, IEnumerable<ObjectName>> map) where T : class, IResource<T> =>
         this with
         {
-            Sources = Sources.Add(new(T.Resource, false, item => item.Name == name ? wakes(item.As<T>()) : [])),
+            Sources = Sources.Add(new(T.Resource, false, item => item.Name == name ? map(item.As<T>()) : [])),
         };
 
     /// <summary>
     /// Watches a kind that the reconciler reads, and triggers a reconcile only on deletion. Use this if thousands of
     /// primary objects depend on one object and must not all be enqueued each time that it changes.
     /// </summary>
-    /// <param name="wakes">
+    /// <param name="map">
     /// Maps the deleted object's last state, and the world without it, to the primary objects to reconcile.
     /// </param>
+    public Interest WatchesDeletions<T>(Func<T, World, IEnumerable<ObjectName>> map) where T : class, IResource<T> =>
+        this with { Sources = Sources.Add(new(T.Resource, false, null, (gone, world) => map(gone.As<T>(), world))) };
+
+    /// <summary>The deprecated name of <c>For</c>.</summary>
+    [Obsolete("Use For.")]
+    public static Interest In<T>() where T : class, IResource<T> => For<T>();
+
+    /// <summary>The deprecated name of <c>For</c>.</summary>
+    [Obsolete("Use For.")]
+    public static Interest In<T>(Func<T, bool> concerns) where T : class, IResource<T> => For(concerns);
+
+    /// <summary>The deprecated name of <c>Owns</c>.</summary>
+    [Obsolete("Use Owns.")]
+    public Interest AndOwned<T>(TimeSpan? gatherTime = null) where T : class, IResource<T> => Owns<T>(gatherTime);
+
+    /// <summary>The deprecated name of <c>Watches</c>.</summary>
+    [Obsolete("Use Watches.")]
+    public Interest AndReads<T>(Func<T, IEnumerable<ObjectName>>? wakes = null, bool isCurrent = false)
+        where T : class, IResource<T> => Watches(wakes, isCurrent);
+
+    /// <summary>The deprecated name of <c>Watches</c>.</summary>
+    [Obsolete("Use Watches.")]
+    public Interest AndReads<T>(Func<T, World, IEnumerable<ObjectName>> wakes, TimeSpan? gatherTime = null)
+        where T : class, IResource<T> => Watches(wakes, gatherTime);
+
+    /// <summary>The deprecated name of <c>Watches</c>.</summary>
+    [Obsolete("Use Watches.")]
+    public Interest AndReads<T>(string name, Func<T, IEnumerable<ObjectName>> wakes) where T : class, IResource<T> =>
+        Watches(name, wakes);
+
+    /// <summary>The deprecated name of <c>WatchesDeletions</c>.</summary>
+    [Obsolete("Use WatchesDeletions.")]
     public Interest WhenGone<T>(Func<T, World, IEnumerable<ObjectName>> wakes) where T : class, IResource<T> =>
-        this with { Sources = Sources.Add(new(T.Resource, false, null, (gone, world) => wakes(gone.As<T>(), world))) };
+        WatchesDeletions(wakes);
 
     /// <summary>A watched kind and its event handlers.</summary>
     /// <param name="IsOwned">Whether a change enqueues the object's controller.</param>

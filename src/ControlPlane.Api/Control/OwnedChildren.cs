@@ -24,57 +24,57 @@ internal static class OwnedChildren
 
     /// <param name="owns">All <c>Own</c> steps of one plan.</param>
     /// <param name="plan">Receives the writes.</param>
-    public static void Settle(IReadOnlyList<PlanStep.Own> owns, IKnownObjects known, Plan plan)
+    public static void AddWrites(IReadOnlyList<PlanStep.Own> owns, IKnownObjects known, Plan plan)
     {
         foreach (var children in owns.GroupBy(own => own.Owner))
         {
             var owner = children.First();
             if (owner.IsLeaving) continue;
-            var named = new HashSet<ResourceKey>();
-            var isWhole = true;
+            var declared = new HashSet<ResourceKey>();
+            var allValid = true;
             foreach (var child in children.SelectMany(own => own.Children))
             {
                 try
                 {
-                    if (Step(owner, child, known, named) is { } step) plan.Add(step);
+                    if (WriteFor(owner, child, known, declared) is { } step) plan.Add(step);
                 }
                 catch (InvalidOperationException problem)
                 {
-                    isWhole = false;
+                    allValid = false;
                     var name = child.Metadata.Name.Length > 0 ? child.Metadata.Name : owner.Owner.Name;
-                    plan.Fail(new(new(child.Resource, null, name), problem));
+                    plan.AddFailure(new(new(child.Resource, null, name), problem));
                     plan.Add(new PlanStep.Event(
                         owner.Owner, owner.Reference.Uid, null, "Warning", "CannotOwn", problem.Message));
                 }
             }
 
             // Skip pruning after an error: the invalid child may correspond to an existing object.
-            if (isWhole) DeleteOthers(owner, known, named, plan);
+            if (allValid) PruneUndeclared(owner, known, declared, plan);
         }
     }
 
-    private static PlanStep? Step(
-        PlanStep.Own owner, Manifest child, IKnownObjects known, HashSet<ResourceKey> named)
+    private static PlanStep? WriteFor(
+        PlanStep.Own owner, Manifest child, IKnownObjects known, HashSet<ResourceKey> declared)
     {
         var kind = child.Resource.Kind.Kind;
         if (!known.IsOwnedKind(child.Resource))
         {
             throw new InvalidOperationException(
                 $"{owner.Owner.Resource.Kind.Kind} owns a {kind}, but its Interest does not declare it: add"
-                    + $" .AndOwned<{kind}>()");
+                    + $" .Owns<{kind}>()");
         }
 
-        var wanted = Complete(owner, child);
+        var desired = Complete(owner, child);
         var key = new ResourceKey(
-            child.Resource, child.Resource.IsNamespaced ? wanted.Text("metadata", "namespace") : null,
-            wanted.Text("metadata", "name"));
-        if (!named.Add(key))
+            child.Resource, child.Resource.IsNamespaced ? desired.Text("metadata", "namespace") : null,
+            desired.Text("metadata", "name"));
+        if (!declared.Add(key))
         {
             throw new InvalidOperationException(
                 $"two objects of kind {kind} are named \"{key.Name}\": give each a distinct metadata.name");
         }
 
-        if (known.Find(key) is not { } existing) return new PlanStep.Create(child.Resource, wanted);
+        if (known.Find(key) is not { } existing) return new PlanStep.Create(child.Resource, desired);
         var current = existing.ToDocument();
         if (current.Items("metadata", "ownerReferences").All(one => one.Text("uid") != owner.Reference.Uid))
         {
@@ -86,13 +86,13 @@ internal static class OwnedChildren
         // The completed deletion enqueues the owner, which then recreates the child.
         if (current.At("metadata", "deletionTimestamp") is not null) return null;
         var last = EmbeddedJson.Read(current.Text("metadata", "annotations", FieldsAnnotation)) as JsonObject;
-        var merged = ThreeWayMerge.Merge(last, wanted, current, child.Resource);
+        var merged = ThreeWayMerge.Merge(last, desired, current, child.Resource);
         var patch = ThreeWayMerge.Difference(current, merged);
         var version = existing.ResourceVersion.ToString(CultureInfo.InvariantCulture);
         return patch.Count == 0 || AreStoredAlike(current, merged, child.Resource) ? null
             : new PlanStep.Patch(key, null, PatchKind.Merge, patch, version)
             {
-                ReplacedUid = EndsByItself(child.Resource) ? existing.Uid : null,
+                ReplacedUid = RunsToCompletion(child.Resource) ? existing.Uid : null,
             };
     }
 
@@ -113,12 +113,12 @@ internal static class OwnedChildren
     }
 
     // Prune only children created through Own. A plan may also create objects directly, such as a CronJob's jobs.
-    private static void DeleteOthers(
-        PlanStep.Own owner, IKnownObjects known, HashSet<ResourceKey> named, Plan plan)
+    private static void PruneUndeclared(
+        PlanStep.Own owner, IKnownObjects known, HashSet<ResourceKey> declared, Plan plan)
     {
         foreach (var existing in known.ControlledBy(owner.Reference))
         {
-            if (named.Contains(existing.Key)) continue;
+            if (declared.Contains(existing.Key)) continue;
             var metadata = existing.ToDocument().Object("metadata");
             if (metadata.Text("annotations", FieldsAnnotation).Length == 0) continue;
             if (metadata.At("deletionTimestamp") is not null) continue;
@@ -146,13 +146,14 @@ internal static class OwnedChildren
         if (child.Resource.IsNamespaced)
         {
             if (metadata.Text("namespace").Length == 0) metadata["namespace"] = owner.Owner.Namespace;
-            if (metadata.Text("namespace") is var home && (home.Length == 0 || home != (owner.Owner.Namespace ?? home)))
+            if (metadata.Text("namespace") is var childNamespace
+                && (childNamespace.Length == 0 || childNamespace != (owner.Owner.Namespace ?? childNamespace)))
             {
                 throw new InvalidOperationException(
-                    home.Length == 0
+                    childNamespace.Length == 0
                         ? $"{child.Resource.Kind.Kind} \"{metadata.Text("name")}\" needs metadata.namespace: its owner"
                             + " is cluster-scoped"
-                        : $"{child.Resource.Kind.Kind} \"{metadata.Text("name")}\" is in namespace \"{home}\", but its"
+                        : $"{child.Resource.Kind.Kind} \"{metadata.Text("name")}\" is in namespace \"{childNamespace}\", but its"
                             + $" owner is in \"{owner.Owner.Namespace}\": they must be in the same namespace");
             }
         }
@@ -164,7 +165,7 @@ internal static class OwnedChildren
         }
 
         if (child.Resource == Secret.Resource) KindTable.RulesOf(child.Resource).Default(ordered);
-        var fields = Outline(ordered)!.ToJsonString();
+        var fields = OwnedFieldsOf(ordered)!.ToJsonString();
         metadata["ownerReferences"] =
             new JsonArray(JsonSerializer.SerializeToNode(owner.Reference, KindJson.OwnerReference));
         metadata.ObjectOrNew("annotations")[FieldsAnnotation] = fields;
@@ -172,16 +173,16 @@ internal static class OwnedChildren
     }
 
     // Lists keep their values, which identify the elements.
-    private static JsonNode? Outline(JsonNode? node) => node switch
+    private static JsonNode? OwnedFieldsOf(JsonNode? node) => node switch
     {
         JsonObject fields => new JsonObject(
             from field in fields
             where field.Value is not null
-            select KeyValuePair.Create(field.Key, Outline(field.Value))),
+            select KeyValuePair.Create(field.Key, OwnedFieldsOf(field.Value))),
         JsonArray list => list.DeepClone(),
         _ => 1,
     };
 
-    private static bool EndsByItself(ResourceDescriptor resource) =>
+    private static bool RunsToCompletion(ResourceDescriptor resource) =>
         resource == Pod.Resource || resource == Job.Resource;
 }

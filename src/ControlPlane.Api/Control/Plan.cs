@@ -28,7 +28,7 @@ public sealed class Plan
 
     /// <summary>Creates an object. <c>AlreadyExists</c> counts as success, because names are deterministic.</summary>
     /// <param name="announcement">
-    /// An event to record only if this step actually creates the object. See <see cref="Announcement"/>.
+    /// An event to record only if this step actually creates the object. See <see cref="EventOnCreate"/>.
     /// </param>
     public Plan Create(ResourceDescriptor resource, JsonObject document, PlanStep.Event? announcement = null) =>
         Add(new PlanStep.Create(resource, document, announcement));
@@ -47,7 +47,7 @@ public sealed class Plan
     /// <summary>
     /// Declares an owner's children. Missing children are created and drifted ones are patched. Children that an
     /// earlier plan declared and this one omits are deleted. Multiple calls in one plan are combined. The interest must
-    /// declare each child kind with <c>AndOwned</c>.
+    /// declare each child kind with <c>Owns</c>.
     /// </summary>
     /// <param name="children">
     /// Typed views or manifests. The name and namespace default to the owner's. Fields set by other writers are
@@ -67,7 +67,7 @@ public sealed class Plan
 
     /// <summary>
     /// Calls an external system, such as DNS, a cloud API or a database. The runtime makes the call once per input and
-    /// then reconciles the object again, with the result available from <see cref="World.Answer"/>. It is safe to add
+    /// then reconciles the object again, with the result available from <see cref="World.CallResult"/>. It is safe to add
     /// the same call on every reconcile.
     /// </summary>
     /// <param name="key">Identifies the call among this object's calls.</param>
@@ -90,7 +90,7 @@ public sealed class Plan
         foreach (var step in _steps)
         {
             if (step is not PlanStep.Own) settled._steps.Add(step);
-            else if (ReferenceEquals(step, owns[0])) OwnedChildren.Settle(owns, known, settled);
+            else if (ReferenceEquals(step, owns[0])) OwnedChildren.AddWrites(owns, known, settled);
         }
 
         return settled;
@@ -161,12 +161,12 @@ public sealed class Plan
     /// <summary>Records a Kubernetes Event for an object. Repeating an event increments its count.</summary>
     /// <param name="type"><c>Normal</c> or <c>Warning</c>.</param>
     public Plan Event<T>(T about, string type, string reason, string message) where T : class, IResource<T> =>
-        Add(Announcement(about, type, reason, message));
+        Add(EventOnCreate(about, type, reason, message));
 
     /// <summary>
     /// Builds an event to pass to <c>Create</c>, which records it only if the object is actually created.
     /// </summary>
-    public static PlanStep.Event Announcement<T>(T about, string type, string reason, string message)
+    public static PlanStep.Event EventOnCreate<T>(T about, string type, string reason, string message)
         where T : class, IResource<T> =>
         new(KeyOf(about), about.Metadata.Uid, about.Metadata.ResourceVersion, type, reason, message);
 
@@ -194,14 +194,23 @@ public sealed class Plan
     /// <summary>
     /// Requeues the object after <paramref name="after"/>. If called more than once, the shortest delay wins.
     /// </summary>
-    public Plan ReconcileAgain(TimeSpan after)
+    public Plan RequeueAfter(TimeSpan after)
     {
         if (after < TimeSpan.Zero) after = TimeSpan.Zero;
         if (ReconcileAfter is null || after < ReconcileAfter) ReconcileAfter = after;
         return this;
     }
 
-    internal void Fail(PlanFailure failure) => _failures.Add(failure);
+    /// <summary>The deprecated name of <c>RequeueAfter</c>.</summary>
+    [Obsolete("Use RequeueAfter.")]
+    public Plan ReconcileAgain(TimeSpan after) => RequeueAfter(after);
+
+    /// <summary>The deprecated name of <c>EventOnCreate</c>.</summary>
+    [Obsolete("Use EventOnCreate.")]
+    public static PlanStep.Event Announcement<T>(T about, string type, string reason, string message)
+        where T : class, IResource<T> => EventOnCreate(about, type, reason, message);
+
+    internal void AddFailure(PlanFailure failure) => _failures.Add(failure);
 
     internal Plan Add(PlanStep step)
     {

@@ -46,14 +46,24 @@ public abstract class World
     /// Returns the result of a <see cref="Plan.Call"/> made for this object, or null if the call has not completed or
     /// was made with a different input.
     /// </summary>
-    public virtual string? Answer(string key, string input) => null;
+    public virtual string? CallResult(string key, string input) => null;
 
     /// <summary>
     /// False while creates for this object are backing off because the server rejected the last one, for example over a
     /// quota. The plan should then omit creates so that its other steps, especially the status update, still run.
     /// </summary>
+#pragma warning disable CS0618 // A subclass may override only the deprecated name.
     public bool MayCreate => CreateRefusal is null;
+#pragma warning restore CS0618
 
     /// <summary>The error that caused creates for this object to back off, or null if creates are allowed.</summary>
-    public virtual string? CreateRefusal => null;
+    public virtual string? CreateError => null;
+
+    /// <summary>The deprecated name of <c>CallResult</c>.</summary>
+    [Obsolete("Use CallResult.")]
+    public virtual string? Answer(string key, string input) => CallResult(key, input);
+
+    /// <summary>The deprecated name of <c>CreateError</c>.</summary>
+    [Obsolete("Use CreateError.")]
+    public virtual string? CreateRefusal => CreateError;
 }

@@ -11,7 +11,7 @@ public sealed class CustomDefinition
     private static readonly ImmutableArray<string> Verbs =
         ["create", "delete", "deletecollection", "get", "list", "patch", "update", "watch"];
 
-    private static readonly ImmutableArray<string> PartVerbs = ["get", "patch", "update"];
+    private static readonly ImmutableArray<string> SubresourceVerbs = ["get", "patch", "update"];
 
     private CustomDefinition(DefinitionOutline outline, long revision)
     {
@@ -22,7 +22,7 @@ public sealed class CustomDefinition
         Fingerprint = $"{document.Text("metadata", "uid")}/{document.Number("metadata", "generation")}";
         IsTerminating = document.At("metadata", "deletionTimestamp") is not null;
         var versions = document.Items("spec", "versions").ToList();
-        var made = versions.ConvertAll(version => Make(document, version, outline.SchemaOf(version)));
+        var made = versions.ConvertAll(version => CreateDescriptor(document, version, outline.SchemaOf(version)));
         Stored = made[Math.Max(0, versions.FindIndex(version => version.Flag("storage") == true))];
         Served = [.. made.Where((_, index) => versions[index].Flag("served") == true)];
     }
@@ -80,17 +80,17 @@ public sealed class CustomDefinition
     private static bool IsEstablished(JsonObject document) => document.Items("status", "conditions")
         .Any(condition => condition.Text("type") == "Established" && condition.Text("status") == "True");
 
-    private ResourceDescriptor Make(JsonObject document, JsonObject version, VersionSchema schema)
+    private ResourceDescriptor CreateDescriptor(JsonObject document, JsonObject version, VersionSchema schema)
     {
         var names = document.Object("status", "acceptedNames");
         var kind = new GroupVersionKind(document.Text("spec", "group"), version.Text("name"), names.Text("kind"));
         var parts = ImmutableArray.CreateBuilder<SubresourceDescriptor>();
         if (version.Object("subresources", "scale") is not null)
         {
-            parts.Add(new("scale", new("autoscaling", "v1", "Scale"), PartVerbs));
+            parts.Add(new("scale", new("autoscaling", "v1", "Scale"), SubresourceVerbs));
         }
 
-        if (version.Object("subresources", "status") is not null) parts.Add(new("status", kind, PartVerbs));
+        if (version.Object("subresources", "status") is not null) parts.Add(new("status", kind, SubresourceVerbs));
         return new(
             kind, names.Text("plural"), names.Text("singular"), document.Text("spec", "scope") == "Namespaced",
             [.. names.Texts("shortNames")], [.. names.Texts("categories")], Verbs, parts.ToImmutable())

@@ -23,7 +23,7 @@ public sealed class CustomKind : ICustomKind
         _kind = kind;
         Schema = schema;
         var columns = PrinterColumn.AllOf(version);
-        Columns = [new("Name", "string", "name", 0), .. columns.Select(column => column.Head)];
+        Columns = [new("Name", "string", "name", 0), .. columns.Select(column => column.Column)];
         Scale = ScalePaths.Of(version);
         Rules = new CustomRules(schema, version, columns);
     }

@@ -10,7 +10,7 @@ namespace ControlPlane.Api.Definitions;
 /// <summary>The rules of a custom kind, derived from its schema and definition.</summary>
 internal sealed class CustomRules : KindRules
 {
-    private static readonly string[] Blocking =
+    private static readonly string[] BlockingReasons =
     [
         "FieldValueNotSupported", "FieldValueRequired", "FieldValueTooLong", "FieldValueTooMany",
         "FieldValueTypeInvalid", "FieldValueForbidden",
@@ -64,7 +64,7 @@ internal sealed class CustomRules : KindRules
         new StructuralValidation(errors).Check(document, _schema.Structure, existing);
         if (_schema.Rules is not { } rules) return;
         // CEL rules rely on types and limits, so skip them until those are valid, as Kubernetes does.
-        if (errors.All.Any(error => Blocking.Contains(error.Reason)))
+        if (errors.All.Any(error => BlockingReasons.Contains(error.Reason)))
         {
             errors.Invalid("<nil>", "\"null\"", "some validation rules were not checked because the object was invalid;"
                 + " correct the existing errors to complete validation");

@@ -8,7 +8,7 @@ using ControlPlane.Api.Tables;
 namespace ControlPlane.Api.Definitions;
 
 /// <summary>One entry of a definition's <c>additionalPrinterColumns</c>.</summary>
-internal sealed record PrinterColumn(TableColumn Head, JsonPath Path)
+internal sealed record PrinterColumn(TableColumn Column, JsonPath Path)
 {
     private static readonly PrinterColumn Age =
         new(new("Age", "date", "", 0), JsonPath.TryParse(".metadata.creationTimestamp")!);
@@ -36,7 +36,7 @@ internal sealed record PrinterColumn(TableColumn Head, JsonPath Path)
         var found = Path.Find(document);
         if (found.Count == 0) return default;
         var kind = found[0].GetValueKind();
-        return Head.Type switch
+        return Column.Type switch
         {
             "string" => string.Join(' ', found.Select(Text)),
             "date" => Timestamps.TryParse(Text(found[0]), out var time) ? HumanDuration.Format(now - time) : default,

@@ -23,7 +23,7 @@ internal sealed class RuleReader(FieldErrors errors, bool isStrict = false)
     /// <param name="path">The schema's path in the definition.</param>
     /// <returns>Null if the schema has no rules, in which case nothing is checked.</returns>
     public RuleTree? Read(JsonObject schema, string path = "") =>
-        HasRules(schema) ? Read(schema, path, isResource: true, fixedPart: null).Rules : null;
+        HasRules(schema) ? Read(schema, path, isResource: true, uncorrelatableList: null).Rules : null;
 
     private static bool HasRules(JsonNode? schema) => schema switch
     {
@@ -34,7 +34,8 @@ internal sealed class RuleReader(FieldErrors errors, bool isStrict = false)
 
     // A null type means that the node is not visible to CEL. uncorrelatableList is the path of an enclosing list whose
     // items have no keys, and therefore no oldSelf.
-    private (CelType? Type, RuleTree? Rules) Read(JsonObject schema, string path, bool isResource, string? fixedPart)
+    private (CelType? Type, RuleTree? Rules) Read(
+        JsonObject schema, string path, bool isResource, string? uncorrelatableList)
     {
         var fields = new Dictionary<string, CelType>();
         var trees = new Dictionary<string, RuleTree>();
@@ -47,22 +48,22 @@ internal sealed class RuleReader(FieldErrors errors, bool isStrict = false)
         foreach (var (name, node) in schema.Object("properties") ?? [])
         {
             if (node is not JsonObject field || (isResource && name is "apiVersion" or "kind" or "metadata")) continue;
-            var (type, tree) = Read(field, $"{path}.properties[{name}]", IsEmbedded(field), fixedPart);
+            var (type, tree) = Read(field, $"{path}.properties[{name}]", IsEmbedded(field), uncorrelatableList);
             if (type is not null) fields[name] = type;
             if (tree is not null) trees[name] = tree;
         }
 
         var others = schema.Object("additionalProperties") is { } free
-            ? Read(free, $"{path}.additionalProperties", IsEmbedded(free), fixedPart)
+            ? Read(free, $"{path}.additionalProperties", IsEmbedded(free), uncorrelatableList)
             : default;
         var items = schema.Object("items") is { } element
             ? Read(element, $"{path}.items", IsEmbedded(element),
-                fixedPart ?? (schema.Text("x-kubernetes-list-type") == "map" ? null : path))
+                uncorrelatableList ?? (schema.Text("x-kubernetes-list-type") == "map" ? null : path))
             : default;
-        RefuseInAlternatives(schema, path);
+        RejectInCombinators(schema, path);
 
         var own = TypeOf(schema, fields, others.Type, items.Type);
-        var rules = own is null ? [] : ReadRules(schema, own, path, fixedPart);
+        var rules = own is null ? [] : ReadRules(schema, own, path, uncorrelatableList);
         if (own is null && schema.ContainsKey(Keyword))
         {
             errors.Invalid($"{path}.{Keyword}", "\"\"", "a rule requires a typed schema: set the schema's type");
@@ -102,7 +103,8 @@ internal sealed class RuleReader(FieldErrors errors, bool isStrict = false)
         };
     }
 
-    private ImmutableArray<ValidationRule> ReadRules(JsonObject schema, CelType type, string path, string? fixedPart)
+    private ImmutableArray<ValidationRule> ReadRules(
+        JsonObject schema, CelType type, string path, string? uncorrelatableList)
     {
         var rules = ImmutableArray.CreateBuilder<ValidationRule>();
         foreach (var entry in schema.Items(Keyword))
@@ -110,16 +112,16 @@ internal sealed class RuleReader(FieldErrors errors, bool isStrict = false)
             var place = $"{path}.{Keyword}[{rules.Count}]";
             var rule = ValidationRule.Read(entry, type, errors, place, isStrict);
             rules.Add(rule);
-            if (!rule.UsesOld || fixedPart is null) continue;
+            if (!rule.UsesOldSelf || uncorrelatableList is null) continue;
             errors.Invalid($"{place}.rule", Fields.Show(entry.Text("rule")),
-                $"oldSelf cannot be used on the uncorrelatable portion of the schema within {fixedPart}: set that"
+                $"oldSelf cannot be used on the uncorrelatable portion of the schema within {uncorrelatableList}: set that"
                 + " list's x-kubernetes-list-type to map, or put the rule on the list itself");
         }
 
         return rules.ToImmutable();
     }
 
-    private void RefuseInAlternatives(JsonObject schema, string path)
+    private void RejectInCombinators(JsonObject schema, string path)
     {
         foreach (var name in (ReadOnlySpan<string>)["allOf", "anyOf", "oneOf", "not"])
         {

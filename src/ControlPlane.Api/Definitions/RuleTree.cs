@@ -11,12 +11,12 @@ namespace ControlPlane.Api.Definitions;
 /// <param name="TypeName">The OpenAPI type, such as <c>object</c>.</param>
 /// <param name="Rules">The rules on the node itself.</param>
 /// <param name="Fields">The subtrees for <c>properties</c>, by name.</param>
-/// <param name="Others">The subtree for <c>additionalProperties</c>.</param>
+/// <param name="AdditionalProperties">The subtree for <c>additionalProperties</c>.</param>
 /// <param name="Items">The subtree for <c>items</c>.</param>
 internal sealed record RuleTree(
     CelType Type,
     string TypeName,
     ImmutableArray<ValidationRule> Rules,
     FrozenDictionary<string, RuleTree> Fields,
-    RuleTree? Others,
+    RuleTree? AdditionalProperties,
     RuleTree? Items);

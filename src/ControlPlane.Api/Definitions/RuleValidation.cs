@@ -19,7 +19,7 @@ internal sealed class RuleValidation(FieldErrors errors)
     public void Check(RuleTree rules, JsonObject document, JsonObject? old)
     {
         Walk(rules, document, new(document, old, null));
-        if (!_budget.IsSpent || ChangesOnlyMetadata(document, old)) return;
+        if (!_budget.IsExhausted || ChangesOnlyMetadata(document, old)) return;
         errors.Invalid(_exhaustedAt.Place, $"\"{_exhaustedAt.Type}\"",
             "validation failed due to running out of cost budget, no further validation rules will be run");
     }
@@ -32,12 +32,16 @@ internal sealed class RuleValidation(FieldErrors errors)
     private void Walk(RuleTree tree, JsonNode value, Change change)
     {
         if (!tree.Rules.IsEmpty) CheckRules(tree, value, change);
-        if (value is JsonObject members && (tree.Others is not null || tree.Fields.Count > 0))
+        if (value is JsonObject members && (tree.AdditionalProperties is not null || tree.Fields.Count > 0))
         {
             foreach (var (name, member) in members)
             {
                 var field = tree.Fields.GetValueOrDefault(name);
-                if ((field ?? tree.Others) is not { } inner || member is null || _budget.IsSpent) continue;
+                if ((field ?? tree.AdditionalProperties) is not { } inner || member is null || _budget.IsExhausted)
+                {
+                    continue;
+                }
+
                 if (field is null) _path.PushKey(name);
                 else _path.Push(name);
                 Walk(inner, member, new(member, (change.Old as JsonObject)?[name], change));
@@ -48,7 +52,7 @@ internal sealed class RuleValidation(FieldErrors errors)
         if (value is not JsonArray items || tree.Items is not { } element) return;
         var keys = tree.Type.ListKeys;
         var before = StructuralValidation.ByKey(change.Old, keys);
-        for (var i = 0; i < items.Count && !_budget.IsSpent; i++)
+        for (var i = 0; i < items.Count && !_budget.IsExhausted; i++)
         {
             if (items[i] is not { } item) continue;
             var old = item is JsonObject keyed && before.Count > 0
@@ -68,15 +72,15 @@ internal sealed class RuleValidation(FieldErrors errors)
         {
             // Charge for skipped and constant rules too, since there may be thousands on every list item.
             if (!_budget.Spend(1)) return;
-            if ((rule.NeedsOld && old is null) || rule.Check(self, old, _budget) is not { } problem) continue;
+            if ((rule.RequiresOldSelf && old is null) || rule.Check(self, old, _budget) is not { } problem) continue;
             _budget.Spend(FailureStepCount + (problem.Length / 10));
             // Ratcheting: an unchanged value may keep violating a rule. Transition rules always apply.
-            if (!rule.UsesOld && change.IsNone) continue;
-            var place = (_path + rule.Place).TrimStart('.');
+            if (!rule.UsesOldSelf && change.IsUnchanged) continue;
+            var place = (_path + rule.RelativePath).TrimStart('.');
             // Kubernetes' field path for the root object.
             if (place.Length == 0) place = "<nil>";
             rule.Report(errors, place, $"\"{tree.TypeName}\"", problem);
-            if (!_budget.IsSpent) continue;
+            if (!_budget.IsExhausted) continue;
             _exhaustedAt = (place, tree.TypeName);
             return;
         }
@@ -84,11 +88,12 @@ internal sealed class RuleValidation(FieldErrors errors)
 
     /// <summary>A value paired with its old value.</summary>
     /// <param name="Old">Null if there is no old value or it cannot be correlated.</param>
-    private sealed record Change(JsonNode Value, JsonNode? Old, Change? Outer)
+    private sealed record Change(JsonNode Value, JsonNode? Old, Change? Parent)
     {
-        private bool? _isNone;
+        private bool? _isUnchanged;
 
         /// <summary>Whether the value is unchanged. An uncorrelated value is unchanged if its parent is.</summary>
-        public bool IsNone => _isNone ??= Old is null ? Outer?.IsNone == true : JsonNode.DeepEquals(Value, Old);
+        public bool IsUnchanged => _isUnchanged ??= Old is null ? Parent?.IsUnchanged == true
+            : JsonNode.DeepEquals(Value, Old);
     }
 }

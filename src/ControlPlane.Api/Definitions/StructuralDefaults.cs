@@ -59,5 +59,5 @@ internal static class StructuralDefaults
     }
 
     private static StructuralSchema? FieldOf(StructuralSchema schema, string name) =>
-        schema.Fields.GetValueOrDefault(name) ?? schema.Others;
+        schema.Fields.GetValueOrDefault(name) ?? schema.AdditionalProperties;
 }

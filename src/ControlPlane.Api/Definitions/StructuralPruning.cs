@@ -26,7 +26,7 @@ internal sealed class StructuralPruning
         Prune(document, schema, isResource: true);
 
     /// <summary>Prunes any value, such as a default.</summary>
-    public void Prune(JsonNode? node, StructuralSchema schema) => Prune(node, schema, schema.IsResource);
+    public void Prune(JsonNode? node, StructuralSchema schema) => Prune(node, schema, schema.IsEmbeddedResource);
 
     private void Prune(JsonNode? node, StructuralSchema schema, bool isResource)
     {
@@ -35,7 +35,7 @@ internal sealed class StructuralPruning
             for (var i = 0; schema.Items is { } element && i < items.Count; i++)
             {
                 _path.Push(i);
-                Prune(items[i], element, element.IsResource);
+                Prune(items[i], element, element.IsEmbeddedResource);
                 _path.Pop();
             }
         }
@@ -47,14 +47,14 @@ internal sealed class StructuralPruning
         {
             if (isResource && IsEnvelope(name)) continue;
             _path.Push(name);
-            if ((schema.Fields.GetValueOrDefault(name) ?? schema.Others) is { } field)
+            if ((schema.Fields.GetValueOrDefault(name) ?? schema.AdditionalProperties) is { } field)
             {
-                Prune(value, field, field.IsResource);
+                Prune(value, field, field.IsEmbeddedResource);
             }
-            else if (!schema.KeepsUnknown)
+            else if (!schema.PreservesUnknownFields)
             {
                 HasPruned = isPruned = true;
-                if (Unknown.Count < DocumentReader.ComplaintCountMax)
+                if (Unknown.Count < DocumentReader.ErrorCountMax)
                 {
                     var nearest = schema.Fields.Count > SuggestedAmongMax ? null : Nearest.To(name, schema.Fields.Keys);
                     Unknown.Add(new(_path.ToString(), nearest));
@@ -67,7 +67,8 @@ internal sealed class StructuralPruning
         if (isPruned)
         {
             members.RemoveAll((name, _) =>
-                !schema.Fields.ContainsKey(name) && schema.Others is null && !(isResource && IsEnvelope(name)));
+                !schema.Fields.ContainsKey(name) && schema.AdditionalProperties is null
+                    && !(isResource && IsEnvelope(name)));
         }
     }
 

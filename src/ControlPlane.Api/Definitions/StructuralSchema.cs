@@ -22,12 +22,12 @@ internal sealed class StructuralSchema
     public bool IsNullable { get; private init; }
 
     /// <summary>The value of <c>x-kubernetes-preserve-unknown-fields</c>.</summary>
-    public bool KeepsUnknown { get; private init; }
+    public bool PreservesUnknownFields { get; private init; }
 
     /// <summary>
     /// Whether the value is an embedded resource, which also has <c>apiVersion</c>, <c>kind</c> and <c>metadata</c>.
     /// </summary>
-    public bool IsResource { get; private init; }
+    public bool IsEmbeddedResource { get; private init; }
 
     public bool IsIntOrString { get; private init; }
 
@@ -35,7 +35,7 @@ internal sealed class StructuralSchema
         FrozenDictionary<string, StructuralSchema>.Empty;
 
     /// <summary>The schema of map values, or null if only <see cref="Fields"/> are allowed.</summary>
-    public StructuralSchema? Others { get; private init; }
+    public StructuralSchema? AdditionalProperties { get; private init; }
 
     /// <summary>The schema of a list's elements.</summary>
     public StructuralSchema? Items { get; private init; }
@@ -106,11 +106,11 @@ internal sealed class StructuralSchema
         {
             Type = schema.Text("type"),
             IsNullable = schema.Flag("nullable") == true,
-            KeepsUnknown = schema.Flag("x-kubernetes-preserve-unknown-fields") == true,
-            IsResource = schema.Flag("x-kubernetes-embedded-resource") == true,
+            PreservesUnknownFields = schema.Flag("x-kubernetes-preserve-unknown-fields") == true,
+            IsEmbeddedResource = schema.Flag("x-kubernetes-embedded-resource") == true,
             IsIntOrString = schema.Flag("x-kubernetes-int-or-string") == true,
             Fields = fields,
-            Others = others,
+            AdditionalProperties = others,
             Items = items,
             Default = schema.At("default")?.DeepClone(),
             DefaultSize = schema.At("default")?.ToJsonString().Length ?? 0,
@@ -137,7 +137,7 @@ internal sealed class StructuralSchema
     }
 
     /// <summary>A schema that accepts and preserves any value.</summary>
-    public static StructuralSchema Anything { get; } = new() { KeepsUnknown = true, IsNullable = true };
+    public static StructuralSchema Anything { get; } = new() { PreservesUnknownFields = true, IsNullable = true };
 
     /// <summary>Returns a JSON number as a double, or null for any other node.</summary>
     public static double? NumberOf(JsonNode? node) =>

@@ -43,11 +43,11 @@ internal sealed class StructuralValidation
         _budget = budget ?? new(StepCountMax);
     }
 
-    private string Place => _root.Length == 0 ? _path.ToString()
+    private string CurrentPath => _root.Length == 0 ? _path.ToString()
         : _path.Depth == 0 ? _root
         : $"{_root}.{_path}";
 
-    private bool IsOver => _budget.IsSpent || _hasProbeFailed;
+    private bool ShouldStop => _budget.IsExhausted || _hasProbeFailed;
 
     /// <param name="old">
     /// The stored value, or null on create. Unchanged values are not validated (ratcheting). Otherwise a stricter
@@ -56,7 +56,7 @@ internal sealed class StructuralValidation
     public void Check(JsonNode? value, StructuralSchema schema, JsonNode? old = null)
     {
         Visit(value, schema, old);
-        if (!_budget.IsSpent) return;
+        if (!_budget.IsExhausted) return;
         _errors.Forbidden(_root.Length == 0 ? "<nil>" : _root, "validation against the schema exceeded its cost budget;"
             + " make the object smaller, or use fewer allOf, anyOf, oneOf, enum and pattern keywords in lists");
     }
@@ -69,9 +69,9 @@ internal sealed class StructuralValidation
         return !_isProbing && _budget.Spend(ErrorStepCount);
     }
 
-    private bool Fits(JsonNode? value, StructuralSchema schema)
+    private bool Matches(JsonNode? value, StructuralSchema schema)
     {
-        if (IsOver) return false;
+        if (ShouldStop) return false;
         var wasProbing = _isProbing;
         _isProbing = true;
         Visit(value, schema, null);
@@ -98,7 +98,7 @@ internal sealed class StructuralValidation
 
     private void Visit(JsonNode? value, StructuralSchema schema, JsonNode? old)
     {
-        if (IsOver || !_budget.Spend(1 + SizeOf(value))) return;
+        if (ShouldStop || !_budget.Spend(1 + SizeOf(value))) return;
         if (old is not null && JsonNode.DeepEquals(value, old)) return;
         if (value is null && schema.IsNullable) return;
         if (!HasType(value, schema)) return;
@@ -112,14 +112,14 @@ internal sealed class StructuralValidation
                 CheckArray(items, schema, old);
                 break;
             case JsonValue scalar when scalar.GetValueKind() == JsonValueKind.String:
-                CheckText(scalar.GetValue<string>(), schema);
+                CheckString(scalar.GetValue<string>(), schema);
                 break;
             case JsonValue scalar when scalar.GetValueKind() == JsonValueKind.Number:
                 CheckNumber(scalar, schema);
                 break;
         }
 
-        CheckAlternatives(value, schema);
+        CheckCombinators(value, schema);
     }
 
     private bool HasType(JsonNode? value, StructuralSchema schema)
@@ -129,19 +129,20 @@ internal sealed class StructuralValidation
         if (schema.IsIntOrString)
         {
             if (given is "integer" or "string") return true;
-            Type("integer,string", given);
+            ReportWrongType("integer,string", given);
             return false;
         }
 
         if (schema.Type == given || (schema.Type == "number" && given == "integer")) return true;
-        Type(schema.Type, given);
+        ReportWrongType(schema.Type, given);
         return false;
     }
 
-    private void Type(string wanted, string given)
+    private void ReportWrongType(string wanted, string given)
     {
         if (!Fail()) return;
-        _errors.TypeInvalid(Place, $"\"{given}\"", $"{Place} in body must be of type {wanted}: \"{given}\"");
+        _errors.TypeInvalid(
+            CurrentPath, $"\"{given}\"", $"{CurrentPath} in body must be of type {wanted}: \"{given}\"");
     }
 
     private static string TypeOf(JsonNode? value) => value switch
@@ -170,10 +171,10 @@ internal sealed class StructuralValidation
         }
 
         if (!Fail() || !_budget.Spend(schema.EnumerationSize)) return;
-        _errors.NotSupported(Place, Words(value), [.. schema.Enumeration.Select(Words)]);
+        _errors.NotSupported(CurrentPath, Display(value), [.. schema.Enumeration.Select(Display)]);
     }
 
-    private string Words(JsonNode? value) => value?.GetValueKind() == JsonValueKind.String
+    private string Display(JsonNode? value) => value?.GetValueKind() == JsonValueKind.String
         ? value.GetValue<string>()
         : Show(value);
 
@@ -181,39 +182,39 @@ internal sealed class StructuralValidation
     {
         if (schema.Limits.TryGetValue("minProperties", out var min) && members.Count < min)
         {
-            Says(members, $"should have at least {Number(min)} properties");
+            ReportInvalid(members, $"should have at least {Number(min)} properties");
         }
 
         if (schema.Limits.TryGetValue("maxProperties", out var max) && members.Count > max && Fail())
         {
-            _errors.TooMany(Place, members.Count, (int)Math.Min(max, int.MaxValue));
+            _errors.TooMany(CurrentPath, members.Count, (int)Math.Min(max, int.MaxValue));
         }
 
         foreach (var name in schema.Required)
         {
-            if (IsOver || !_budget.Spend(1 + (name.Length / 32))) return;
+            if (ShouldStop || !_budget.Spend(1 + (name.Length / 32))) return;
             if (members.ContainsKey(name) || !Fail()) continue;
             _path.Push(name);
-            _errors.Required(Place);
+            _errors.Required(CurrentPath);
             _path.Pop();
         }
 
         foreach (var (name, value) in members)
         {
-            if (IsOver || !_budget.Spend(name.Length / 32)) return;
-            if ((schema.Fields.GetValueOrDefault(name) ?? schema.Others) is not { } field) continue;
+            if (ShouldStop || !_budget.Spend(name.Length / 32)) return;
+            if ((schema.Fields.GetValueOrDefault(name) ?? schema.AdditionalProperties) is not { } field) continue;
             _path.Push(name);
             Visit(value, field, old?[name]);
             _path.Pop();
         }
 
-        if (schema.IsResource && !_isProbing) CheckEnvelope(members);
+        if (schema.IsEmbeddedResource && !_isProbing) CheckEmbeddedResource(members);
     }
 
-    private void CheckEnvelope(JsonObject embedded)
+    private void CheckEmbeddedResource(JsonObject embedded)
     {
         if (!_budget.Spend(ErrorStepCount / 4)) return;
-        var prefix = Place;
+        var prefix = CurrentPath;
         var (apiVersion, kind) = (embedded.Text("apiVersion"), embedded.Text("kind"));
         if (apiVersion.Length == 0) _errors.Required($"{prefix}.apiVersion", "must not be empty");
         else if (apiVersion.AsSpan().Count('/') > 1)
@@ -249,24 +250,24 @@ internal sealed class StructuralValidation
     {
         if (schema.Limits.TryGetValue("minItems", out var min) && items.Count < min)
         {
-            Says(items, $"should have at least {Number(min)} items");
+            ReportInvalid(items, $"should have at least {Number(min)} items");
         }
 
         if (schema.Limits.TryGetValue("maxItems", out var max) && items.Count > max && Fail())
         {
-            _errors.TooMany(Place, items.Count, (int)Math.Min(max, int.MaxValue));
+            _errors.TooMany(CurrentPath, items.Count, (int)Math.Min(max, int.MaxValue));
         }
 
         if (!_budget.Spend(10L * schema.ListMapKeys.Length * (items.Count + SizeOf(old)))) return;
         var before = ByKey(old, schema.ListMapKeys);
         var seen = new HashSet<string>(StringComparer.Ordinal);
-        for (var i = 0; i < items.Count && !IsOver; i++)
+        for (var i = 0; i < items.Count && !ShouldStop; i++)
         {
             _path.Push(i);
             var key = KeyOf(items[i], schema);
             if (key is not null) _budget.Spend(5 + (key.Length / 4));
             if (schema.Items is { } element) Visit(items[i], element, before.GetValueOrDefault(key ?? ""));
-            if (key is not null && !seen.Add(key) && Fail()) _errors.Duplicate(Place, key);
+            if (key is not null && !seen.Add(key) && Fail()) _errors.Duplicate(CurrentPath, key);
             _path.Pop();
         }
     }
@@ -291,7 +292,7 @@ internal sealed class StructuralValidation
     public static string KeyOf(JsonObject element, ImmutableArray<string> keys) => Fields.Show(
         new JsonObject(keys.Select(key => KeyValuePair.Create(key, element[key]?.DeepClone()))));
 
-    private void CheckText(string text, StructuralSchema schema)
+    private void CheckString(string text, StructuralSchema schema)
     {
         var length = text.Length;
         if (schema.Limits.Count > 0)
@@ -301,24 +302,25 @@ internal sealed class StructuralValidation
 
         if (schema.Limits.TryGetValue("minLength", out var min) && length < min)
         {
-            Says(text, $"should be at least {Number(min)} chars long");
+            ReportInvalid(text, $"should be at least {Number(min)} chars long");
         }
 
         if (schema.Limits.TryGetValue("maxLength", out var max) && length > max && Fail())
         {
-            _errors.TooLong(Place, (int)Math.Min(max, int.MaxValue));
+            _errors.TooLong(CurrentPath, (int)Math.Min(max, int.MaxValue));
         }
 
         if (schema.Pattern is { } pattern && !pattern.IsMatch(text, _budget) && Fail())
         {
             _budget.Spend(pattern.ToString().Length);
-            _errors.Invalid(Place, Show(text), $"{Place} in body should match '{pattern}'");
+            _errors.Invalid(CurrentPath, Show(text), $"{CurrentPath} in body should match '{pattern}'");
         }
 
         if (schema.Format.Length == 0 || !_budget.Spend(10 + (text.Length / 2))) return;
-        if (!TextFormats.Fits(text, schema.Format) && Fail())
+        if (!StringFormats.IsValid(text, schema.Format) && Fail())
         {
-            _errors.TypeInvalid(Place, Show(text), $"{Place} in body must be of type {schema.Format}: {Show(text)}");
+            _errors.TypeInvalid(
+                CurrentPath, Show(text), $"{CurrentPath} in body must be of type {schema.Format}: {Show(text)}");
         }
     }
 
@@ -330,7 +332,7 @@ internal sealed class StructuralValidation
         if (schema.Limits.TryGetValue("minimum", out var min)
             && (schema.ExcludesMinimum ? CompareTo(min) <= 0 : CompareTo(min) < 0))
         {
-            Says(value, schema.ExcludesMinimum
+            ReportInvalid(value, schema.ExcludesMinimum
                 ? $"should be greater than {Number(min)}"
                 : $"should be greater than or equal to {Number(min)}");
         }
@@ -338,14 +340,14 @@ internal sealed class StructuralValidation
         if (schema.Limits.TryGetValue("maximum", out var max)
             && (schema.ExcludesMaximum ? CompareTo(max) >= 0 : CompareTo(max) > 0))
         {
-            Says(value, schema.ExcludesMaximum
+            ReportInvalid(value, schema.ExcludesMaximum
                 ? $"should be less than {Number(max)}"
                 : $"should be less than or equal to {Number(max)}");
         }
 
         if (schema.Limits.TryGetValue("multipleOf", out var factor) && factor > 0 && !IsMultipleOf(factor))
         {
-            Says(value, $"should be a multiple of {Number(factor)}");
+            ReportInvalid(value, $"should be a multiple of {Number(factor)}");
         }
 
         // A double cannot represent large integers exactly.
@@ -359,46 +361,47 @@ internal sealed class StructuralValidation
             : Math.Abs((number / step) - Math.Round(number / step)) <= 1e-9 * Math.Abs(number / step);
     }
 
-    private void CheckAlternatives(JsonNode? value, StructuralSchema schema)
+    private void CheckCombinators(JsonNode? value, StructuralSchema schema)
     {
         foreach (var also in schema.AllOf)
         {
-            if (IsOver) return;
+            if (ShouldStop) return;
             Visit(value, also, null);
         }
 
-        if (IsOver || (schema is { AnyOf.IsEmpty: true, OneOf.IsEmpty: true, Not: null })) return;
-        if (!schema.AnyOf.IsEmpty && CountFitting(value, schema.AnyOf, enough: 1) == 0 && Fail())
+        if (ShouldStop || (schema is { AnyOf.IsEmpty: true, OneOf.IsEmpty: true, Not: null })) return;
+        if (!schema.AnyOf.IsEmpty && CountMatches(value, schema.AnyOf, enough: 1) == 0 && Fail())
         {
-            _errors.Invalid(Place, Show(value), $"\"{Place}\" must validate at least one schema (anyOf)");
+            _errors.Invalid(CurrentPath, Show(value), $"\"{CurrentPath}\" must validate at least one schema (anyOf)");
         }
 
-        if (!schema.OneOf.IsEmpty && CountFitting(value, schema.OneOf, int.MaxValue) is not 1 and var fitting && Fail())
+        if (!schema.OneOf.IsEmpty && CountMatches(value, schema.OneOf, int.MaxValue) is not 1 and var fitting && Fail())
         {
             var found = fitting == 0 ? "Found none valid" : $"Found {fitting} valid alternatives";
-            _errors.Invalid(Place, Show(value), $"\"{Place}\" must validate one and only one schema (oneOf). {found}");
+            _errors.Invalid(
+                CurrentPath, Show(value), $"\"{CurrentPath}\" must validate one and only one schema (oneOf). {found}");
         }
 
-        if (schema.Not is { } excluded && Fits(value, excluded) && Fail())
+        if (schema.Not is { } excluded && Matches(value, excluded) && Fail())
         {
-            _errors.Invalid(Place, Show(value), $"\"{Place}\" must not validate the schema (not)");
+            _errors.Invalid(CurrentPath, Show(value), $"\"{CurrentPath}\" must not validate the schema (not)");
         }
     }
 
-    private int CountFitting(JsonNode? value, ImmutableArray<StructuralSchema> alternatives, int enough)
+    private int CountMatches(JsonNode? value, ImmutableArray<StructuralSchema> alternatives, int enough)
     {
         var count = 0;
-        for (var i = 0; i < alternatives.Length && count < enough && !IsOver; i++)
+        for (var i = 0; i < alternatives.Length && count < enough && !ShouldStop; i++)
         {
-            if (Fits(value, alternatives[i])) count++;
+            if (Matches(value, alternatives[i])) count++;
         }
 
         return count;
     }
 
-    private void Says(JsonNode value, string problem)
+    private void ReportInvalid(JsonNode value, string problem)
     {
-        if (Fail()) _errors.Invalid(Place, Show(value), $"{Place} in body {problem}");
+        if (Fail()) _errors.Invalid(CurrentPath, Show(value), $"{CurrentPath} in body {problem}");
     }
 
     private static string Number(double number) => number.ToString(CultureInfo.InvariantCulture);

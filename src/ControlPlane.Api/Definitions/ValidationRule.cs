@@ -37,20 +37,20 @@ internal sealed class ValidationRule
                 Compile(entry, "messageExpression", CelType.String, variables, errors, path, isStrict);
         }
 
-        UsesOld = _rule?.Used.Contains("oldSelf") == true || _messageExpression?.Used.Contains("oldSelf") == true;
-        Place = PlaceOf(entry, type, errors, path);
+        UsesOldSelf = _rule?.Used.Contains("oldSelf") == true || _messageExpression?.Used.Contains("oldSelf") == true;
+        RelativePath = ResolveFieldPath(entry, type, errors, path);
     }
 
     /// <summary>Whether this is a transition rule, that is, it references <c>oldSelf</c>.</summary>
-    public bool UsesOld { get; }
+    public bool UsesOldSelf { get; }
 
     /// <summary>Whether the rule is skipped if there is no old value.</summary>
-    public bool NeedsOld => UsesOld && !_isOldOptional;
+    public bool RequiresOldSelf => UsesOldSelf && !_isOldOptional;
 
     /// <summary>
     /// The relative path at which failures are reported, such as <c>.replicas</c>. Empty for the value itself.
     /// </summary>
-    public string Place { get; }
+    public string RelativePath { get; }
 
     /// <summary>Compiles a rule.</summary>
     /// <param name="type">The type of <c>self</c>.</param>
@@ -58,9 +58,9 @@ internal sealed class ValidationRule
     /// <param name="path">The rule's path in the definition.</param>
     public static ValidationRule Read(JsonObject entry, CelType type, FieldErrors errors, string path, bool isStrict)
     {
-        CheckText(entry, "message", errors, path);
-        CheckText(entry, "fieldPath", errors, path);
-        CheckText(entry, "messageExpression", errors, path);
+        CheckString(entry, "message", errors, path);
+        CheckString(entry, "fieldPath", errors, path);
+        CheckString(entry, "messageExpression", errors, path);
         if (entry.Text("rule").Trim().Contains('\n') && entry.Text("message").Length == 0)
         {
             errors.Required($"{path}.message", "message must be specified if rule contains line breaks");
@@ -84,15 +84,15 @@ internal sealed class ValidationRule
         if (_isOldOptional) old = old is null ? Optional.None : Optional.Of(old);
         var result = Run(_rule, self, old, budget);
         if (result is true) return null;
-        if (result is not Problem problem) return Message(self, old, budget);
+        if (result is not CelError problem) return Message(self, old, budget);
         var rule = _message.Length > 0 ? _message : $"failed rule: {_text}";
-        if (ReferenceEquals(problem, Problem.TooCostly))
+        if (ReferenceEquals(problem, CelError.CostLimitExceeded))
         {
             return $"'{problem.Text}': no further validation rules will be run due to call cost exceeds limit for"
                 + $" rule: {rule}";
         }
 
-        return ReferenceEquals(problem, Problem.NoOverload)
+        return ReferenceEquals(problem, CelError.NoOverload)
             ? $"'{problem.Text}': call arguments did not match a supported operator, function or macro signature for"
                 + $" rule: {rule}"
             : $"{problem.Text} evaluating rule: {rule}";
@@ -120,10 +120,10 @@ internal sealed class ValidationRule
 
     private static object? Run(Expression expression, object? self, object? old, Budget budget)
     {
-        var own = new Budget(Math.Min(StepCountMax, budget.Left));
-        var before = own.Left;
+        var own = new Budget(Math.Min(StepCountMax, budget.Remaining));
+        var before = own.Remaining;
         var result = expression.Run(own, self, old);
-        budget.Spend(before - Math.Max(0, own.Left));
+        budget.Spend(before - Math.Max(0, own.Remaining));
         return result;
     }
 
@@ -139,7 +139,7 @@ internal sealed class ValidationRule
         return _message.Length > 0 ? _message : $"failed rule: {_text}";
     }
 
-    private static void CheckText(JsonObject entry, string name, FieldErrors errors, string path)
+    private static void CheckString(JsonObject entry, string name, FieldErrors errors, string path)
     {
         if (entry.TextOrNull(name) is not { } text) return;
         if (text.Trim().Length == 0)
@@ -173,7 +173,7 @@ internal sealed class ValidationRule
     }
 
     // Resolves fieldPath, which must consist of names and refer to a field in the schema.
-    private static string PlaceOf(JsonObject entry, CelType type, FieldErrors errors, string path)
+    private static string ResolveFieldPath(JsonObject entry, CelType type, FieldErrors errors, string path)
     {
         if (entry.Text("fieldPath").Trim() is not { Length: > 0 } text) return "";
         var place = new System.Text.StringBuilder();

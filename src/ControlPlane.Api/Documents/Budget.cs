@@ -6,14 +6,14 @@ namespace ControlPlane.Api.Documents;
 /// </summary>
 internal sealed class Budget(long stepCount)
 {
-    public long Left { get; private set; } = stepCount;
+    public long Remaining { get; private set; } = stepCount;
 
-    public bool IsSpent => Left < 0;
+    public bool IsExhausted => Remaining < 0;
 
     /// <returns>False if the budget is exhausted.</returns>
     public bool Spend(long stepCount)
     {
-        Left = stepCount > Left ? -1 : Left - stepCount;
-        return Left >= 0;
+        Remaining = stepCount > Remaining ? -1 : Remaining - stepCount;
+        return Remaining >= 0;
     }
 }

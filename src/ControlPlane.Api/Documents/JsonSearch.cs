@@ -77,7 +77,7 @@ public static class JsonSearch
             var start = json.Length - SkipSpace(rest[quoted.Length..]).Length;
             var end = start + LengthOf(json[start..]);
             var index = 0;
-            while (index < names.Length && !Says(quoted, isEscaped, names[index])) index++;
+            while (index < names.Length && !NameEquals(quoted, isEscaped, names[index])) index++;
             if (index < names.Length) values[index] = start..end;
             else
             {
@@ -107,7 +107,7 @@ public static class JsonSearch
         {
             var quoted = NameAt(rest, out var isEscaped);
             rest = SkipSpace(rest[quoted.Length..]);
-            if (Says(quoted, isEscaped, name)) return rest;
+            if (NameEquals(quoted, isEscaped, name)) return rest;
             rest = rest[LengthOf(rest)..];
         }
 
@@ -119,13 +119,13 @@ public static class JsonSearch
     {
         var end = 1 + json[1..].IndexOfAny((byte)'"', (byte)'\\');
         isEscaped = json[end] == '\\';
-        return json[..(isEscaped ? LengthOfText(json) : end + 1)];
+        return json[..(isEscaped ? LengthOfString(json) : end + 1)];
     }
 
-    private static bool Says(ReadOnlySpan<byte> quoted, bool isEscaped, ReadOnlySpan<byte> text) =>
-        isEscaped ? SaysEscaped(quoted, text) : quoted[1..^1].SequenceEqual(text);
+    private static bool NameEquals(ReadOnlySpan<byte> quoted, bool isEscaped, ReadOnlySpan<byte> text) =>
+        isEscaped ? EscapedNameEquals(quoted, text) : quoted[1..^1].SequenceEqual(text);
 
-    private static bool SaysEscaped(ReadOnlySpan<byte> quoted, ReadOnlySpan<byte> text)
+    private static bool EscapedNameEquals(ReadOnlySpan<byte> quoted, ReadOnlySpan<byte> text)
     {
         var reader = new Utf8JsonReader(quoted);
         return reader.Read() && reader.ValueTextEquals(text);
@@ -143,12 +143,12 @@ public static class JsonSearch
     private static int LengthOf(ReadOnlySpan<byte> json) => json switch
     {
         [] => 0,
-        [(byte)'"', ..] => LengthOfText(json),
+        [(byte)'"', ..] => LengthOfString(json),
         [(byte)'{' or (byte)'[', ..] => LengthOfNested(json),
         _ => json.IndexOfAny(",} \t\r\n"u8),
     };
 
-    private static int LengthOfText(ReadOnlySpan<byte> json)
+    private static int LengthOfString(ReadOnlySpan<byte> json)
     {
         // Each iteration stops at a backslash, and the next one resumes after the escaped byte.
         for (var at = 1; at < json.Length; at += 2)
@@ -165,7 +165,7 @@ public static class JsonSearch
     // Scans 32-byte blocks with SIMD. Each mask has one bit per byte of the block.
     private static int LengthOfNested(ReadOnlySpan<byte> json)
     {
-        var (depth, inText, escaped) = (0, 0U, 0UL);
+        var (depth, inString, escaped) = (0, 0U, 0UL);
         for (var block = 0; block < json.Length; block += Vector256<byte>.Count)
         {
             var bytes = json.Length - block >= Vector256<byte>.Count
@@ -173,12 +173,12 @@ public static class JsonSearch
                 : Padded(json[block..]);
 
             // Carry the escape and in-string state over from the last byte of the previous block.
-            escaped = Escaped(PlacesOf(bytes, '\\'), escaped >> 32);
-            inText = BetweenPairs(PlacesOf(bytes, '"') & ~(uint)escaped) ^ (uint)((int)inText >> 31);
+            escaped = Escaped(MaskOf(bytes, '\\'), escaped >> 32);
+            inString = PrefixXor(MaskOf(bytes, '"') & ~(uint)escaped) ^ (uint)((int)inString >> 31);
 
             // Setting this bit maps [ and ] to { and }.
             bytes |= Vector256.Create((byte)0x20);
-            var (opening, closing) = (PlacesOf(bytes, '{') & ~inText, PlacesOf(bytes, '}') & ~inText);
+            var (opening, closing) = (MaskOf(bytes, '{') & ~inString, MaskOf(bytes, '}') & ~inString);
             if (BitOperations.PopCount(closing) >= depth && LastClosing(opening, closing, depth) is >= 0 and var at)
             {
                 return block + at + 1;
@@ -216,7 +216,7 @@ public static class JsonSearch
 
     // Prefix XOR: sets the bit of each byte with an odd number of quotes up to and including it.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static uint BetweenPairs(uint quotes)
+    private static uint PrefixXor(uint quotes)
     {
         quotes ^= quotes << 1;
         quotes ^= quotes << 2;
@@ -226,7 +226,7 @@ public static class JsonSearch
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static uint PlacesOf(Vector256<byte> bytes, char wanted) =>
+    private static uint MaskOf(Vector256<byte> bytes, char wanted) =>
         Vector256.Equals(bytes, Vector256.Create((byte)wanted)).ExtractMostSignificantBits();
 
     private static Vector256<byte> Padded(ReadOnlySpan<byte> last)

@@ -12,16 +12,16 @@ internal static class Pruning
     private const int FewMembers = 16;
 
     /// <summary>
-    /// Removes the members that match <paramref name="isLeaving"/>, preserving the order of the rest.
+    /// Removes the members that match <paramref name="predicate"/>, preserving the order of the rest.
     /// </summary>
-    public static void RemoveAll(this JsonObject members, Func<string, JsonNode?, bool> isLeaving)
+    public static void RemoveAll(this JsonObject members, Func<string, JsonNode?, bool> predicate)
     {
         if (members.Count <= FewMembers)
         {
             for (var index = members.Count - 1; index >= 0; index--)
             {
                 var (name, value) = members.GetAt(index);
-                if (isLeaving(name, value)) members.RemoveAt(index);
+                if (predicate(name, value)) members.RemoveAt(index);
             }
 
             return;
@@ -30,7 +30,7 @@ internal static class Pruning
         var kept = new List<KeyValuePair<string, JsonNode?>>(members.Count);
         foreach (var member in members)
         {
-            if (!isLeaving(member.Key, member.Value)) kept.Add(member);
+            if (!predicate(member.Key, member.Value)) kept.Add(member);
         }
 
         if (kept.Count == members.Count) return;
@@ -39,14 +39,14 @@ internal static class Pruning
     }
 
     /// <summary>
-    /// Removes the elements that match <paramref name="isLeaving"/>, preserving the order of the rest.
+    /// Removes the elements that match <paramref name="predicate"/>, preserving the order of the rest.
     /// </summary>
-    public static void RemoveEach(this JsonArray items, Func<JsonNode?, bool> isLeaving)
+    public static void RemoveEach(this JsonArray items, Func<JsonNode?, bool> predicate)
     {
         var kept = new List<JsonNode?>(items.Count);
         foreach (var item in items)
         {
-            if (!isLeaving(item)) kept.Add(item);
+            if (!predicate(item)) kept.Add(item);
         }
 
         if (kept.Count == items.Count) return;

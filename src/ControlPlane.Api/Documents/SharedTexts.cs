@@ -13,7 +13,7 @@ public static class SharedTexts
 {
     private const int LengthMax = 32, SlotCount = 8192;
 
-    private static readonly string?[] Known = new string?[SlotCount];
+    private static readonly string?[] Slots = new string?[SlotCount];
 
     /// <summary>Returns the reader's current string or property name.</summary>
     public static string Read(ref Utf8JsonReader reader) =>
@@ -25,7 +25,7 @@ public static class SharedTexts
         if (utf8.Length > LengthMax) return Encoding.UTF8.GetString(utf8);
 
         // Races are harmless: reference writes are atomic, and a cached string is compared before it is returned.
-        ref var slot = ref Known[HashOf(utf8) % SlotCount];
+        ref var slot = ref Slots[HashOf(utf8) % SlotCount];
         return slot is { } known && Ascii.Equals(utf8, known) ? known : slot = Encoding.UTF8.GetString(utf8);
     }
 

@@ -25,14 +25,14 @@ public static class StoredForm
         new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true };
 
     // Nearly all objects are smaller. A buffer that grows beyond this is not reused.
-    private const int KeptCapacityMax = 64 * 1024;
+    private const int CachedCapacityMax = 64 * 1024;
 
     // The name, quotes, a comma and 20 digits.
     private const int VersionMemberSizeMax = 48;
 
     // Cached per thread, so that encoding an object allocates only the result.
     [ThreadStatic]
-    private static (ArrayBufferWriter<byte> Buffer, Utf8JsonWriter Writer)? _tools;
+    private static (ArrayBufferWriter<byte> Buffer, Utf8JsonWriter Writer)? _cachedWriter;
 
     /// <summary>Returns the prefix shared by all stored objects of a kind, up to the first metadata member.</summary>
     public static byte[] HeadOf(string apiVersion, string kind) =>
@@ -58,17 +58,17 @@ public static class StoredForm
     /// <summary>Encodes any JSON value with the stored form's formatting and escaping.</summary>
     public static byte[] Encode(Action<Utf8JsonWriter> write)
     {
-        var tools = _tools ?? NewTools();
+        var tools = _cachedWriter ?? CreateWriter();
         // Clear the cache while the writer is in use, so that an exception cannot leave partial output in it.
-        _tools = null;
+        _cachedWriter = null;
         var (buffer, writer) = tools;
         write(writer);
         writer.Flush();
         var bytes = buffer.WrittenSpan.ToArray();
-        if (buffer.Capacity > KeptCapacityMax) return bytes;
+        if (buffer.Capacity > CachedCapacityMax) return bytes;
         buffer.ResetWrittenCount();
         writer.Reset();
-        _tools = tools;
+        _cachedWriter = tools;
         return bytes;
     }
 
@@ -106,7 +106,7 @@ public static class StoredForm
         return buffer[..(stored[at] == '}' ? size - 1 : size)];
     }
 
-    private static (ArrayBufferWriter<byte> Buffer, Utf8JsonWriter Writer) NewTools()
+    private static (ArrayBufferWriter<byte> Buffer, Utf8JsonWriter Writer) CreateWriter()
     {
         var buffer = new ArrayBufferWriter<byte>(4096);
         return (buffer, new Utf8JsonWriter(buffer, WriterOptions));

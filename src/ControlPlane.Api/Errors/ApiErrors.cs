@@ -33,11 +33,11 @@ public static class ApiErrors
     /// <summary>403: objects cannot be created in a terminating namespace.</summary>
     public static ApiException NamespaceTerminating(ResourceDescriptor resource, string name, string @namespace)
     {
-        var refusal = Forbidden(resource, name,
+        var rejection = Forbidden(resource, name,
             $"unable to create new content in namespace {@namespace} because it is being terminated").Status;
         var cause =
             new FieldError("NamespaceTerminating", "metadata.namespace", $"namespace {@namespace} is being terminated");
-        return new(refusal with { Details = refusal.Details! with { Causes = [cause] } });
+        return new(rejection with { Details = rejection.Details! with { Causes = [cause] } });
     }
 
     /// <summary>404: the object does not exist.</summary>

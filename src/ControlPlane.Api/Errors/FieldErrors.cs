@@ -30,20 +30,20 @@ public sealed class FieldErrors
     /// <summary>Adds an <c>Invalid value</c> error.</summary>
     /// <param name="value">The value as JSON, with strings quoted.</param>
     public void Invalid(string field, string value, string detail) =>
-        Add(new("FieldValueInvalid", field, $"Invalid value: {Short(value)}: {detail}"));
+        Add(new("FieldValueInvalid", field, $"Invalid value: {Truncate(value)}: {detail}"));
 
     public void NotSupported(string field, string value, params ReadOnlySpan<string> supported) =>
         Add(new("FieldValueNotSupported", field,
-            $"Unsupported value: \"{Short(value)}\": supported values: {Quote(supported)}"));
+            $"Unsupported value: \"{Truncate(value)}\": supported values: {Quote(supported)}"));
 
     public void Forbidden(string field, string detail) =>
         Add(new("FieldValueForbidden", field, $"Forbidden: {detail}"));
 
     public void Duplicate(string field, string value) =>
-        Add(new("FieldValueDuplicate", field, $"Duplicate value: {Short(value)}"));
+        Add(new("FieldValueDuplicate", field, $"Duplicate value: {Truncate(value)}"));
 
     public void NotFound(string field, string value) =>
-        Add(new("FieldValueNotFound", field, $"Not found: {Short(value)}"));
+        Add(new("FieldValueNotFound", field, $"Not found: {Truncate(value)}"));
 
     public void TooLong(string field, int lengthMax) =>
         Add(new("FieldValueTooLong", field, $"Too long: may not be more than {lengthMax} bytes"));
@@ -52,7 +52,7 @@ public sealed class FieldErrors
         Add(new("FieldValueTooMany", field, $"Too many: {count}: must have at most {countMax} items"));
 
     public void TypeInvalid(string field, string value, string detail) =>
-        Add(new("FieldValueTypeInvalid", field, $"Invalid value: {Short(value)}: {detail}"));
+        Add(new("FieldValueTypeInvalid", field, $"Invalid value: {Truncate(value)}: {detail}"));
 
     /// <summary>
     /// Returns these errors without those that the stored object already has. List indexes are ignored, since an update
@@ -102,7 +102,7 @@ public sealed class FieldErrors
         _errors.Add(error);
     }
 
-    private static string Short(string value) => Excerpt.Of(value, ValueLengthMax);
+    private static string Truncate(string value) => Excerpt.Of(value, ValueLengthMax);
 
     private static string Quote(ReadOnlySpan<string> values)
     {

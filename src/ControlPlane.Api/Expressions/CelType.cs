@@ -37,7 +37,7 @@ internal enum CelKind
 /// <summary>A CEL type. Immutable.</summary>
 internal sealed class CelType
 {
-    private static readonly FrozenDictionary<string, CelType> Plain = new Dictionary<string, CelType>
+    private static readonly FrozenDictionary<string, CelType> Primitives = new Dictionary<string, CelType>
     {
         ["dyn"] = new(CelKind.Dyn),
         ["null_type"] = new(CelKind.Null),
@@ -79,19 +79,19 @@ internal sealed class CelType
 
     private string ParameterName { get; init; } = "";
 
-    public static CelType Dyn => Plain["dyn"];
+    public static CelType Dyn => Primitives["dyn"];
 
-    public static CelType Bool => Plain["bool"];
+    public static CelType Bool => Primitives["bool"];
 
-    public static CelType Int => Plain["int"];
+    public static CelType Int => Primitives["int"];
 
-    public static CelType String => Plain["string"];
+    public static CelType String => Primitives["string"];
 
     /// <summary>Returns the type with a name such as <c>int</c>, or null.</summary>
-    public static CelType? Named(string name) => Plain.GetValueOrDefault(name);
+    public static CelType? Named(string name) => Primitives.GetValueOrDefault(name);
 
     /// <param name="kind">A non-composite kind.</param>
-    public static CelType Of(CelKind kind) => Plain.Values.First(type => type.Kind == kind);
+    public static CelType Of(CelKind kind) => Primitives.Values.First(type => type.Kind == kind);
 
     public static CelType List(CelType element, bool isSet = false, ImmutableArray<string> keys = default) =>
         new(CelKind.List) { Element = element, IsSet = isSet, ListKeys = keys.IsDefault ? [] : keys };
@@ -122,18 +122,18 @@ internal sealed class CelType
         CelKind.Optional => $"optional({Element})",
         CelKind.Object => "object",
         CelKind.Parameter => ParameterName,
-        _ => Plain.First(type => ReferenceEquals(type.Value, this)).Key,
+        _ => Primitives.First(type => ReferenceEquals(type.Value, this)).Key,
     };
 
     /// <summary>Returns whether a value of the given type is assignable to this type.</summary>
     /// <param name="bound">The type parameter bindings. New bindings are added to it.</param>
-    public bool Takes(CelType given, Dictionary<string, CelType> bound)
+    public bool IsAssignableFrom(CelType given, Dictionary<string, CelType> bound)
     {
         if (Kind == CelKind.Parameter)
         {
             if (bound.TryGetValue(ParameterName, out var known) && known.Kind is not (CelKind.Dyn or CelKind.Null))
             {
-                return known.Takes(given, bound);
+                return known.IsAssignableFrom(given, bound);
             }
 
             bound[ParameterName] = given;
@@ -143,28 +143,28 @@ internal sealed class CelType
         if (Kind == CelKind.Dyn || given.Kind is CelKind.Dyn or CelKind.Null) return true;
         return Kind == given.Kind && Kind switch
         {
-            CelKind.List or CelKind.Optional => Element.Takes(given.Element, bound),
-            CelKind.Map => Key.Takes(given.Key, bound) && Element.Takes(given.Element, bound),
+            CelKind.List or CelKind.Optional => Element.IsAssignableFrom(given.Element, bound),
+            CelKind.Map => Key.IsAssignableFrom(given.Key, bound) && Element.IsAssignableFrom(given.Element, bound),
             CelKind.Object => ReferenceEquals(this, given),
             _ => true,
         };
     }
 
     /// <summary>Returns this type with its type parameters substituted.</summary>
-    public CelType With(Dictionary<string, CelType> bound) => Kind switch
+    public CelType Substitute(Dictionary<string, CelType> bound) => Kind switch
     {
         CelKind.Parameter => bound.GetValueOrDefault(ParameterName, Dyn),
-        CelKind.List => List(Element.With(bound)),
-        CelKind.Optional => Optional(Element.With(bound)),
-        CelKind.Map => Map(Key.With(bound), Element.With(bound)),
+        CelKind.List => List(Element.Substitute(bound)),
+        CelKind.Optional => Optional(Element.Substitute(bound)),
+        CelKind.Map => Map(Key.Substitute(bound), Element.Substitute(bound)),
         _ => this,
     };
 
     /// <summary>Returns the common type of the two, or <c>dyn</c> if they differ.</summary>
-    public CelType Or(CelType other)
+    public CelType Unify(CelType other)
     {
         if (Kind == CelKind.Null) return other;
-        return Takes(other, []) && other.Takes(this, []) ? this : Dyn;
+        return IsAssignableFrom(other, []) && other.IsAssignableFrom(this, []) ? this : Dyn;
     }
 
     private static CelType Parse(string text, ref int position)
@@ -174,7 +174,7 @@ internal sealed class CelType
         var name = text[start..position].Trim();
         if (position == text.Length || text[position] != '(')
         {
-            return Plain.GetValueOrDefault(name) ?? new(CelKind.Parameter) { ParameterName = name };
+            return Primitives.GetValueOrDefault(name) ?? new(CelKind.Parameter) { ParameterName = name };
         }
 
         var inner = new List<CelType>();

@@ -17,7 +17,7 @@ internal sealed class Compiler
         (_variables, _isStrict) = ([.. variables], isStrict);
 
     /// <summary>The first compile error, or null.</summary>
-    public Fault? Fault { get; private set; }
+    public CelCompileError? Error { get; private set; }
 
     /// <summary>The maximum number of variables in scope at once.</summary>
     public int SlotCount { get; private set; }
@@ -25,13 +25,13 @@ internal sealed class Compiler
     /// <summary>The names of the variables that the expression reads.</summary>
     public HashSet<string> Used { get; } = [];
 
-    /// <returns>Null on error. See <see cref="Fault"/>.</returns>
-    public Typed? Compile(Syntax syntax)
+    /// <returns>Null on error. See <see cref="Error"/>.</returns>
+    public TypedEvaluator? Compile(Syntax syntax)
     {
         SlotCount = Math.Max(SlotCount, _variables.Count);
         return syntax switch
         {
-            LiteralSyntax literal => new(Codes.Constant(literal.Value), CelType.Of(Values.KindOf(literal.Value))),
+            LiteralSyntax literal => new(Evaluators.Constant(literal.Value), CelType.Of(Values.KindOf(literal.Value))),
             NameSyntax name => CompileName(name),
             FieldSyntax field => CompileField(field),
             ListSyntax list => CompileList(list),
@@ -40,22 +40,22 @@ internal sealed class Compiler
         };
     }
 
-    private Typed? Fail(Syntax at, string problem)
+    private TypedEvaluator? Fail(Syntax at, string problem)
     {
-        Fault ??= new(at.Position, problem);
+        Error ??= new(at.Position, problem);
         return null;
     }
 
-    private Typed? CompileName(NameSyntax name)
+    private TypedEvaluator? CompileName(NameSyntax name)
     {
         var slot = _variables.FindLastIndex(variable => variable.Name == name.Name);
         if (slot >= 0)
         {
             Used.Add(name.Name);
-            return new(Codes.Variable(slot), _variables[slot].Type);
+            return new(Evaluators.Variable(slot), _variables[slot].Type);
         }
 
-        if (TypeNamed(name.Name) is { } type) return new(Codes.Constant(type), CelType.Of(CelKind.Type));
+        if (TypeNamed(name.Name) is { } type) return new(Evaluators.Constant(type), CelType.Of(CelKind.Type));
         var near = Nearest.To(name.Name, _variables.Select(variable => variable.Name));
         return Fail(name, $"undeclared reference to '{name.Name}' (in container '')"
             + (near is null ? "" : $": did you mean '{near}'?"));
@@ -78,20 +78,21 @@ internal sealed class Compiler
     private string? QualifiedName(Syntax? syntax) => syntax switch
     {
         NameSyntax name when _variables.TrueForAll(variable => variable.Name != name.Name) => name.Name,
-        FieldSyntax { IsOptional: false } field when QualifiedName(field.Of) is { } owner => $"{owner}.{field.Name}",
+        FieldSyntax { IsOptional: false } field when QualifiedName(field.Operand) is { } owner =>
+            $"{owner}.{field.Name}",
         _ => null,
     };
 
-    private Typed? CompileField(FieldSyntax field)
+    private TypedEvaluator? CompileField(FieldSyntax field)
     {
         if (QualifiedName(field) is { } name && TypeNamed(name) is { } type)
         {
-            return new(Codes.Constant(type), CelType.Of(CelKind.Type));
+            return new(Evaluators.Constant(type), CelType.Of(CelKind.Type));
         }
 
-        if (Compile(field.Of) is not { } owner || FindField(field, owner.Type) is not { } found) return null;
+        if (Compile(field.Operand) is not { } owner || FindField(field, owner.Type) is not { } found) return null;
         var isOptional = field.IsOptional || owner.Type.Kind == CelKind.Optional;
-        return new(Codes.Field(owner.Code, found.Name, field.IsOptional),
+        return new(Evaluators.Field(owner.Code, found.Name, field.IsOptional),
             isOptional ? CelType.Optional(found.Type) : found.Type);
     }
 
@@ -117,23 +118,24 @@ internal sealed class Compiler
         }
     }
 
-    private Typed? CompileList(ListSyntax list)
+    private TypedEvaluator? CompileList(ListSyntax list)
     {
         if (CompileAll(list.Items) is not { } items) return null;
         var types = items.Select((item, index) => list.Optional.Contains(index) ? Inner(item.Type) : item.Type);
         if (!IsHomogeneous(list, types)) return null;
-        return new(Codes.List([.. items.Select(item => item.Code)], list.Optional), CelType.List(OneOf(types)));
+        return new(Evaluators.List([.. items.Select(item => item.Code)], list.Optional),
+            CelType.List(CommonType(types)));
     }
 
-    private Typed? CompileMap(MapSyntax map)
+    private TypedEvaluator? CompileMap(MapSyntax map)
     {
         if (CompileAll(map.Parts) is not { } parts) return null;
         var keys = parts.Where((_, index) => index % 2 == 0).Select(part => part.Type);
         var values = parts.Where((_, index) => index % 2 == 1)
             .Select((part, index) => map.Optional.Contains(index) ? Inner(part.Type) : part.Type);
         if (!IsHomogeneous(map, keys) || !IsHomogeneous(map, values)) return null;
-        return new(Codes.Map([.. parts.Select(part => part.Code)], map.Optional),
-            CelType.Map(OneOf(keys), OneOf(values)));
+        return new(Evaluators.Map([.. parts.Select(part => part.Code)], map.Optional),
+            CelType.Map(CommonType(keys), CommonType(values)));
     }
 
     private bool IsHomogeneous(Syntax literal, IEnumerable<CelType> types)
@@ -141,7 +143,7 @@ internal sealed class Compiler
         if (!_isStrict || _isFormatting) return true;
         foreach (var (first, other) in types.Zip(types.Skip(1)))
         {
-            if (first.Kind == other.Kind && first.Takes(other, [])) continue;
+            if (first.Kind == other.Kind && first.IsAssignableFrom(other, [])) continue;
             Fail(literal, $"expected type '{first}' but found '{other}': wrap each element in dyn() to mix types");
             return false;
         }
@@ -151,12 +153,12 @@ internal sealed class Compiler
 
     private static CelType Inner(CelType type) => type.Kind == CelKind.Optional ? type.Element : CelType.Dyn;
 
-    private static CelType OneOf(IEnumerable<CelType> types) =>
-        types.Aggregate((CelType?)null, (one, other) => one is null ? other : one.Or(other)) ?? CelType.Dyn;
+    private static CelType CommonType(IEnumerable<CelType> types) =>
+        types.Aggregate((CelType?)null, (one, other) => one is null ? other : one.Unify(other)) ?? CelType.Dyn;
 
-    private ImmutableArray<Typed>? CompileAll(ImmutableArray<Syntax> parts)
+    private ImmutableArray<TypedEvaluator>? CompileAll(ImmutableArray<Syntax> parts)
     {
-        var compiled = ImmutableArray.CreateBuilder<Typed>(parts.Length);
+        var compiled = ImmutableArray.CreateBuilder<TypedEvaluator>(parts.Length);
         foreach (var part in parts)
         {
             if (Compile(part) is not { } one) return null;
@@ -166,7 +168,7 @@ internal sealed class Compiler
         return compiled.MoveToImmutable();
     }
 
-    private Typed? CompileCall(CallSyntax call)
+    private TypedEvaluator? CompileCall(CallSyntax call)
     {
         switch (call.Name)
         {
@@ -174,17 +176,18 @@ internal sealed class Compiler
                 return CompileLogic(call);
             case "_?_:_":
                 return CompileCondition(call);
-            case "has" when call.On is null:
+            case "has" when call.Receiver is null:
                 return CompileHas(call);
         }
 
-        if (IsLoop(call)) return CompileLoop(call);
-        if (QualifiedName(call.On) is { } space && FunctionTable.Find($"{space}.{call.Name}", false) is [_, ..] known)
+        if (IsComprehension(call)) return CompileComprehension(call);
+        if (QualifiedName(call.Receiver) is { } space
+            && FunctionTable.Find($"{space}.{call.Name}", false) is [_, ..] known)
         {
-            return CompileAll(call.Arguments) is { } given ? Choose(call, known, given) : null;
+            return CompileAll(call.Arguments) is { } given ? ResolveOverload(call, known, given) : null;
         }
 
-        var isMethod = call.On is not null;
+        var isMethod = call.Receiver is not null;
         var functions = FunctionTable.Find(call.Name, isMethod);
         if (functions.IsEmpty)
         {
@@ -195,12 +198,13 @@ internal sealed class Compiler
 
         var wasFormatting = _isFormatting;
         _isFormatting |= call.Name == "format";
-        var arguments = CompileAll(isMethod ? [call.On!, .. call.Arguments] : call.Arguments);
+        var arguments = CompileAll(isMethod ? [call.Receiver!, .. call.Arguments] : call.Arguments);
         _isFormatting = wasFormatting;
-        return arguments is { } compiled ? Choose(call, functions, compiled) : null;
+        return arguments is { } compiled ? ResolveOverload(call, functions, compiled) : null;
     }
 
-    private Typed? Choose(CallSyntax call, ImmutableArray<Function> functions, ImmutableArray<Typed> arguments)
+    private TypedEvaluator? ResolveOverload(
+        CallSyntax call, ImmutableArray<Function> functions, ImmutableArray<TypedEvaluator> arguments)
     {
         var fitting = ImmutableArray.CreateBuilder<Function>();
         CelType? result = null;
@@ -209,14 +213,15 @@ internal sealed class Compiler
             var bound = new Dictionary<string, CelType>();
             if (function.Parameters.Length != arguments.Length
                 || (function.IsForDynOnly && arguments[^1].Type.Kind != CelKind.Dyn)
-                || !function.Parameters.Zip(arguments).All(pair => pair.First.Takes(pair.Second.Type, bound)))
+                || !function.Parameters.Zip(arguments).All(
+                    pair => pair.First.IsAssignableFrom(pair.Second.Type, bound)))
             {
                 continue;
             }
 
             fitting.Add(function);
-            var one = function.Result.With(bound);
-            result = result is null ? one : result.Or(one);
+            var one = function.Result.Substitute(bound);
+            result = result is null ? one : result.Unify(one);
         }
 
         if (result is null)
@@ -232,8 +237,8 @@ internal sealed class Compiler
             return Fail(call, $"Kubernetes has no function {fitting[0].Signature}: {fitting[0].Replacement}");
         }
 
-        if (_isStrict && call is { On: null, Arguments: [LiteralSyntax { Value: string text }] }
-            && ((call.Name == "duration" && !TextOfTime.TryReadDuration(text, out _))
+        if (_isStrict && call is { Receiver: null, Arguments: [LiteralSyntax { Value: string text }] }
+            && ((call.Name == "duration" && !CelTimeFormat.TryReadDuration(text, out _))
                 || (call.Name == "timestamp" && !Timestamps.TryParse(text, out _))))
         {
             return Fail(call, $"invalid {call.Name} argument: write it as in duration('1h30m') or"
@@ -241,13 +246,14 @@ internal sealed class Compiler
         }
 
         var codes = arguments.Select(argument => argument.Code).ToArray();
-        return TryPrepare(call, fitting[0], codes) ? new(Codes.Call(fitting.ToImmutable(), [.. codes]), result) : null;
+        return TryPrecompilePattern(call, fitting[0], codes)
+            ? new(Evaluators.Call(fitting.ToImmutable(), [.. codes]), result) : null;
     }
 
     // Compiles a literal regular expression once, at compile time.
-    private bool TryPrepare(CallSyntax call, Function function, Code[] codes)
+    private bool TryPrecompilePattern(CallSyntax call, Function function, Evaluator[] codes)
     {
-        var parts = call.On is null || !function.IsMethod ? call.Arguments : [call.On, .. call.Arguments];
+        var parts = call.Receiver is null || !function.IsMethod ? call.Arguments : [call.Receiver, .. call.Arguments];
         if (function.PatternIndex < 0
             || parts[function.PatternIndex] is not LiteralSyntax { Value: string text } literal)
         {
@@ -263,11 +269,11 @@ internal sealed class Compiler
             return false;
         }
 
-        codes[function.PatternIndex] = Codes.Constant(pattern);
+        codes[function.PatternIndex] = Evaluators.Constant(pattern);
         return true;
     }
 
-    private Typed? CompileLogic(CallSyntax call)
+    private TypedEvaluator? CompileLogic(CallSyntax call)
     {
         if (CompileAll(call.Arguments) is not { } parts) return null;
         for (var i = 0; i < parts.Length; i++)
@@ -276,38 +282,38 @@ internal sealed class Compiler
             return Fail(call.Arguments[i], $"expected type 'bool' but found '{parts[i].Type}'");
         }
 
-        return new(Codes.Logic([.. parts.Select(part => part.Code)], call.Name == "_||_"), CelType.Bool);
+        return new(Evaluators.Logic([.. parts.Select(part => part.Code)], call.Name == "_||_"), CelType.Bool);
     }
 
-    private Typed? CompileCondition(CallSyntax call)
+    private TypedEvaluator? CompileCondition(CallSyntax call)
     {
         if (CompileAll(call.Arguments) is not [var condition, var yes, var no]) return null;
-        if (_isStrict && !yes.Type.Takes(no.Type, []) && !no.Type.Takes(yes.Type, []))
+        if (_isStrict && !yes.Type.IsAssignableFrom(no.Type, []) && !no.Type.IsAssignableFrom(yes.Type, []))
         {
             return Fail(call, $"found no matching overload for '_?_:_' applied to '({condition.Type}, {yes.Type},"
                 + $" {no.Type})': both branches must have the same type");
         }
 
         return condition.Type.Kind is CelKind.Bool or CelKind.Dyn
-            ? new(Codes.Condition(condition.Code, yes.Code, no.Code), yes.Type.Or(no.Type))
+            ? new(Evaluators.Condition(condition.Code, yes.Code, no.Code), yes.Type.Unify(no.Type))
             : Fail(call, $"expected type 'bool' but found '{condition.Type}'");
     }
 
-    private Typed? CompileHas(CallSyntax call)
+    private TypedEvaluator? CompileHas(CallSyntax call)
     {
         if (call.Arguments is not [FieldSyntax { IsOptional: false } field])
         {
             return Fail(call, "invalid argument to has() macro: name a field, as in has(self.field)");
         }
 
-        return Compile(field.Of) is { } owner && FindField(field, owner.Type) is { } found
-            ? new(Codes.HasField(owner.Code, found.Name), CelType.Bool)
+        return Compile(field.Operand) is { } owner && FindField(field, owner.Type) is { } found
+            ? new(Evaluators.HasField(owner.Code, found.Name), CelType.Bool)
             : null;
     }
 
-    private static bool IsLoop(CallSyntax call) => (call.Name, call.Arguments.Length) switch
+    private static bool IsComprehension(CallSyntax call) => (call.Name, call.Arguments.Length) switch
     {
-        _ when call.On is null => false,
+        _ when call.Receiver is null => false,
         ("all" or "exists" or "exists_one" or "existsOne", 2 or 3) => true,
         ("map", 2 or 3) or ("filter", 2) => true,
         ("transformList" or "transformMap" or "transformMapEntry", 3 or 4) => true,
@@ -315,9 +321,9 @@ internal sealed class Compiler
         _ => false,
     };
 
-    private Typed? CompileLoop(CallSyntax call)
+    private TypedEvaluator? CompileComprehension(CallSyntax call)
     {
-        if (Compile(call.On!) is not { } range) return null;
+        if (Compile(call.Receiver!) is not { } range) return null;
         var hasTwo = call.Name.StartsWith("transform", StringComparison.Ordinal)
             || (call.Name is "all" or "exists" or "exists_one" or "existsOne" && call.Arguments.Length == 3);
         var nameCount = hasTwo ? 2 : 1;
@@ -343,7 +349,7 @@ internal sealed class Compiler
             return Fail(call.Arguments[nameCount], $"expected type 'bool' but found '{test.Type}'");
         }
 
-        var loops = new Loops(range.Code, slot, hasTwo);
+        var loops = new Comprehensions(range.Code, slot, hasTwo);
         return call.Name switch
         {
             "all" or "exists" => new(loops.Quantify(test!.Code, call.Name == "exists"), CelType.Bool),
@@ -379,22 +385,22 @@ internal sealed class Compiler
         }
     }
 
-    private static Typed CompileOptional(CallSyntax call, Typed range, Typed body, int slot)
+    private static TypedEvaluator CompileOptional(CallSyntax call, TypedEvaluator range, TypedEvaluator body, int slot)
     {
         var isFlat = call.Name == "optFlatMap";
         return new(
             run =>
             {
                 var value = range.Code(run);
-                if (value is not Optional optional) return value as Problem ?? Problem.NoOverload;
+                if (value is not Optional optional) return value as CelError ?? CelError.NoOverload;
                 if (!optional.HasValue) return optional;
                 run.Variables[slot] = optional.Value;
                 var result = body.Code(run);
-                return result is Problem || isFlat ? result : Optional.Of(result);
+                return result is CelError || isFlat ? result : Optional.Of(result);
             },
             isFlat ? body.Type : CelType.Optional(body.Type));
     }
 }
 
 /// <summary>A compiled subexpression and its type.</summary>
-internal sealed record Typed(Code Code, CelType Type);
+internal sealed record TypedEvaluator(Evaluator Code, CelType Type);

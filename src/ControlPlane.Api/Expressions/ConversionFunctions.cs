@@ -11,34 +11,34 @@ internal static class ConversionFunctions
 
     public static IEnumerable<Function> All =>
     [
-        Function.Of<object?>("dyn(A) -> dyn", value => value).Quick(),
-        Function.Of<object?>("type(A) -> type", TypeOf).Quick(),
+        Function.Of<object?>("dyn(A) -> dyn", value => value).WithConstantCost(),
+        Function.Of<object?>("type(A) -> type", TypeOf).WithConstantCost(),
         Function.Of<bool>("bool(bool) -> bool", value => value),
         Function.Of<string>("bool(string) -> bool", text => text switch
         {
             "true" or "True" or "TRUE" or "t" or "1" => true,
             "false" or "False" or "FALSE" or "f" or "0" => false,
-            _ => Wrong(text, "bool"),
+            _ => ConversionError(text, "bool"),
         }),
         Function.Of<long>("int(int) -> int", number => number),
         Function.Of<ulong>("int(uint) -> int", number => OperatorFunctions.Int(number)),
         Function.Of<double>("int(double) -> int", number => Math.Abs(number) < long.MaxValue
             ? (long)number
-            : new Problem("integer overflow")),
+            : new CelError("integer overflow")),
         Function.Of<string>("int(string) -> int", text => long.TryParse(
             text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)
             ? number
-            : Wrong(text, "int")),
+            : ConversionError(text, "int")),
         Function.Of<DateTimeOffset>("int(timestamp) -> int", time => time.ToUnixTimeSeconds()),
         Function.Of<ulong>("uint(uint) -> uint", number => number),
         Function.Of<long>("uint(int) -> uint", number => OperatorFunctions.Uint(number)),
         Function.Of<double>("uint(double) -> uint", number => number >= 0 && number < ulong.MaxValue
             ? (ulong)number
-            : new Problem("unsigned integer overflow")),
+            : new CelError("unsigned integer overflow")),
         Function.Of<string>("uint(string) -> uint", text => ulong.TryParse(
             text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
             ? number
-            : Wrong(text, "uint")),
+            : ConversionError(text, "uint")),
         Function.Of<object>("double(int) -> double", number => Values.ToDouble(number)),
         Function.Of<object>("double(uint) -> double", number => Values.ToDouble(number)),
         Function.Of<double>("double(double) -> double", number => number),
@@ -49,19 +49,19 @@ internal static class ConversionFunctions
             {
                 "inf" or "+inf" => double.PositiveInfinity,
                 "-inf" => double.NegativeInfinity,
-                _ => Wrong(text, "double"),
+                _ => ConversionError(text, "double"),
             }),
         Function.Of<byte[]>("bytes(bytes) -> bytes", bytes => bytes),
         Function.Of<string>("bytes(string) -> bytes", text => Utf8.GetBytes(text)),
         Function.Of<TimeSpan>("duration(duration) -> duration", duration => duration),
         Function.Of<string>("duration(string) -> duration", text =>
-            TextOfTime.TryReadDuration(text, out var duration) ? duration : Wrong(text, "duration")),
+            CelTimeFormat.TryReadDuration(text, out var duration) ? duration : ConversionError(text, "duration")),
         Function.Of<DateTimeOffset>("timestamp(timestamp) -> timestamp", time => time),
         Function.Of<string>("timestamp(string) -> timestamp", text =>
-            TextOfTime.TryReadTimestamp(text, out var time) ? time : Wrong(text, "timestamp")),
+            CelTimeFormat.TryReadTimestamp(text, out var time) ? time : ConversionError(text, "timestamp")),
         Function.Of<long>("timestamp(int) -> timestamp", seconds => seconds is >= -62_135_596_800 and <= 253_402_300_799
             ? DateTimeOffset.FromUnixTimeSeconds(seconds)
-            : new Problem("timestamp overflow")),
+            : new CelError("timestamp overflow")),
         .. new[]
         {
             "string", "bool", "int", "uint", "double", "duration", "timestamp", "bytes", "ip", "cidr",
@@ -69,7 +69,7 @@ internal static class ConversionFunctions
         Function.Of<object>("string(quantity) -> string", Show).Legacy("use the string that it was parsed from"),
     ];
 
-    private static Problem Wrong(string text, string type) =>
+    private static CelError ConversionError(string text, string type) =>
         new($"type conversion error from string to {type}: '{Documents.Excerpt.Of(text, 60)}'");
 
     /// <summary>Converts a value as <c>string()</c> does.</summary>
@@ -77,10 +77,10 @@ internal static class ConversionFunctions
     {
         bool flag => flag ? "true" : "false",
         double number => ShowDouble(number),
-        TimeSpan duration => TextOfTime.Write(duration),
-        DateTimeOffset time => TextOfTime.Write(time),
+        TimeSpan duration => CelTimeFormat.Write(duration),
+        DateTimeOffset time => CelTimeFormat.Write(time),
         byte[] bytes => Utf8.GetString(bytes) is var text && text.Contains('\uFFFD')
-            ? new Problem("invalid UTF-8 in bytes, cannot convert to string")
+            ? new CelError("invalid UTF-8 in bytes, cannot convert to string")
             : text,
         Quantity quantity => quantity.ToString(),
         Rules.NetworkAddress address => address.ToText(),

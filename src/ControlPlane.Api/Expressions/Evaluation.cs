@@ -12,5 +12,5 @@ internal sealed class Evaluation(object?[] variables, Budget budget)
 }
 
 /// <summary>A compiled subexpression.</summary>
-/// <returns>Its value, or a <see cref="Problem"/>.</returns>
-internal delegate object? Code(Evaluation run);
+/// <returns>Its value, or a <see cref="CelError"/>.</returns>
+internal delegate object? Evaluator(Evaluation run);

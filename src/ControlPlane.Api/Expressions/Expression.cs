@@ -5,10 +5,10 @@ namespace ControlPlane.Api.Expressions;
 /// <summary>A compiled Common Expression Language (CEL) expression. Immutable.</summary>
 internal sealed class Expression
 {
-    private readonly Code _code;
+    private readonly Evaluator _code;
     private readonly int _slotCount;
 
-    private Expression(Typed whole, Compiler compiler)
+    private Expression(TypedEvaluator whole, Compiler compiler)
     {
         _code = whole.Code;
         Type = whole.Type;
@@ -27,22 +27,23 @@ internal sealed class Expression
     /// </param>
     /// <returns>Null if the expression is invalid, with the error in <paramref name="fault"/>.</returns>
     public static Expression? Compile(
-        string text, IEnumerable<(string Name, CelType Type)> variables, out Fault? fault, bool isStrict = false)
+        string text, IEnumerable<(string Name, CelType Type)> variables, out CelCompileError? fault,
+        bool isStrict = false)
     {
         if (Parser.Parse(text, out fault) is not { } syntax) return null;
         var compiler = new Compiler(variables, isStrict);
         var whole = compiler.Compile(syntax);
-        fault = compiler.Fault;
+        fault = compiler.Error;
         return whole is null ? null : new(whole, compiler);
     }
 
     /// <summary>Evaluates the expression with the given variable values, in declaration order.</summary>
-    /// <returns>The value, or a <see cref="Problem"/> if evaluation fails or exhausts the budget.</returns>
+    /// <returns>The value, or a <see cref="CelError"/> if evaluation fails or exhausts the budget.</returns>
     public object? Run(Budget budget, params ReadOnlySpan<object?> variables)
     {
         var slots = new object?[Math.Max(_slotCount, variables.Length)];
         variables.CopyTo(slots);
         var value = _code(new(slots, budget));
-        return budget.IsSpent ? Problem.TooCostly : value;
+        return budget.IsExhausted ? CelError.CostLimitExceeded : value;
     }
 }

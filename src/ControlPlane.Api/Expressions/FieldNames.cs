@@ -6,24 +6,24 @@ namespace ControlPlane.Api.Expressions;
 /// </summary>
 internal static class FieldNames
 {
-    private static readonly (string Plain, string Escaped)[] Signs =
+    private static readonly (string Plain, string Escaped)[] Escapes =
         [("__", "__underscores__"), (".", "__dot__"), ("-", "__dash__"), ("/", "__slash__")];
 
-    private static readonly string[] Words =
+    private static readonly string[] ReservedWords =
     [
         "true", "false", "null", "in", "as", "break", "const", "continue", "else", "for", "function", "if", "import",
         "let", "loop", "package", "namespace", "return", "var", "void", "while",
     ];
 
-    public static string Escape(string name) => Words.Contains(name)
+    public static string Escape(string name) => ReservedWords.Contains(name)
         ? $"__{name}__"
         // Escape "__" first, because every escape sequence contains it.
-        : Signs.Aggregate(name, (text, sign) => text.Replace(sign.Plain, sign.Escaped));
+        : Escapes.Aggregate(name, (text, sign) => text.Replace(sign.Plain, sign.Escaped));
 
     /// <summary>Returns the JSON field name for a CEL identifier.</summary>
     public static string Unescape(string name)
     {
-        if (name.Length > 4 && name.StartsWith("__") && name.EndsWith("__") && Words.Contains(name[2..^2]))
+        if (name.Length > 4 && name.StartsWith("__") && name.EndsWith("__") && ReservedWords.Contains(name[2..^2]))
         {
             return name[2..^2];
         }
@@ -31,7 +31,7 @@ internal static class FieldNames
         var text = new System.Text.StringBuilder();
         for (var i = 0; i < name.Length;)
         {
-            var sign = Signs.FirstOrDefault(
+            var sign = Escapes.FirstOrDefault(
                 sign => string.CompareOrdinal(name, i, sign.Escaped, 0, sign.Escaped.Length) == 0);
             text.Append(sign.Plain ?? name[i].ToString());
             i += sign.Escaped?.Length ?? 1;

@@ -16,15 +16,15 @@ internal static class FormatFunctions
         new("qualifiedName", ObjectNames.QualifiedNameProblem),
         new("labelValue", ObjectNames.LabelValueProblem),
         new("uri", text => WebUrl.TryParse(text) is null ? "must be an absolute URL or path" : null),
-        new("uuid", text => TextFormats.Fits(text, "uuid") ? null : "does not match the UUID format"),
-        new("byte", text => TextFormats.Fits(text, "byte") ? null : "invalid base64"),
-        new("date", text => TextFormats.Fits(text, "date") ? null : "invalid date"),
-        new("datetime", text => TextFormats.Fits(text, "datetime") ? null : "invalid datetime"),
+        new("uuid", text => StringFormats.IsValid(text, "uuid") ? null : "does not match the UUID format"),
+        new("byte", text => StringFormats.IsValid(text, "byte") ? null : "invalid base64"),
+        new("date", text => StringFormats.IsValid(text, "date") ? null : "invalid date"),
+        new("datetime", text => StringFormats.IsValid(text, "datetime") ? null : "invalid datetime"),
     ];
 
     public static IEnumerable<Function> All =>
     [
-        .. Formats.Select(format => Function.Comparing($"format.{format.Name}() -> format", (_, _) => format)),
+        .. Formats.Select(format => Function.Metered($"format.{format.Name}() -> format", (_, _) => format)),
         Function.Of<string>("format.named(string) -> optional(format)",
             name => Formats.FirstOrDefault(format => format.Name == name) is { } found
                 ? Optional.Of(found)

@@ -38,7 +38,7 @@ internal sealed class Function
     public CelType Result { get; }
 
     /// <summary>Whether a call costs one step regardless of the size of its arguments.</summary>
-    public bool IsQuick { get; private init; }
+    public bool HasConstantCost { get; private init; }
 
     /// <summary>The index of the parameter that is a regular expression, or -1.</summary>
     public int PatternIndex { get; private init; } = -1;
@@ -66,14 +66,14 @@ internal sealed class Function
         new(signature, (values, _) => body((T1)values[0]!, (T2)values[1]!, (T3)values[2]!, (T4)values[3]!));
 
     /// <summary>Creates a function that charges the budget itself, such as a comparison of large values.</summary>
-    public static Function Comparing(string signature, Func<object?[], Budget, object?> body) => new(signature, body);
+    public static Function Metered(string signature, Func<object?[], Budget, object?> body) => new(signature, body);
 
-    public Function Quick() => new(Signature, _body) { IsQuick = true };
+    public Function WithConstantCost() => new(Signature, _body) { HasConstantCost = true };
 
     public Function Legacy(string replacement) => new(Signature, _body) { Replacement = replacement };
 
     /// <summary>Sets <see cref="IsForDynOnly"/>, which applies to the last parameter.</summary>
-    public Function ForDynOnly() => new(Signature, _body) { IsQuick = true, IsForDynOnly = true };
+    public Function ForDynOnly() => new(Signature, _body) { HasConstantCost = true, IsForDynOnly = true };
 
     /// <param name="index">The index of the pattern parameter.</param>
     public Function WithPattern(int index) => new(Signature, _body) { PatternIndex = index };
@@ -81,7 +81,7 @@ internal sealed class Function
     /// <summary>
     /// Returns whether this overload accepts the values. Only <c>dyn</c> arguments are not checked at compile time.
     /// </summary>
-    public bool Fits(object?[] values)
+    public bool Accepts(object?[] values)
     {
         for (var i = 0; i < values.Length; i++)
         {

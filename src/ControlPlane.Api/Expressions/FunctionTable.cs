@@ -8,7 +8,7 @@ internal static class FunctionTable
 {
     private static readonly FrozenDictionary<string, ImmutableArray<Function>> ByName = new[]
     {
-        OperatorFunctions.All, ConversionFunctions.All, TextFunctions.All, PatternFunctions.All, ListFunctions.All,
+        OperatorFunctions.All, ConversionFunctions.All, StringFunctions.All, PatternFunctions.All, ListFunctions.All,
         TimeFunctions.All, QuantityFunctions.All, NetworkFunctions.All, OptionalFunctions.All,
         FormatFunctions.All, VersionFunctions.All,
     }.SelectMany(functions => functions).GroupBy(KeyOf).ToFrozenDictionary(

@@ -8,7 +8,7 @@ namespace ControlPlane.Api.Expressions;
 /// <summary>Converts JSON values to CEL values.</summary>
 internal static class JsonValues
 {
-    /// <returns>A <see cref="Problem"/> if the value has the wrong type.</returns>
+    /// <returns>A <see cref="CelError"/> if the value has the wrong type.</returns>
     public static object? Read(JsonNode? node, CelType type)
     {
         if (node is null) return null;
@@ -25,9 +25,9 @@ internal static class JsonValues
                 JsonValueKind.False => false,
                 _ => null,
             },
-            _ => node.GetValueKind() == JsonValueKind.String ? ReadText(node.GetValue<string>(), type.Kind) : null,
+            _ => node.GetValueKind() == JsonValueKind.String ? ReadString(node.GetValue<string>(), type.Kind) : null,
         };
-        return value ?? new Problem($"invalid data: expected {type}, got {Excerpt.Of(node.ToJsonString(), 60)}");
+        return value ?? new CelError($"invalid data: expected {type}, got {Excerpt.Of(node.ToJsonString(), 60)}");
     }
 
     private static object? ReadAny(JsonNode node) => node switch
@@ -46,13 +46,13 @@ internal static class JsonValues
     private static object? ReadNumber(JsonNode node) =>
         double.TryParse(node.ToJsonString(), CultureInfo.InvariantCulture, out var number) ? number : null;
 
-    private static object? ReadText(string text, CelKind kind) => kind switch
+    private static object? ReadString(string text, CelKind kind) => kind switch
     {
         CelKind.Bytes => Convert.TryFromBase64String(text, new byte[text.Length], out var byteCount)
             ? Convert.FromBase64String(text)[..byteCount]
             : null,
-        CelKind.Duration => TextOfTime.TryReadSchemaDuration(text, out var duration) ? duration : null,
-        CelKind.Timestamp => TextOfTime.TryReadTimestamp(text, out var time) ? time : null,
+        CelKind.Duration => CelTimeFormat.TryReadSchemaDuration(text, out var duration) ? duration : null,
+        CelKind.Timestamp => CelTimeFormat.TryReadTimestamp(text, out var time) ? time : null,
         _ => text,
     };
 }

@@ -6,7 +6,7 @@ namespace ControlPlane.Api.Expressions;
 /// <summary>Splits an expression into tokens.</summary>
 internal sealed class Lexer(string text)
 {
-    private static readonly string[] Signs =
+    private static readonly string[] Operators =
     [
         "==", "!=", "<=", ">=", "&&", "||",
         "<", ">", "+", "-", "*", "/", "%", "!", "?", ":", ".", ",", "(", ")", "[", "]", "{", "}",
@@ -22,26 +22,26 @@ internal sealed class Lexer(string text)
         var start = _position;
         if (start == text.Length) return new(TokenKind.End, "end of input", null, start);
         if (char.IsAsciiDigit(Current) || (Current == '.' && char.IsAsciiDigit(At(1)))) return ReadNumber();
-        if (PrefixLength() is { } prefixLength) return ReadText(prefixLength);
+        if (PrefixLength() is { } prefixLength) return ReadString(prefixLength);
         if (char.IsAsciiLetter(Current) || Current == '_')
         {
             while (char.IsAsciiLetterOrDigit(Current) || Current == '_') _position++;
             return new(TokenKind.Name, text[start.._position], null, start);
         }
 
-        foreach (var sign in Signs)
+        foreach (var sign in Operators)
         {
             if (string.CompareOrdinal(text, start, sign, 0, sign.Length) != 0) continue;
             _position += sign.Length;
-            return new(TokenKind.Sign, sign, null, start);
+            return new(TokenKind.Operator, sign, null, start);
         }
 
-        return Wrong($"token recognition error at: '{Current}'", start);
+        return ErrorToken($"token recognition error at: '{Current}'", start);
     }
 
     private char At(int offset) => _position + offset < text.Length ? text[_position + offset] : '\0';
 
-    private static Token Wrong(string problem, int position) => new(TokenKind.Wrong, problem, null, position);
+    private static Token ErrorToken(string problem, int position) => new(TokenKind.Error, problem, null, position);
 
     private void SkipSpace()
     {
@@ -63,28 +63,28 @@ internal sealed class Lexer(string text)
         {
             _position += 2;
             while (char.IsAsciiHexDigit(Current)) _position++;
-            return Whole(text.AsSpan(start + 2, _position - start - 2), NumberStyles.AllowHexSpecifier, start);
+            return IntegerToken(text.AsSpan(start + 2, _position - start - 2), NumberStyles.AllowHexSpecifier, start);
         }
 
         SkipDigits();
-        var isWhole = true;
+        var isInteger = true;
         if (Current == '.' && char.IsAsciiDigit(At(1)))
         {
-            isWhole = false;
+            isInteger = false;
             _position++;
             SkipDigits();
         }
 
         if (Current is 'e' or 'E' && (char.IsAsciiDigit(At(1)) || (At(1) is '+' or '-' && char.IsAsciiDigit(At(2)))))
         {
-            isWhole = false;
+            isInteger = false;
             _position += 2;
             SkipDigits();
         }
 
         var digits = text.AsSpan(start, _position - start);
-        return isWhole
-            ? Whole(digits, NumberStyles.None, start)
+        return isInteger
+            ? IntegerToken(digits, NumberStyles.None, start)
             : new(TokenKind.Literal, "", double.Parse(digits, CultureInfo.InvariantCulture), start);
     }
 
@@ -93,13 +93,13 @@ internal sealed class Lexer(string text)
         while (char.IsAsciiDigit(Current)) _position++;
     }
 
-    private Token Whole(ReadOnlySpan<char> digits, NumberStyles style, int start)
+    private Token IntegerToken(ReadOnlySpan<char> digits, NumberStyles style, int start)
     {
         var isUnsigned = Current is 'u' or 'U';
         if (isUnsigned) _position++;
         if (!ulong.TryParse(digits, style, CultureInfo.InvariantCulture, out var number))
         {
-            return Wrong($"invalid number '{text[start.._position]}': use one below 2^63", start);
+            return ErrorToken($"invalid number '{text[start.._position]}': use one below 2^63", start);
         }
 
         return new(TokenKind.Literal, "", isUnsigned ? number : (object)(Int128)number, start);
@@ -113,7 +113,7 @@ internal sealed class Lexer(string text)
         return At(length) is '"' or '\'' ? length : null;
     }
 
-    private Token ReadText(int prefixLength)
+    private Token ReadString(int prefixLength)
     {
         var start = _position;
         var prefix = text.AsSpan(start, prefixLength);
@@ -129,7 +129,7 @@ internal sealed class Lexer(string text)
         {
             if (_position == text.Length || (!isLong && Current is '\n' or '\r'))
             {
-                return Wrong($"unterminated string: add {end}", start);
+                return ErrorToken($"unterminated string: add {end}", start);
             }
 
             if (Current != '\\' || isRaw)
@@ -142,7 +142,8 @@ internal sealed class Lexer(string text)
             var escape = _position;
             if (ReadEscape() is not { } code)
             {
-                return Wrong($"unknown escape '\\{(escape + 1 < text.Length ? text[escape + 1] : ' ')}' in a string:"
+                return ErrorToken(
+                    $"unknown escape '\\{(escape + 1 < text.Length ? text[escape + 1] : ' ')}' in a string:"
                     + " write a backslash as \\\\", escape);
             }
 

@@ -10,13 +10,13 @@ internal static class ListFunctions
 
     public static IEnumerable<Function> All =>
     [
-        Function.Of<ListValue>("size(list(A)) -> int", list => (long)list.Count).Quick(),
-        Function.Of<ListValue>("(list(A)).size() -> int", list => (long)list.Count).Quick(),
-        Function.Of<MapValue>("size(map(K, V)) -> int", map => (long)map.Count).Quick(),
-        Function.Of<MapValue>("(map(K, V)).size() -> int", map => (long)map.Count).Quick(),
-        Function.Comparing("(list(A)).indexOf(A) -> int",
+        Function.Of<ListValue>("size(list(A)) -> int", list => (long)list.Count).WithConstantCost(),
+        Function.Of<ListValue>("(list(A)).size() -> int", list => (long)list.Count).WithConstantCost(),
+        Function.Of<MapValue>("size(map(K, V)) -> int", map => (long)map.Count).WithConstantCost(),
+        Function.Of<MapValue>("(map(K, V)).size() -> int", map => (long)map.Count).WithConstantCost(),
+        Function.Metered("(list(A)).indexOf(A) -> int",
             (values, budget) => IndexOf((ListValue)values[0]!, values[1], false, budget)),
-        Function.Comparing("(list(A)).lastIndexOf(A) -> int",
+        Function.Metered("(list(A)).lastIndexOf(A) -> int",
             (values, budget) => IndexOf((ListValue)values[0]!, values[1], true, budget)),
         .. Ordered.SelectMany(type => new[]
         {
@@ -28,18 +28,18 @@ internal static class ListFunctions
         Function.Of<ListValue>("(list(uint)).sum() -> uint", list => Sum(list, 0UL)),
         Function.Of<ListValue>("(list(double)).sum() -> double", list => Sum(list, 0.0)),
         Function.Of<ListValue>("(list(duration)).sum() -> duration", list => Sum(list, TimeSpan.Zero)),
-        Function.Comparing("sets.contains(list(A), list(A)) -> bool",
+        Function.Metered("sets.contains(list(A), list(A)) -> bool",
             (values, budget) => HasAll((ListValue)values[0]!, (ListValue)values[1]!, budget)),
-        Function.Comparing("sets.equivalent(list(A), list(A)) -> bool",
+        Function.Metered("sets.equivalent(list(A), list(A)) -> bool",
             (values, budget) => HasAll((ListValue)values[0]!, (ListValue)values[1]!, budget)
                 && HasAll((ListValue)values[1]!, (ListValue)values[0]!, budget)),
-        Function.Comparing("sets.intersects(list(A), list(A)) -> bool", (values, budget) =>
+        Function.Metered("sets.intersects(list(A), list(A)) -> bool", (values, budget) =>
             ((ListValue)values[1]!).Items().Any(item => Contains((ListValue)values[0]!, item, budget))),
     ];
 
     public static bool Contains(ListValue list, object? item, Budget budget)
     {
-        for (var i = 0; i < list.Count && !budget.IsSpent; i++)
+        for (var i = 0; i < list.Count && !budget.IsExhausted; i++)
         {
             if (Values.AreEqual(list[i], item, budget)) return true;
         }
@@ -52,7 +52,7 @@ internal static class ListFunctions
 
     private static object IndexOf(ListValue list, object? item, bool isLast, Budget budget)
     {
-        for (var i = 0; i < list.Count && !budget.IsSpent; i++)
+        for (var i = 0; i < list.Count && !budget.IsExhausted; i++)
         {
             var place = isLast ? list.Count - 1 - i : i;
             if (Values.AreEqual(list[place], item, budget)) return (long)place;
@@ -73,7 +73,7 @@ internal static class ListFunctions
 
     private static object? Extreme(ListValue list, int sign, string name)
     {
-        if (list.Count == 0) return new Problem($"{name} called on empty list");
+        if (list.Count == 0) return new CelError($"{name} called on empty list");
         return list.Items().Aggregate((best, item) => Values.Compare(item, best) * sign > 0 ? item : best);
     }
 
@@ -85,8 +85,8 @@ internal static class ListFunctions
         foreach (var item in list.Items())
         {
             object?[] pair = [sum, item];
-            sum = adders.FirstOrDefault(adder => adder.Fits(pair))?.Call(pair, budget) ?? Problem.NoOverload;
-            if (sum is Problem) break;
+            sum = adders.FirstOrDefault(adder => adder.Accepts(pair))?.Call(pair, budget) ?? CelError.NoOverload;
+            if (sum is CelError) break;
         }
 
         return sum;

@@ -34,7 +34,7 @@ internal abstract class ListValue(CelType type)
     public int Find(object? item, int guess, Budget budget)
     {
         if (guess < Count && IsSame(this[guess], item, budget)) return guess;
-        for (var i = 0; i < Count && !budget.IsSpent; i++)
+        for (var i = 0; i < Count && !budget.IsExhausted; i++)
         {
             if (IsSame(this[i], item, budget)) return i;
         }

@@ -22,8 +22,8 @@ internal sealed class Parser
 
     private readonly Lexer _lexer;
     private Token _token;
-    private int _openCount;
-    private Fault? _fault;
+    private int _depth;
+    private CelCompileError? _error;
 
     private Parser(string text)
     {
@@ -32,7 +32,7 @@ internal sealed class Parser
     }
 
     /// <returns>Null on a syntax error, which is returned in <paramref name="fault"/>.</returns>
-    public static Syntax? Parse(string text, out Fault? fault)
+    public static Syntax? Parse(string text, out CelCompileError? fault)
     {
         if (text.Length > LengthMax)
         {
@@ -41,19 +41,19 @@ internal sealed class Parser
         }
 
         var parser = new Parser(text);
-        var syntax = parser.ParseWhole();
+        var syntax = parser.ParseExpression();
         if (syntax is not null && parser._token.Kind != TokenKind.End) syntax = parser.Unexpected("an operator");
-        fault = parser._fault;
+        fault = parser._error;
         return fault is null ? syntax : null;
     }
 
     private void Advance()
     {
         _token = _lexer.Next();
-        if (_token.Kind == TokenKind.Wrong) _fault ??= new(_token.Position, _token.Text);
+        if (_token.Kind == TokenKind.Error) _error ??= new(_token.Position, _token.Text);
     }
 
-    private bool TryTake(string sign)
+    private bool TryConsume(string sign)
     {
         if (!_token.Is(sign)) return false;
         Advance();
@@ -68,38 +68,38 @@ internal sealed class Parser
             TokenKind.End => "end of input",
             _ => $"'{_token.Text}'",
         };
-        _fault ??= new(_token.Position, $"Syntax error: expected {wanted} but found {found}");
+        _error ??= new(_token.Position, $"Syntax error: expected {wanted} but found {found}");
         return null;
     }
 
     private Syntax? Bounded(Syntax? syntax)
     {
         if (syntax is null || syntax.Depth <= DepthMax) return syntax;
-        _fault ??= new(syntax.Position, TooDeep);
+        _error ??= new(syntax.Position, TooDeep);
         return null;
     }
 
     private static string TooDeep => $"the expression is nested more than {DepthMax} deep: use several rules";
 
-    private Syntax? ParseWhole()
+    private Syntax? ParseExpression()
     {
-        if (++_openCount > DepthMax)
+        if (++_depth > DepthMax)
         {
-            _fault ??= new(_token.Position, TooDeep);
+            _error ??= new(_token.Position, TooDeep);
             return null;
         }
 
         var position = _token.Position;
         var condition = ParseBinary(0);
-        if (condition is not null && TryTake("?"))
+        if (condition is not null && TryConsume("?"))
         {
             var (yes, no) = (ParseBinary(0), (Syntax?)null);
-            if (yes is not null && !TryTake(":")) yes = Unexpected("':'");
-            if (yes is not null) no = ParseWhole();
+            if (yes is not null && !TryConsume(":")) yes = Unexpected("':'");
+            if (yes is not null) no = ParseExpression();
             condition = no is null ? null : Bounded(new CallSyntax(position, null, "_?_:_", [condition, yes!, no]));
         }
 
-        _openCount--;
+        _depth--;
         return condition;
     }
 
@@ -127,7 +127,7 @@ internal sealed class Parser
     }
 
     private bool IsOperator(int level) =>
-        (_token.Kind == TokenKind.Sign || _token is { Kind: TokenKind.Name, Text: "in" })
+        (_token.Kind == TokenKind.Operator || _token is { Kind: TokenKind.Name, Text: "in" })
         && Operators[level].Contains(_token.Text);
 
     private Syntax? ParseUnary()
@@ -161,13 +161,13 @@ internal sealed class Parser
         while (value is not null)
         {
             var position = _token.Position;
-            if (TryTake("."))
+            if (TryConsume("."))
             {
-                var isOptional = TryTake("?");
+                var isOptional = TryConsume("?");
                 if (_token.Kind != TokenKind.Name) return Unexpected("a field name");
                 var name = _token.Text;
                 Advance();
-                if (!isOptional && TryTake("("))
+                if (!isOptional && TryConsume("("))
                 {
                     value = ParseList(")", out _) is { } arguments
                         ? new CallSyntax(position, value, name, arguments)
@@ -175,11 +175,11 @@ internal sealed class Parser
                 }
                 else value = new FieldSyntax(position, value, name, isOptional);
             }
-            else if (TryTake("["))
+            else if (TryConsume("["))
             {
-                var name = TryTake("?") ? "_[?_]" : "_[_]";
-                var key = ParseWhole();
-                if (key is not null && !TryTake("]")) key = Unexpected("']'");
+                var name = TryConsume("?") ? "_[?_]" : "_[_]";
+                var key = ParseExpression();
+                if (key is not null && !TryConsume("]")) key = Unexpected("']'");
                 value = key is null ? null : new CallSyntax(position, null, name, [value, key]);
             }
             else break;
@@ -198,32 +198,32 @@ internal sealed class Parser
             Advance();
             if (token.Value is not Int128 whole) return new LiteralSyntax(position, token.Value);
             if (whole >= long.MinValue && whole <= long.MaxValue) return new LiteralSyntax(position, (long)whole);
-            _fault ??= new(position, $"invalid int literal {whole}: use one from -2^63 to 2^63 - 1");
+            _error ??= new(position, $"invalid int literal {whole}: use one from -2^63 to 2^63 - 1");
             return null;
         }
 
-        if (TryTake("("))
+        if (TryConsume("("))
         {
-            var inner = ParseWhole();
-            return inner is null || TryTake(")") ? inner : Unexpected("')'");
+            var inner = ParseExpression();
+            return inner is null || TryConsume(")") ? inner : Unexpected("')'");
         }
 
-        if (TryTake("["))
+        if (TryConsume("["))
         {
             return ParseList("]", out var optional) is { } items
                 ? Bounded(new ListSyntax(position, items, optional))
                 : null;
         }
 
-        if (TryTake("{")) return ParseMap(position);
+        if (TryConsume("{")) return ParseMap(position);
         // A leading dot selects the root scope, which is the only scope here.
-        TryTake(".");
+        TryConsume(".");
         if (_token.Kind != TokenKind.Name || Reserved.Contains(_token.Text)) return Unexpected("a value");
         var name = _token.Text;
         Advance();
         if (name is "true" or "false") return new LiteralSyntax(position, name == "true");
         if (name == "null") return new LiteralSyntax(position, null);
-        if (!TryTake("(")) return new NameSyntax(position, name);
+        if (!TryConsume("(")) return new NameSyntax(position, name);
         return ParseList(")", out _) is { } arguments
             ? Bounded(new CallSyntax(position, null, name, arguments))
             : null;
@@ -233,17 +233,17 @@ internal sealed class Parser
     {
         var (items, marked) = (ImmutableArray.CreateBuilder<Syntax>(), new HashSet<int>());
         optional = [];
-        while (!TryTake(end))
+        while (!TryConsume(end))
         {
-            if (items.Count > 0 && !TryTake(","))
+            if (items.Count > 0 && !TryConsume(","))
             {
                 Unexpected($"',' or '{end}'");
                 return null;
             }
 
-            if (items.Count > 0 && end == "]" && TryTake(end)) break;
-            if (end == "]" && TryTake("?")) marked.Add(items.Count);
-            if (ParseWhole() is not { } item) return null;
+            if (items.Count > 0 && end == "]" && TryConsume(end)) break;
+            if (end == "]" && TryConsume("?")) marked.Add(items.Count);
+            if (ParseExpression() is not { } item) return null;
             items.Add(item);
         }
 
@@ -254,14 +254,14 @@ internal sealed class Parser
     private Syntax? ParseMap(int position)
     {
         var (parts, marked) = (ImmutableArray.CreateBuilder<Syntax>(), new HashSet<int>());
-        while (!TryTake("}"))
+        while (!TryConsume("}"))
         {
-            if (parts.Count > 0 && !TryTake(",")) return Unexpected("',' or '}'");
-            if (parts.Count > 0 && TryTake("}")) break;
-            if (TryTake("?")) marked.Add(parts.Count / 2);
-            if (ParseWhole() is not { } key) return null;
-            if (!TryTake(":")) return Unexpected("':'");
-            if (ParseWhole() is not { } value) return null;
+            if (parts.Count > 0 && !TryConsume(",")) return Unexpected("',' or '}'");
+            if (parts.Count > 0 && TryConsume("}")) break;
+            if (TryConsume("?")) marked.Add(parts.Count / 2);
+            if (ParseExpression() is not { } key) return null;
+            if (!TryConsume(":")) return Unexpected("':'");
+            if (ParseExpression() is not { } value) return null;
             parts.Add(key);
             parts.Add(value);
         }

@@ -25,18 +25,18 @@ internal static class PatternFunctions
     ];
 
     private static Function With(string signature, Func<string, Pattern, object?[], Budget, object?> body) =>
-        Function.Comparing(signature, (values, budget) =>
+        Function.Metered(signature, (values, budget) =>
         {
-            if (values[0] is not string text) return Problem.NoOverload;
+            if (values[0] is not string text) return CelError.NoOverload;
             if (values[1] is Pattern constant) return body(text, constant, values, budget);
-            if (!budget.Spend(ParseStepCount)) return Problem.TooCostly;
+            if (!budget.Spend(ParseStepCount)) return CelError.CostLimitExceeded;
             var (source, problem) = ((string)values[1]!, "expression too large");
             if (source.Length > LengthMax || Pattern.Parse(source, out problem) is not { } pattern)
             {
-                return new Problem($"error parsing regexp: {problem}");
+                return new CelError($"error parsing regexp: {problem}");
             }
 
-            return budget.Spend(pattern.Size) ? body(text, pattern, values, budget) : Problem.TooCostly;
+            return budget.Spend(pattern.Size) ? body(text, pattern, values, budget) : CelError.CostLimitExceeded;
         }).WithPattern(1);
 
     private static ListValue FindAll(string text, Pattern pattern, long countMax, Budget budget) => ListValue.Of(

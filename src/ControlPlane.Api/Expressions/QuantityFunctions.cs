@@ -10,13 +10,13 @@ internal static class QuantityFunctions
         Function.Of<string>("isQuantity(string) -> bool", text => Quantity.TryParse(text, out _)),
         Function.Of<string>("quantity(string) -> quantity", text => Quantity.TryParse(text, out var quantity)
             ? quantity
-            : new Problem($"quantities must look like 500m, 2 or 1.5Gi, not {Documents.Excerpt.Of(text, 60)}")),
+            : new CelError($"quantities must look like 500m, 2 or 1.5Gi, not {Documents.Excerpt.Of(text, 60)}")),
         Function.Of<Quantity>("sign(quantity) -> int", Sign),
         Function.Of<Quantity>("(quantity).sign() -> int", Sign).Legacy("write sign(q)"),
-        Function.Of<Quantity>("(quantity).isInteger() -> bool", quantity => IsWhole(quantity)),
-        Function.Of<Quantity>("(quantity).asInteger() -> int", quantity => IsWhole(quantity)
+        Function.Of<Quantity>("(quantity).isInteger() -> bool", quantity => IsInteger(quantity)),
+        Function.Of<Quantity>("(quantity).asInteger() -> int", quantity => IsInteger(quantity)
             ? quantity.Value
-            : new Problem("cannot convert value to integer")),
+            : new CelError("cannot convert value to integer")),
         Function.Of<Quantity>("(quantity).asApproximateFloat() -> double", quantity => (double)quantity.Nano / 1e9),
         Function.Of<Quantity, Quantity>("(quantity).add(quantity) -> quantity", (one, other) => one + other),
         Function.Of<Quantity, long>("(quantity).add(int) -> quantity",
@@ -32,5 +32,5 @@ internal static class QuantityFunctions
 
     private static object Sign(Quantity quantity) => quantity.IsZero ? 0L : quantity.IsNegative ? -1L : 1L;
 
-    private static bool IsWhole(Quantity quantity) => quantity == Quantity.FromValue(quantity.Value);
+    private static bool IsInteger(Quantity quantity) => quantity == Quantity.FromValue(quantity.Value);
 }

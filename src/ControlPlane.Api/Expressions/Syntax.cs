@@ -12,13 +12,13 @@ internal sealed record LiteralSyntax(int Position, object? Value) : Syntax(Posit
 internal sealed record NameSyntax(int Position, string Name) : Syntax(Position, 1);
 
 /// <summary>A field selection: <c>a.b</c>, or the optional form <c>a.?b</c>.</summary>
-internal sealed record FieldSyntax(int Position, Syntax Of, string Name, bool IsOptional)
-    : Syntax(Position, Of.Depth + 1);
+internal sealed record FieldSyntax(int Position, Syntax Operand, string Name, bool IsOptional)
+    : Syntax(Position, Operand.Depth + 1);
 
 /// <summary>A call of a function, method, macro or operator such as <c>_+_</c>.</summary>
-/// <param name="On">The receiver of a method call, otherwise null.</param>
-internal sealed record CallSyntax(int Position, Syntax? On, string Name, ImmutableArray<Syntax> Arguments)
-    : Syntax(Position, 1 + Math.Max(On?.Depth ?? 0, ListSyntax.DepthOf(Arguments)));
+/// <param name="Receiver">The receiver of a method call, otherwise null.</param>
+internal sealed record CallSyntax(int Position, Syntax? Receiver, string Name, ImmutableArray<Syntax> Arguments)
+    : Syntax(Position, 1 + Math.Max(Receiver?.Depth ?? 0, ListSyntax.DepthOf(Arguments)));
 
 /// <param name="Optional">The indexes of optional items, which are omitted if empty.</param>
 internal sealed record ListSyntax(int Position, ImmutableArray<Syntax> Items, ImmutableHashSet<int> Optional)

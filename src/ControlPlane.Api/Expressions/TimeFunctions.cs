@@ -28,15 +28,15 @@ internal static class TimeFunctions
     [
         Function.Of<DateTimeOffset>($"(timestamp).{name}() -> int", time => (long)part(time.ToUniversalTime())),
         Function.Of<DateTimeOffset, string>($"(timestamp).{name}(string) -> int", (time, zone) =>
-            ShiftOf(zone, time) is { } shift && IsInCalendar(time.UtcTicks + shift.Ticks)
+            OffsetOf(zone, time) is { } shift && IsInCalendar(time.UtcTicks + shift.Ticks)
                 ? (long)part(new(time.UtcTicks + shift.Ticks, TimeSpan.Zero))
-                : new Problem($"unknown time zone {Documents.Excerpt.Of(zone, 60)}")),
+                : new CelError($"unknown time zone {Documents.Excerpt.Of(zone, 60)}")),
     ];
 
     private static bool IsInCalendar(long tickCount) => tickCount >= 0 && tickCount <= DateTimeOffset.MaxValue.Ticks;
 
     // Returns a zone's UTC offset at a time. The zone is a name such as Europe/Berlin or an offset such as +02:00.
-    private static TimeSpan? ShiftOf(string zone, DateTimeOffset time)
+    private static TimeSpan? OffsetOf(string zone, DateTimeOffset time)
     {
         var isBehind = zone.StartsWith('-');
         if (TimeSpan.TryParseExact(

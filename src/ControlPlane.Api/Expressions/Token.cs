@@ -7,10 +7,10 @@ internal enum TokenKind
 
     /// <summary>A number, string or bytes literal.</summary>
     Literal,
-    Sign,
+    Operator,
 
     /// <summary>Invalid input. The token's text is the error message.</summary>
-    Wrong,
+    Error,
 }
 
 /// <param name="Value">
@@ -19,5 +19,5 @@ internal enum TokenKind
 /// <param name="Position">The index of the first character.</param>
 internal readonly record struct Token(TokenKind Kind, string Text, object? Value, int Position)
 {
-    public bool Is(string sign) => Kind == TokenKind.Sign && Text == sign;
+    public bool Is(string sign) => Kind == TokenKind.Operator && Text == sign;
 }

@@ -57,7 +57,7 @@ internal static class Values
             (Optional value, Optional same) => value.HasValue == same.HasValue
                 && AreEqual(value.Value, same.Value, budget),
             (CelType type, CelType same) => type.Kind == same.Kind,
-            (Problem, _) or (_, Problem) => false,
+            (CelError, _) or (_, CelError) => false,
             (long or ulong or double, long or ulong or double) => Compare(one, other) == 0,
             _ => Equals(one, other),
         };
@@ -77,7 +77,7 @@ internal static class Values
         (double left, _) when double.IsNaN(left) => null,
         (_, double right) when double.IsNaN(right) => null,
         (double or long or ulong, double) or (double, long or ulong) => ToDouble(one).CompareTo(ToDouble(other)),
-        (long or ulong, long or ulong) => ToWhole(one).CompareTo(ToWhole(other)),
+        (long or ulong, long or ulong) => ToInteger(one).CompareTo(ToInteger(other)),
         _ => null,
     };
 
@@ -89,7 +89,7 @@ internal static class Values
         return (char.IsSurrogate(left[at]), left[at]).CompareTo((char.IsSurrogate(right[at]), right[at]));
     }
 
-    public static Int128 ToWhole(object? number) => number is ulong large ? large : (long)number!;
+    public static Int128 ToInteger(object? number) => number is ulong large ? large : (long)number!;
 
     public static double ToDouble(object? number) => number switch
     {

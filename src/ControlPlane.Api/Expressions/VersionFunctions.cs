@@ -24,5 +24,5 @@ internal static class VersionFunctions
     ];
 
     private static object Read(string text, bool isLoose) => SemanticVersion.TryParse(text, isLoose)
-        ?? (object)new Problem($"not a semantic version such as 1.2.3: {Excerpt.Of(text, 60)}");
+        ?? (object)new CelError($"not a semantic version such as 1.2.3: {Excerpt.Of(text, 60)}");
 }

@@ -7,12 +7,12 @@ namespace ControlPlane.Api.Facts;
 /// </summary>
 internal sealed class FactTable
 {
-    private readonly byte[] _text;
-    private readonly Dictionary<string, Range> _places = new(StringComparer.Ordinal);
+    private readonly byte[] _json;
+    private readonly Dictionary<string, Range> _ranges = new(StringComparer.Ordinal);
 
     public FactTable(byte[] text)
     {
-        _text = text;
+        _json = text;
         var reader = new Utf8JsonReader(text);
         reader.Read();
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
@@ -21,15 +21,15 @@ internal sealed class FactTable
             reader.Read();
             var start = (int)reader.TokenStartIndex;
             reader.Skip();
-            _places.Add(name, start..(int)reader.BytesConsumed);
+            _ranges.Add(name, start..(int)reader.BytesConsumed);
         }
     }
 
     /// <summary>The member names, in file order.</summary>
-    public IReadOnlyCollection<string> Names => _places.Keys;
+    public IReadOnlyCollection<string> Names => _ranges.Keys;
 
-    public bool Contains(string name) => _places.ContainsKey(name);
+    public bool Contains(string name) => _ranges.ContainsKey(name);
 
     /// <exception cref="KeyNotFoundException">The file has no such member.</exception>
-    public ReadOnlyMemory<byte> TextOf(string name) => _text.AsMemory(_places[name]);
+    public ReadOnlyMemory<byte> JsonOf(string name) => _json.AsMemory(_ranges[name]);
 }

@@ -83,7 +83,7 @@ public static class KindTable
         new("apps/v1/replicasets", typeof(ReplicaSet), new ReplicaSetRules(), "scale", "status"),
         new("apps/v1/statefulsets", typeof(StatefulSet), new StatefulSetRules(), "scale", "status"),
 
-        new("autoscaling/v1/horizontalpodautoscalers", null, new FirstAutoscalerRules(), "status"),
+        new("autoscaling/v1/horizontalpodautoscalers", null, new AutoscalerV1Rules(), "status"),
         new("autoscaling/v2/horizontalpodautoscalers", typeof(HorizontalPodAutoscaler),
             new HorizontalPodAutoscalerRules(), "status"),
 

@@ -108,21 +108,21 @@ public static class OpenApiDocuments
             };
         }
 
-        var answer = new JsonObject { ["description"] = "OK" };
-        answer["content"] = operation.Response is { } response
+        var success = new JsonObject { ["description"] = "OK" };
+        success["content"] = operation.Response is { } response
             ? Content(operation.Action == "list" ? WatchMediaTypes : MediaTypes, () => types.ReferTo(response))
             : Content(["text/plain"], () => new() { ["type"] = "string" });
-        body["responses"] = Responses(operation, answer);
+        body["responses"] = Responses(operation, success);
         return body;
     }
 
     private static JsonObject V2Operation(OpenApiOperation operation, OpenApiTypes types)
     {
         var body = Common(operation, V2Parameter);
-        body["consumes"] = Texts(operation.IsPatch ? operation.PatchMediaTypes : ["*/*"]);
-        body["produces"] = Texts(operation.Response is null ? ["text/plain"] : operation.Action == "list"
+        body["consumes"] = StringArray(operation.IsPatch ? operation.PatchMediaTypes : ["*/*"]);
+        body["produces"] = StringArray(operation.Response is null ? ["text/plain"] : operation.Action == "list"
             ? WatchMediaTypes : MediaTypes);
-        body["schemes"] = Texts(["https"]);
+        body["schemes"] = StringArray(["https"]);
         if (operation.Request is { } request)
         {
             ((JsonArray)body["parameters"]!)
@@ -135,14 +135,14 @@ public static class OpenApiDocuments
                 });
         }
 
-        var answer = new JsonObject
+        var success = new JsonObject
         {
             ["description"] = "OK",
             ["schema"] = operation.Response is { } response
                 ? types.ReferTo(response)
                 : new JsonObject { ["type"] = "string" },
         };
-        body["responses"] = Responses(operation, answer);
+        body["responses"] = Responses(operation, success);
         return body;
     }
 
@@ -156,13 +156,13 @@ public static class OpenApiDocuments
             ["x-kubernetes-group-version-kind"] = OpenApiTypes.Kind(operation.Kind),
         };
 
-    private static JsonObject Responses(OpenApiOperation operation, JsonObject answer)
+    private static JsonObject Responses(OpenApiOperation operation, JsonObject success)
     {
-        var responses = new JsonObject { [operation.SuccessCode] = answer };
+        var responses = new JsonObject { [operation.SuccessCode] = success };
         // A write may create or update, so generated clients must accept both status codes.
         if (operation.Action is "put" or "patch" or "post")
         {
-            responses[operation.SuccessCode == "200" ? "201" : "200"] = answer.DeepClone();
+            responses[operation.SuccessCode == "200" ? "201" : "200"] = success.DeepClone();
         }
 
         responses["401"] = new JsonObject { ["description"] = "Unauthorized" };
@@ -190,7 +190,7 @@ public static class OpenApiDocuments
         return parameter;
     }
 
-    private static JsonArray Texts(IEnumerable<string> texts) => new([.. texts.Select(text => (JsonNode?)text)]);
+    private static JsonArray StringArray(IEnumerable<string> texts) => new([.. texts.Select(text => (JsonNode?)text)]);
 
     /// <param name="place">The path of the object that holds the definitions.</param>
     private static byte[] ToBytes(

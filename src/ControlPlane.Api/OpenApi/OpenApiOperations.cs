@@ -163,7 +163,7 @@ internal static class OpenApiOperations
         ImmutableArray<OpenApiParameter> query) =>
         Make(resource, path, method, "connect", "connect", suffix, null, null, query) with
         {
-            Id = $"connectCoreV1{Capital(method)}{(resource.IsNamespaced ? "Namespaced" : "")}"
+            Id = $"connectCoreV1{Capitalize(method)}{(resource.IsNamespaced ? "Namespaced" : "")}"
                 + $"{resource.Kind.Kind}{suffix}",
         };
 
@@ -173,7 +173,8 @@ internal static class OpenApiOperations
     {
         // "batch" becomes Batch, "coordination.k8s.io" becomes Coordination, and the core group becomes Core.
         var group = resource.Group.Length == 0 ? "core" : resource.Group.Split('.')[0];
-        var id = verb.Replace("Namespaced", "", StringComparison.Ordinal) + Capital(group) + Capital(resource.Version)
+        var id = verb.Replace("Namespaced", "", StringComparison.Ordinal) + Capitalize(group)
+            + Capitalize(resource.Version)
             + (verb.EndsWith("Namespaced", StringComparison.Ordinal) ? "Namespaced" : "") + resource.Kind.Kind + suffix;
         return new(path, method, action, id, resource.Kind, request, response, query)
         {
@@ -183,5 +184,5 @@ internal static class OpenApiOperations
 
     private static bool Has(ResourceDescriptor resource, string verb) => resource.Verbs.Contains(verb);
 
-    private static string Capital(string word) => char.ToUpperInvariant(word[0]) + word[1..];
+    private static string Capitalize(string word) => char.ToUpperInvariant(word[0]) + word[1..];
 }

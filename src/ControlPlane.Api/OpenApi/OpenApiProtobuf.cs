@@ -50,11 +50,11 @@ internal static class OpenApiProtobuf
     private static void WriteOperation(ProtobufWriter writer, JsonObject operation)
     {
         writer.Text(5, operation.TextOrNull("operationId"));
-        WriteTexts(writer, 6, operation["produces"]);
-        WriteTexts(writer, 7, operation["consumes"]);
+        WriteStrings(writer, 6, operation["produces"]);
+        WriteStrings(writer, 7, operation["consumes"]);
         WriteParameters(writer, 8, operation["parameters"]);
         writer.Message(9, responses => WriteNamed(responses, 1, operation["responses"], WriteResponse));
-        WriteTexts(writer, 10, operation["schemes"]);
+        WriteStrings(writer, 10, operation["schemes"]);
         WriteExtensions(writer, 13, operation);
     }
 
@@ -108,7 +108,7 @@ internal static class OpenApiProtobuf
         writer.Text(2, schema.TextOrNull("format"));
         writer.Text(4, schema.TextOrNull("description"));
         if (schema["default"] is { } value) writer.Message(5, any => any.Text(2, value.ToJsonString()));
-        WriteTexts(writer, 19, schema["required"]);
+        WriteStrings(writer, 19, schema["required"]);
         if (schema["additionalProperties"] is JsonObject element)
         {
             writer.Message(21, item => item.Message(1, inner => WriteSchema(inner, element)));
@@ -140,7 +140,7 @@ internal static class OpenApiProtobuf
         }
     }
 
-    private static void WriteTexts(ProtobufWriter writer, int field, JsonNode? texts)
+    private static void WriteStrings(ProtobufWriter writer, int field, JsonNode? texts)
     {
         if (texts is not JsonArray list) return;
         foreach (var text in list) writer.Text(field, (string?)text);

@@ -39,7 +39,7 @@ internal sealed class OpenApiTypes(bool isV3, IReadOnlyList<ResourceDescriptor> 
             }
             else
             {
-                var type = SchemaCatalog.BuiltIn.Contains(name) ? (JsonObject)Rewrite(Fact(name)) : List(name);
+                var type = SchemaCatalog.BuiltIn.Contains(name) ? (JsonObject)Rewrite(BuiltInType(name)) : List(name);
                 _types[name] = () => type;
             }
         }
@@ -47,7 +47,7 @@ internal sealed class OpenApiTypes(bool isV3, IReadOnlyList<ResourceDescriptor> 
         return new() { ["$ref"] = (isV3 ? "#/components/schemas/" : "#/definitions/") + name };
     }
 
-    private JsonObject Fact(string name)
+    private JsonObject BuiltInType(string name)
     {
         // Swagger 2.0 has no oneOf.
         if (!isV3 && name.EndsWith(".Quantity", StringComparison.Ordinal)) return new() { ["type"] = "string" };
@@ -56,7 +56,7 @@ internal sealed class OpenApiTypes(bool isV3, IReadOnlyList<ResourceDescriptor> 
             return new() { ["type"] = "string", ["format"] = "int-or-string" };
         }
 
-        var type = (JsonObject)JsonNode.Parse(SchemaCatalog.BuiltIn.TextOf(name).Span)!;
+        var type = (JsonObject)JsonNode.Parse(SchemaCatalog.BuiltIn.JsonOf(name).Span)!;
         FieldDescriptions.AddTo(type, name);
         DescribeList(type, name);
         // Types shared by all groups have a placeholder in the embedded schemas, but clients need every group version

@@ -37,10 +37,10 @@ internal sealed class JsonPatch
         var work = new JsonPatch((JsonObject)document.DeepClone());
         for (var i = 0; i < patch.Count; i++)
         {
-            if (work.Run(patch[i]) is { } problem) throw Refuse(i, patch[i], problem);
+            if (work.Run(patch[i]) is { } problem) throw Reject(i, patch[i], problem);
         }
 
-        return work._root as JsonObject ?? throw Refuse(patch.Count - 1, patch[^1], "the result is not an object");
+        return work._root as JsonObject ?? throw Reject(patch.Count - 1, patch[^1], "the result is not an object");
     }
 
     // Returns an error message, or null on success.
@@ -204,7 +204,7 @@ internal sealed class JsonPatch
         }
     }
 
-    private static ApiException Refuse(int index, JsonNode? operation, string problem)
+    private static ApiException Reject(int index, JsonNode? operation, string problem)
     {
         var name = operation is JsonObject members
             ? $" ({Excerpt.Of($"{members.TextOrNull("op")} {members.TextOrNull("path")}", 320)})" : "";

@@ -126,8 +126,8 @@ public ref struct PlainStatusMerge
     private bool TryWriteList(JsonElement old, JsonElement patch, SchemaField field)
     {
         var isMerged = field.IsPatchMerged && old.ValueKind == JsonValueKind.Array;
-        var unnamedCount = isMerged ? old.GetArrayLength() : 0;
-        if (isMerged && (field.PatchMergeKey is null || unnamedCount + patch.GetArrayLength() > MergedCountMax))
+        var unmatchedCount = isMerged ? old.GetArrayLength() : 0;
+        if (isMerged && (field.PatchMergeKey is null || unmatchedCount + patch.GetArrayLength() > MergedCountMax))
         {
             return false;
         }
@@ -136,21 +136,21 @@ public ref struct PlainStatusMerge
         Write("["u8);
         foreach (var element in patch.EnumerateArray())
         {
-            var namesake = default(JsonElement);
+            var match = default(JsonElement);
             if (keys is not null)
             {
                 var key = KeyOf(element, field.PatchMergeKey!);
                 if (!key.StartsWith("\""u8) || !keys.Add(SharedTexts.Of(key))) return false;
-                namesake = Find(old, field.PatchMergeKey!, key);
-                if (namesake.ValueKind == JsonValueKind.Object) unnamedCount--;
+                match = Find(old, field.PatchMergeKey!, key);
+                if (match.ValueKind == JsonValueKind.Object) unmatchedCount--;
             }
 
             if (_output[_length - 1] != '[') Write(","u8);
-            if (!TryWrite(namesake, element, field.Node.Element!)) return false;
+            if (!TryWrite(match, element, field.Node.Element!)) return false;
         }
 
         Write("]"u8);
-        return unnamedCount == 0;
+        return unmatchedCount == 0;
     }
 
     private static bool IsEmpty(JsonElement value, SchemaType type) => (type, value.ValueKind) switch

@@ -55,7 +55,7 @@ internal static class StrategicListMerge
         }
 
         patch.Clear();
-        if (isReplaced) return new([.. changes.Select(StrategicMergePatch.Plain)]);
+        if (isReplaced) return new([.. changes.Select(StrategicMergePatch.StripDirectives)]);
         return MergeElements(original, changes, deleted, key, field);
     }
 
@@ -90,7 +90,7 @@ internal static class StrategicListMerge
     }
 
     /// <summary>Returns a comparison key that is equal for equal values.</summary>
-    public static string Spelling(JsonNode? node) =>
+    public static string ComparisonKey(JsonNode? node) =>
         node.TextOrNull() is { } text ? $"\"{text}\"" : node?.ToJsonString() ?? "null";
 
     private static JsonArray MergeElements(JsonArray original, List<JsonObject> changes, HashSet<string> deleted,
@@ -99,22 +99,22 @@ internal static class StrategicListMerge
         var elements = original.Select(element => (Key: KeyOf(element, key), Node: element))
             .Where(element => !deleted.Contains(element.Key)).ToList();
         original.Clear();
-        var places = new Dictionary<string, int>(StringComparer.Ordinal);
-        for (var i = 0; i < elements.Count; i++) places.TryAdd(elements[i].Key, i);
-        var (before, order) = (new Dictionary<string, int>(places), new Dictionary<string, int>(changes.Count));
+        var indexes = new Dictionary<string, int>(StringComparer.Ordinal);
+        for (var i = 0; i < elements.Count; i++) indexes.TryAdd(elements[i].Key, i);
+        var (before, order) = (new Dictionary<string, int>(indexes), new Dictionary<string, int>(changes.Count));
         foreach (var change in changes)
         {
-            var spelling = KeyOf(change, key);
-            order.TryAdd(spelling, order.Count);
-            if (places.TryGetValue(spelling, out var place))
+            var elementKey = KeyOf(change, key);
+            order.TryAdd(elementKey, order.Count);
+            if (indexes.TryGetValue(elementKey, out var place))
             {
-                elements[place] = (spelling,
+                elements[place] = (elementKey,
                     StrategicMergePatch.Merge((JsonObject)elements[place].Node!, change, field.Node.Element!.Node));
             }
             else
             {
-                places.Add(spelling, elements.Count);
-                elements.Add((spelling, StrategicMergePatch.Plain(change)));
+                indexes.Add(elementKey, elements.Count);
+                elements.Add((elementKey, StrategicMergePatch.StripDirectives(change)));
             }
         }
 
@@ -132,13 +132,13 @@ internal static class StrategicListMerge
         var (i, j) = (0, 0);
         while (i < others.Count || j < named.Count)
         {
-            list.Add(j == named.Count || (i < others.Count && StandsBefore(others[i].Key, named[j].Key))
+            list.Add(j == named.Count || (i < others.Count && WasBefore(others[i].Key, named[j].Key))
                 ? others[i++].Node : named[j++].Node);
         }
 
         return list;
 
-        bool StandsBefore(string other, string name) =>
+        bool WasBefore(string other, string name) =>
             before.TryGetValue(other, out var left) && before.TryGetValue(name, out var right) && left < right;
     }
 
@@ -147,7 +147,7 @@ internal static class StrategicListMerge
         var before = (JsonArray)original.DeepClone();
         var order = (JsonArray)patch.DeepClone();
         var seen = new HashSet<string>(StringComparer.Ordinal);
-        var both = original.Concat(patch).Where(value => seen.Add(Spelling(value))).ToList();
+        var both = original.Concat(patch).Where(value => seen.Add(ComparisonKey(value))).ToList();
         original.Clear();
         patch.Clear();
         return Arrange(new([.. both]), order, before, null);
@@ -162,14 +162,14 @@ internal static class StrategicListMerge
     }
 
     private static string KeyOf(JsonNode? element, string? key) =>
-        Spelling(key is not null && element is JsonObject members ? members[key] : element);
+        ComparisonKey(key is not null && element is JsonObject members ? members[key] : element);
 
     private static string RequireKey(JsonObject element, string key) => element[key] is { } value
-        ? Spelling(value)
+        ? ComparisonKey(value)
         : throw ApiErrors.BadRequest(
             $"map: {Excerpt.Of(element.ToJsonString(), 120)} does not contain declared merge key: {key}");
 
     private static ApiException UnknownDirective(JsonObject element) =>
         ApiErrors.BadRequest("unknown patch type found: $patch is"
-            + $" {Spelling(element[StrategicMergePatch.PatchDirective])}: use replace, delete or merge");
+            + $" {ComparisonKey(element[StrategicMergePatch.PatchDirective])}: use replace, delete or merge");
 }

@@ -32,7 +32,7 @@ internal static class StrategicMergePatch
             switch (directive.TextOrNull())
             {
                 case "replace":
-                    return (JsonObject)Plain(patch);
+                    return (JsonObject)StripDirectives(patch);
                 case "delete":
                     return [];
                 case "merge":
@@ -69,13 +69,13 @@ internal static class StrategicMergePatch
     /// <summary>
     /// Prepares a patch value that has nothing to merge into by removing directives, nulls and deletion markers.
     /// </summary>
-    public static JsonNode Plain(JsonNode value)
+    public static JsonNode StripDirectives(JsonNode value)
     {
         switch (value)
         {
             case JsonObject members:
                 members.RemoveAll((name, member) => member is null || IsDirective(name));
-                for (var index = 0; index < members.Count; index++) Plain(members.GetAt(index).Value!);
+                for (var index = 0; index < members.Count; index++) StripDirectives(members.GetAt(index).Value!);
                 return members;
             case JsonArray items:
                 items.RemoveEach(element =>
@@ -83,7 +83,7 @@ internal static class StrategicMergePatch
                     && directive.TextOrNull() is "delete" or "replace" && item.Count <= 2);
                 foreach (var element in items)
                 {
-                    if (element is not null) Plain(element);
+                    if (element is not null) StripDirectives(element);
                 }
 
                 return items;
@@ -104,7 +104,7 @@ internal static class StrategicMergePatch
                 target[name] = StrategicListMerge.Merge((JsonArray)Detached(list), elements, field);
                 break;
             default:
-                target[name] = Plain(value);
+                target[name] = StripDirectives(value);
                 break;
         }
     }
@@ -165,12 +165,12 @@ internal static class StrategicMergePatch
     {
         if (changes is null) return;
         changes = (JsonArray)changes.DeepClone();
-        if (original is null) target[name] = Plain(changes);
+        if (original is null) target[name] = StripDirectives(changes);
         else if (field is { IsPatchMerged: true })
         {
             target[name] = StrategicListMerge.Merge((JsonArray)Detached(original), changes, field);
         }
-        else target[name] = Plain(changes);
+        else target[name] = StripDirectives(changes);
     }
 
     private static void DeleteFromPrimitiveList(JsonObject target, string directive, JsonNode? value)
@@ -182,8 +182,8 @@ internal static class StrategicMergePatch
         }
 
         if (target[name] is not JsonArray list) return;
-        var gone = deleted.Select(StrategicListMerge.Spelling).ToHashSet(StringComparer.Ordinal);
-        list.RemoveEach(value => gone.Contains(StrategicListMerge.Spelling(value)));
+        var gone = deleted.Select(StrategicListMerge.ComparisonKey).ToHashSet(StringComparer.Ordinal);
+        list.RemoveEach(value => gone.Contains(StrategicListMerge.ComparisonKey(value)));
     }
 
     private static bool IsDirective(string name) =>

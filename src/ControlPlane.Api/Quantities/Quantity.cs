@@ -35,12 +35,12 @@ public readonly struct Quantity : IEquatable<Quantity>, IComparable<Quantity>
     /// <summary>Creates a quantity from bytes, with binary suffixes.</summary>
     public static Quantity FromBytes(long bytes) => new((Int128)bytes * NanoPerUnit, QuantityFormat.BinarySuffix);
 
-    public static bool TryParse(string text, out Quantity quantity) => QuantityText.Read(text, out quantity) is null;
+    public static bool TryParse(string text, out Quantity quantity) => QuantitySyntax.Read(text, out quantity) is null;
 
     /// <summary>Parses a quantity.</summary>
     /// <exception cref="FormatException">The string is not a valid quantity.</exception>
-    public static Quantity Parse(string text) => QuantityText.Read(text, out var quantity) is { } refusal
-        ? throw new FormatException(refusal) : quantity;
+    public static Quantity Parse(string text) => QuantitySyntax.Read(text, out var quantity) is { } rejection
+        ? throw new FormatException(rejection) : quantity;
 
     internal static Quantity FromNano(Int128 nano, QuantityFormat format) => new(nano, format);
 
@@ -94,7 +94,7 @@ public readonly struct Quantity : IEquatable<Quantity>, IComparable<Quantity>
     /// Returns the canonical form: an integer with the largest suffix that keeps it exact. For example, <c>0.5</c>
     /// becomes <c>500m</c> and <c>1024Mi</c> becomes <c>1Gi</c>.
     /// </summary>
-    public override string ToString() => QuantityText.Write(this);
+    public override string ToString() => QuantitySyntax.Write(this);
 
     private long Scaled(long nanoPerStep)
     {

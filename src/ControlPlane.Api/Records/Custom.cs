@@ -22,7 +22,7 @@ public abstract record Custom<TSelf, TSpec, TStatus> : IResource<TSelf>
 {
     // Initialized lazily, because a TypeInitializationException would hide the real error message.
     private static ResourceDescriptor? _resource;
-    private static Reading? _reading;
+    private static CachedTypeInfo? _cached;
 
     /// <summary>The kind's descriptor.</summary>
     /// <exception cref="ArgumentException">The record has no valid <c>[Resource]</c> attribute.</exception>
@@ -32,10 +32,10 @@ public abstract record Custom<TSelf, TSpec, TStatus> : IResource<TSelf>
     {
         get
         {
-            var edition = RecordCode.Edition;
-            if (_reading is { } known && known.Edition == edition) return known.TypeInfo;
+            var edition = RecordCode.ReloadCount;
+            if (_cached is { } known && known.Edition == edition) return known.TypeInfo;
             var made = KindJson.TypeInfo<TSelf>(new DefaultJsonTypeInfoResolver(), new JsonStringEnumConverter());
-            _reading = new(edition, made);
+            _cached = new(edition, made);
             return made;
         }
     }
@@ -52,5 +52,5 @@ public abstract record Custom<TSelf, TSpec, TStatus> : IResource<TSelf>
     /// <exception cref="ArgumentException">A field's type has no JSON schema, or a name is invalid.</exception>
     public static Manifest Definition() => RecordDefinition.Of(typeof(TSelf), typeof(TSpec), typeof(TStatus));
 
-    private sealed record Reading(int Edition, JsonTypeInfo<TSelf> TypeInfo);
+    private sealed record CachedTypeInfo(int Edition, JsonTypeInfo<TSelf> TypeInfo);
 }

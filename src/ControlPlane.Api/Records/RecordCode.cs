@@ -5,8 +5,8 @@ namespace ControlPlane.Api.Records;
 /// </summary>
 public static class RecordCode
 {
-    internal static int Edition { get; private set; }
+    internal static int ReloadCount { get; private set; }
 
     /// <summary>Invalidates the cached JSON metadata of all records. Call this after a hot reload.</summary>
-    public static void Changed() => Edition++;
+    public static void Changed() => ReloadCount++;
 }

@@ -26,7 +26,7 @@ internal static class RecordDefinition
 
         var gvk = new GroupVersionKind(groupVersion[0], groupVersion[1], kind.Name);
         return new(
-            gvk, names.Plural, kind.Name.ToLowerInvariant(), !names.IsClusterWide, [.. names.ShortNames],
+            gvk, names.Plural, kind.Name.ToLowerInvariant(), !names.IsClusterScoped, [.. names.ShortNames],
             [.. names.Categories], Verbs, [new("status", gvk, ["get", "patch", "update"])]);
     }
 
@@ -96,8 +96,8 @@ internal static class RecordDefinition
             ["plural"] = resource.Plural,
             ["singular"] = resource.Singular,
         };
-        if (!resource.ShortNames.IsEmpty) names["shortNames"] = Texts(resource.ShortNames);
-        if (!resource.Categories.IsEmpty) names["categories"] = Texts(resource.Categories);
+        if (!resource.ShortNames.IsEmpty) names["shortNames"] = StringArray(resource.ShortNames);
+        if (!resource.Categories.IsEmpty) names["categories"] = StringArray(resource.Categories);
         return names;
     }
 
@@ -115,10 +115,11 @@ internal static class RecordDefinition
         var type = RecordSchema.WithoutNull(field.Property.PropertyType);
         return type == typeof(bool) ? "boolean"
             : type == typeof(DateTimeOffset) ? "date"
-            : RecordSchema.IsFraction(type) ? "number"
+            : RecordSchema.IsFloatingPoint(type) ? "number"
             : type.IsPrimitive ? "integer"
             : "string";
     }
 
-    private static JsonArray Texts(ImmutableArray<string> texts) => new([.. texts.Select(text => (JsonNode)text)]);
+    private static JsonArray StringArray(ImmutableArray<string> texts) =>
+        new([.. texts.Select(text => (JsonNode)text)]);
 }

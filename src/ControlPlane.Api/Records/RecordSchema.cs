@@ -14,7 +14,7 @@ namespace ControlPlane.Api.Records;
 /// </summary>
 internal sealed class RecordSchema
 {
-    private static readonly Dictionary<Type, (string Format, decimal? Min, decimal? Max)> WholeNumbers = new()
+    private static readonly Dictionary<Type, (string Format, decimal? Min, decimal? Max)> IntegerTypes = new()
     {
         [typeof(byte)] = ("int32", byte.MinValue, byte.MaxValue),
         [typeof(sbyte)] = ("int32", sbyte.MinValue, sbyte.MaxValue),
@@ -26,7 +26,7 @@ internal sealed class RecordSchema
     };
 
     private readonly NullabilityInfoContext _nullability = new();
-    private readonly Stack<Type> _around = [];
+    private readonly Stack<Type> _ancestors = [];
 
     /// <summary>Returns the schema of a record.</summary>
     /// <param name="path">The record's path in the object, such as <c>spec</c>, for errors and columns.</param>
@@ -35,14 +35,14 @@ internal sealed class RecordSchema
     /// </param>
     public JsonObject Of(Type type, string path, bool isStatus)
     {
-        if (_around.Contains(type))
+        if (_ancestors.Contains(type))
         {
             throw new ArgumentException(
                 $"{path} is a {type.Name} inside a {type.Name}: a schema cannot contain itself. Use a list of names, or"
                     + " JsonObject for free-form content");
         }
 
-        _around.Push(type);
+        _ancestors.Push(type);
         var fields = new JsonObject();
         var required = new JsonArray();
         foreach (var field in FieldsOf(type))
@@ -52,7 +52,7 @@ internal sealed class RecordSchema
             fields[field.Name] = schema;
         }
 
-        _around.Pop();
+        _ancestors.Pop();
         var whole = new JsonObject { ["type"] = "object", ["properties"] = fields };
         if (type.GetCustomAttribute<DescriptionAttribute>() is { } text) whole["description"] = text.Description;
         if (required.Count > 0) whole["required"] = required;
@@ -88,7 +88,7 @@ internal sealed class RecordSchema
         var type = WithoutNull(field.Property.PropertyType);
         var schema = OfType(type, path, isStatus);
         if (field.Find<DescriptionAttribute>() is { } text) schema["description"] = text.Description;
-        Limit(schema, field, path);
+        ApplyConstraints(schema, field, path);
         if (field.Parameter is { HasDefaultValue: true, DefaultValue: { } value })
         {
             schema["default"] = type.IsEnum ? Enum.GetName(type, value) : JsonValueOf(value, path);
@@ -106,7 +106,7 @@ internal sealed class RecordSchema
         if (type == typeof(bool)) return new() { ["type"] = "boolean" };
         if (type == typeof(DateTimeOffset)) return new() { ["type"] = "string", ["format"] = "date-time" };
         if (type == typeof(byte[])) return new() { ["type"] = "string", ["format"] = "byte" };
-        if (IsFraction(type)) return new() { ["type"] = "number" };
+        if (IsFloatingPoint(type)) return new() { ["type"] = "number" };
         if (type.IsEnum)
         {
             return new()
@@ -116,7 +116,7 @@ internal sealed class RecordSchema
             };
         }
 
-        if (WholeNumbers.TryGetValue(type, out var number))
+        if (IntegerTypes.TryGetValue(type, out var number))
         {
             // Kubernetes does not enforce the format, so add bounds that match the .NET type.
             var whole = new JsonObject { ["type"] = "integer", ["format"] = number.Format };
@@ -159,7 +159,7 @@ internal sealed class RecordSchema
         };
     }
 
-    private static void Limit(JsonObject schema, RecordField field, string path)
+    private static void ApplyConstraints(JsonObject schema, RecordField field, string path)
     {
         var isText = schema["type"]!.ToString() == "string";
         if (field.Find<RangeAttribute>() is { } range)
@@ -178,7 +178,7 @@ internal sealed class RecordSchema
         }
     }
 
-    internal static bool IsFraction(Type type) =>
+    internal static bool IsFloatingPoint(Type type) =>
         type == typeof(double) || type == typeof(float) || type == typeof(decimal);
 
     internal static Type WithoutNull(Type type) => Nullable.GetUnderlyingType(type) ?? type;

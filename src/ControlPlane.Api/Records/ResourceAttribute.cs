@@ -21,7 +21,11 @@ public sealed class ResourceAttribute(string apiVersion, string plural) : Attrib
     public string[] Categories { get; init; } = [];
 
     /// <summary>Whether the kind is cluster-scoped instead of namespaced.</summary>
-    public bool IsClusterWide { get; init; }
+    public bool IsClusterScoped { get; init; }
+
+    /// <summary>The deprecated name of <c>IsClusterScoped</c>.</summary>
+    [Obsolete("Use IsClusterScoped.")]
+    public bool IsClusterWide { get => IsClusterScoped; init => IsClusterScoped = value; }
 }
 
 /// <summary>Shows a spec or status field as a column in <c>kubectl get</c>.</summary>

@@ -53,10 +53,10 @@ public static class ResourceFacts
 
             var owner = resources[^1];
             Invariant.That(owner.Plural == name[..slash] && owner.Kind.ApiVersion == kind.ApiVersion);
-            var travels = row.TryGetProperty("group", out var group)
+            var bodyKind = row.TryGetProperty("group", out var group)
                 ? kind with { Group = group.GetString()!, Version = row.GetProperty("version").GetString()! }
                 : kind;
-            var subresource = new SubresourceDescriptor(name[(slash + 1)..], travels, Texts(row, "verbs"));
+            var subresource = new SubresourceDescriptor(name[(slash + 1)..], bodyKind, Strings(row, "verbs"));
             resources[^1] = owner with { Subresources = owner.Subresources.Add(subresource) };
         }
 
@@ -68,12 +68,12 @@ public static class ResourceFacts
         plural,
         row.GetProperty("singularName").GetString()!,
         row.GetProperty("namespaced").GetBoolean(),
-        Texts(row, "shortNames"),
-        Texts(row, "categories"),
-        Texts(row, "verbs"),
+        Strings(row, "shortNames"),
+        Strings(row, "categories"),
+        Strings(row, "verbs"),
         []);
 
-    private static ImmutableArray<string> Texts(JsonElement row, string property) =>
+    private static ImmutableArray<string> Strings(JsonElement row, string property) =>
         row.TryGetProperty(property, out var texts)
             ? [.. texts.EnumerateArray().Select(text => text.GetString()!)]
             : [];

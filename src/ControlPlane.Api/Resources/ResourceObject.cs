@@ -13,9 +13,9 @@ public sealed class ResourceObject(ResourceDescriptor resource, string? @namespa
 {
     private object? _view;
     private bool _lacksVersion;
-    private Mention _owners;
+    private SearchResult _owners;
 
-    private enum Mention : byte
+    private enum SearchResult : byte
     {
         NotSearched,
         Absent,
@@ -58,12 +58,12 @@ public sealed class ResourceObject(ResourceDescriptor resource, string? @namespa
     {
         get
         {
-            if (_owners == Mention.NotSearched)
+            if (_owners == SearchResult.NotSearched)
             {
-                _owners = json.Span.IndexOf("ownerReferences"u8) < 0 ? Mention.Absent : Mention.Present;
+                _owners = json.Span.IndexOf("ownerReferences"u8) < 0 ? SearchResult.Absent : SearchResult.Present;
             }
 
-            return _owners == Mention.Present;
+            return _owners == SearchResult.Present;
         }
     }
 

@@ -60,7 +60,7 @@ internal static class Checks
     }
 
     /// <summary>Checks that an optional field is a domain-prefixed path such as <c>acme.io/foo</c>.</summary>
-    public static void ProgramName(JsonNode? node, string field, string path, int lengthMax, FieldErrors errors)
+    public static void DomainPrefixedPath(JsonNode? node, string field, string path, int lengthMax, FieldErrors errors)
     {
         if (node.TextOrNull(field) is not { } name) return;
         var at = Join(path, field);

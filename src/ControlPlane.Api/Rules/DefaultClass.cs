@@ -13,12 +13,12 @@ internal sealed class DefaultClass(ResourceDescriptor resource, string annotatio
     /// <summary>
     /// Returns the default class's name, or null. If there are several, the newest wins, as in Kubernetes.
     /// </summary>
-    public string? In(Surroundings others) => others.Having(resource, _mark)
-        .Where(Is)
+    public string? FindName(Surroundings others) => others.Having(resource, _mark)
+        .Where(IsDefault)
         .OrderByDescending(one => one.Text("metadata", "creationTimestamp"), StringComparer.Ordinal)
         .ThenBy(one => one.Text("metadata", "name"), StringComparer.Ordinal)
         .FirstOrDefault()?.Text("metadata", "name");
 
     /// <summary>Returns whether a class is annotated as the default.</summary>
-    public bool Is(JsonObject document) => document.Text("metadata", "annotations", annotation) == "true";
+    public bool IsDefault(JsonObject document) => document.Text("metadata", "annotations", annotation) == "true";
 }

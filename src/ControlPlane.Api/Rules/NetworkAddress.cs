@@ -11,10 +11,10 @@ internal readonly record struct NetworkAddress(UInt128 Value, int BitCount)
 
     public static bool TryParse(string text, out NetworkAddress address)
     {
-        var isSix = text.Contains(':');
+        var isIpv6 = text.Contains(':');
         UInt128 value;
-        var isValid = isSix ? TryReadSix(text, out value) : TryReadFour(text, out value);
-        address = new(value, isSix ? 128 : 32);
+        var isValid = isIpv6 ? TryReadIpv6(text, out value) : TryReadIpv4(text, out value);
+        address = new(value, isIpv6 ? 128 : 32);
         return isValid;
     }
 
@@ -33,13 +33,13 @@ internal readonly record struct NetworkAddress(UInt128 Value, int BitCount)
             if (length > gapLength) (gap, gapLength) = (i, length);
         }
 
-        var spelt = words.Select(word => word.ToString("x", CultureInfo.InvariantCulture)).ToList();
+        var groups = words.Select(word => word.ToString("x", CultureInfo.InvariantCulture)).ToList();
         return gapLength < 2
-            ? string.Join(':', spelt)
-            : $"{string.Join(':', spelt[..gap])}::{string.Join(':', spelt[(gap + gapLength)..])}";
+            ? string.Join(':', groups)
+            : $"{string.Join(':', groups[..gap])}::{string.Join(':', groups[(gap + gapLength)..])}";
     }
 
-    private static bool TryReadFour(ReadOnlySpan<char> text, out UInt128 value)
+    private static bool TryReadIpv4(ReadOnlySpan<char> text, out UInt128 value)
     {
         value = 0;
         var count = 0;
@@ -57,7 +57,7 @@ internal readonly record struct NetworkAddress(UInt128 Value, int BitCount)
     }
 
     // Parses up to eight hexadecimal groups. "::" expands to zeros, and the last two groups may be in IPv4 notation.
-    private static bool TryReadSix(string text, out UInt128 value)
+    private static bool TryReadIpv6(string text, out UInt128 value)
     {
         value = 0;
         var gap = text.IndexOf("::", StringComparison.Ordinal);
@@ -78,7 +78,7 @@ internal readonly record struct NetworkAddress(UInt128 Value, int BitCount)
         var parts = text.Split(':');
         for (var i = 0; i < parts.Length; i++)
         {
-            if (isEnd && i == parts.Length - 1 && parts[i].Contains('.') && TryReadFour(parts[i], out var four))
+            if (isEnd && i == parts.Length - 1 && parts[i].Contains('.') && TryReadIpv4(parts[i], out var four))
             {
                 words.Add((ushort)(four >> 16));
                 words.Add((ushort)(four & ushort.MaxValue));

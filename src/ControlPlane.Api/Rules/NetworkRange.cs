@@ -21,10 +21,10 @@ internal readonly record struct NetworkRange(NetworkAddress Address, int PrefixL
     }
 
     /// <summary>Returns whether the other range is a strict subset of this one.</summary>
-    public bool HasPart(NetworkRange other) => other.PrefixLength > PrefixLength && Has(other.Address);
+    public bool StrictlyContains(NetworkRange other) => other.PrefixLength > PrefixLength && Contains(other.Address);
 
     /// <summary>Returns whether the range contains an address.</summary>
-    public bool Has(NetworkAddress address)
+    public bool Contains(NetworkAddress address)
     {
         if (address.BitCount != Address.BitCount) return false;
         // Handle /0 separately, because a shift by the full width is a no-op.

@@ -72,5 +72,5 @@ internal static class ValueSyntax
     public static bool IsHugePages(string resource) => resource.StartsWith("hugepages-", StringComparison.Ordinal);
 
     private static bool IsIn(NetworkAddress address, string ipv4Range, string ipv6Range) =>
-        NetworkRange.TryParse(address.BitCount == 32 ? ipv4Range : ipv6Range, out var range) && range.Has(address);
+        NetworkRange.TryParse(address.BitCount == 32 ? ipv4Range : ipv6Range, out var range) && range.Contains(address);
 }

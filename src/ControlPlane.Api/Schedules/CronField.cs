@@ -5,8 +5,8 @@ namespace ControlPlane.Api.Schedules;
 
 /// <summary>One field of a cron expression, as a set of numbers below 64.</summary>
 /// <param name="bits">Bit n is set if the field matches n.</param>
-/// <param name="isEvery">Whether the field is a wildcard: <c>*</c>, <c>?</c> or <c>*/1</c>.</param>
-internal readonly struct CronField(ulong bits, bool isEvery)
+/// <param name="isWildcard">Whether the field is a wildcard: <c>*</c>, <c>?</c> or <c>*/1</c>.</param>
+internal readonly struct CronField(ulong bits, bool isWildcard)
 {
     public static readonly Bounds Minutes = new(0, 59, []);
     public static readonly Bounds Hours = new(0, 23, []);
@@ -18,7 +18,7 @@ internal readonly struct CronField(ulong bits, bool isEvery)
     /// <param name="Names">The names of the values, starting at <paramref name="Min"/>.</param>
     public sealed record Bounds(int Min, int Max, string[] Names);
 
-    public bool IsEvery => isEvery;
+    public bool IsWildcard => isWildcard;
 
     public bool Has(int number) => (bits >> number & 1) != 0;
 
@@ -36,25 +36,25 @@ internal readonly struct CronField(ulong bits, bool isEvery)
     public static CronField Parse(string text, Bounds bounds)
     {
         ulong bits = 0;
-        var isEvery = false;
+        var isWildcard = false;
         foreach (var item in text.Split(',', StringSplitOptions.RemoveEmptyEntries))
         {
             var (itemBits, itemIsEvery) = ParseItem(item, bounds);
             bits |= itemBits;
-            isEvery |= itemIsEvery;
+            isWildcard |= itemIsEvery;
         }
 
         // Kubernetes accepts a lone comma and never runs the job, which cannot be intended.
-        return bits == 0 ? throw new FormatException($"empty list: {text}") : new(bits, isEvery);
+        return bits == 0 ? throw new FormatException($"empty list: {text}") : new(bits, isWildcard);
     }
 
-    private static (ulong Bits, bool IsEvery) ParseItem(string item, Bounds bounds)
+    private static (ulong Bits, bool IsWildcard) ParseItem(string item, Bounds bounds)
     {
         var slashed = item.Split('/');
         var hyphened = slashed[0].Split('-');
         int start, end;
-        var isEvery = hyphened[0] is "*" or "?";
-        if (isEvery)
+        var isWildcard = hyphened[0] is "*" or "?";
+        if (isWildcard)
         {
             (start, end) = (bounds.Min, bounds.Max);
         }
@@ -78,7 +78,7 @@ internal readonly struct CronField(ulong bits, bool isEvery)
                 step = ParseNumber(slashed[1], new(0, int.MaxValue, []));
                 // "5/10" means from 5 to the maximum, in steps of 10.
                 if (hyphened.Length == 1) end = bounds.Max;
-                if (step > 1) isEvery = false;
+                if (step > 1) isWildcard = false;
                 break;
             default:
                 throw new FormatException($"too many slashes: {item}");
@@ -95,7 +95,7 @@ internal readonly struct CronField(ulong bits, bool isEvery)
 
         ulong bits = 0;
         for (long number = start; number <= end; number += step) bits |= 1UL << (int)number;
-        return (bits, isEvery);
+        return (bits, isWildcard);
     }
 
     private static int ParseNumber(string text, Bounds bounds)

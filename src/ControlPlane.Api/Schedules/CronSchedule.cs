@@ -43,7 +43,7 @@ public sealed class CronSchedule
             throw new FormatException("cannot use TZ or CRON_TZ in schedule, use timeZone field instead");
         }
         if (text.Length == 0) throw new FormatException("empty spec string");
-        if (text[0] == '@') return ParseName(text);
+        if (text[0] == '@') return ParseMacro(text);
 
         var fields = text.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
         if (fields.Length != 5)
@@ -67,9 +67,9 @@ public sealed class CronSchedule
             (schedule, error) = (Parse(text), null);
             return true;
         }
-        catch (FormatException refused)
+        catch (FormatException rejected)
         {
-            (schedule, error) = (null, refused.Message);
+            (schedule, error) = (null, rejected.Message);
             return false;
         }
     }
@@ -131,7 +131,7 @@ public sealed class CronSchedule
         return null;
     }
 
-    private static CronSchedule ParseName(string text)
+    private static CronSchedule ParseMacro(string text)
     {
         const string EveryPrefix = "@every ";
         if (text.StartsWith(EveryPrefix, StringComparison.Ordinal))
@@ -156,7 +156,8 @@ public sealed class CronSchedule
     {
         var isDayOfMonth = _daysOfMonth.Has(local.Day);
         var isDayOfWeek = _daysOfWeek.Has((int)local.DayOfWeek);
-        return _daysOfMonth.IsEvery || _daysOfWeek.IsEvery ? isDayOfMonth && isDayOfWeek : isDayOfMonth || isDayOfWeek;
+        return _daysOfMonth.IsWildcard || _daysOfWeek.IsWildcard ? isDayOfMonth
+            && isDayOfWeek : isDayOfMonth || isDayOfWeek;
     }
 
     private static DateTime Local(DateTime instant, TimeZoneInfo zone) => instant + zone.GetUtcOffset(instant);

@@ -17,7 +17,7 @@ internal static class GoDuration
         if (rest.Length > 0 && rest[0] is '-' or '+') rest = rest[1..];
         if (rest is "0") return TimeSpan.Zero;
         double seconds = 0;
-        if (rest.IsEmpty) throw Refusal();
+        if (rest.IsEmpty) throw InvalidDuration();
         while (!rest.IsEmpty)
         {
             var digits = rest.IndexOfAnyExcept("0123456789.");
@@ -25,7 +25,7 @@ internal static class GoDuration
                 || !double.TryParse(rest[..digits], NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture,
                     out var number))
             {
-                throw Refusal();
+                throw InvalidDuration();
             }
 
             rest = rest[digits..];
@@ -39,16 +39,16 @@ internal static class GoDuration
                 "ms" => 1e-3,
                 "us" or "µs" => 1e-6,
                 "ns" => 1e-9,
-                _ => throw Refusal(),
+                _ => throw InvalidDuration(),
             };
             rest = rest[unit.Length..];
         }
 
         // 100 years exceeds any real schedule and cannot overflow.
-        if (seconds > 100 * 366 * 86400.0) throw Refusal();
+        if (seconds > 100 * 366 * 86400.0) throw InvalidDuration();
         return Saturating.Seconds(isNegative ? -seconds : seconds);
 
-        FormatException Refusal() =>
+        FormatException InvalidDuration() =>
             new($"failed to parse duration {whole}: \"{text}\" is not a duration such as 90m or 1h30m");
     }
 }

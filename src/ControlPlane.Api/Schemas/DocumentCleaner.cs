@@ -82,7 +82,7 @@ internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = n
             if (!schema.Fields.TryGetValue(name, out var field))
             {
                 isPruned = true;
-                NoteUnknown(name, schema);
+                AddUnknown(name, schema);
                 continue;
             }
 
@@ -102,9 +102,9 @@ internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = n
         if (isPruned) value.RemoveAll((name, node) => node is null || !schema.Fields.ContainsKey(name));
     }
 
-    private void NoteUnknown(string name, SchemaNode schema)
+    private void AddUnknown(string name, SchemaNode schema)
     {
-        if (Unknown.Count == DocumentReader.ComplaintCountMax) return;
+        if (Unknown.Count == DocumentReader.ErrorCountMax) return;
         _path.Push(name);
         Unknown.Add(new(_path.ToString(), Nearest.To(name, schema.Fields.Keys)));
         _path.Pop();
@@ -178,7 +178,7 @@ internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = n
         var text = value.GetValue<string>();
         if (!System.Buffers.Text.Base64.IsValid(text))
         {
-            throw Refuse(
+            throw Reject(
                 $"illegal base64 data in field {_path}: encode the bytes with base64, or use a field that takes text");
         }
 
@@ -191,7 +191,7 @@ internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = n
         var text = value.GetValue<string>();
         if (!Timestamps.TryParse(text, out var time))
         {
-            throw Refuse($"parsing time \"{Excerpt.Of(text, ShownLengthMax)}\" as"
+            throw Reject($"parsing time \"{Excerpt.Of(text, ShownLengthMax)}\" as"
                 + $" \"{Timestamps.Example(isMicro)}\" in field {_path}: write it in that form (RFC 3339)");
         }
         var canonical = isMicro ? Timestamps.FormatMicro(time) : Timestamps.Format(time);
@@ -201,9 +201,9 @@ internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = n
     private JsonValue CleanQuantity(JsonValue value, JsonValueKind given)
     {
         var text = given == JsonValueKind.String ? value.GetValue<string>() : value.ToJsonString();
-        if (QuantityText.Read(text.AsSpan().Trim(), out var quantity) is { } problem)
+        if (QuantitySyntax.Read(text.AsSpan().Trim(), out var quantity) is { } problem)
         {
-            throw Refuse($"{problem}: {_path} is \"{Excerpt.Of(text, ShownLengthMax)}\","
+            throw Reject($"{problem}: {_path} is \"{Excerpt.Of(text, ShownLengthMax)}\","
                 + " write for instance \"500m\", \"2\" or \"1.5Gi\"");
         }
         var canonical = quantity.ToString();
@@ -236,10 +236,10 @@ internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = n
         };
         if (patch is not null && wanted is "map" or "object" or "array")
         {
-            return Refuse($"cannot restore {wanted} from {given}: field {_path}{shown}");
+            return Reject($"cannot restore {wanted} from {given}: field {_path}{shown}");
         }
 
-        return Refuse($"json: cannot unmarshal {given} into field {_path} of type {wanted}{shown}");
+        return Reject($"json: cannot unmarshal {given} into field {_path} of type {wanted}{shown}");
     }
 
     private static string Noun(string wanted) => wanted switch
@@ -255,7 +255,7 @@ internal sealed class DocumentCleaner(GroupVersionKind kind, JsonNode? patch = n
         ? text
         : Excerpt.Of(text, ShownLengthMax) + (text[0] == '"' ? "\"" : "");
 
-    public ApiException Refuse(string problem)
+    public ApiException Reject(string problem)
     {
         if (patch is null) return ApiErrors.BadRequest($"{CannotBeHandled(kind)}: {problem}");
         var errors = new FieldErrors();
@@ -270,5 +270,5 @@ internal sealed record UnknownField(string Path, string? Nearest)
 {
     public string Text => $"unknown field \"{Path}\"";
 
-    public string TextWithRemedy => Nearest is null ? Text : $"{Text} (did you mean \"{Nearest}\"?)";
+    public string TextWithSuggestion => Nearest is null ? Text : $"{Text} (did you mean \"{Nearest}\"?)";
 }

@@ -34,7 +34,7 @@ public static class DocumentReader
     public const int ValueCountMax = 100_000;
 
     /// <summary>The maximum number of errors of one type in a response, as in kube-apiserver.</summary>
-    internal const int ComplaintCountMax = 100;
+    internal const int ErrorCountMax = 100;
 
     /// <summary>
     /// Parses a JSON object of at most <see cref="DepthMax"/> levels. For a duplicate key the last value wins, and up
@@ -80,7 +80,7 @@ public static class DocumentReader
     /// <exception cref="ApiException">400 for invalid JSON, or 413 for too many values.</exception>
     public static JsonDocument ParsePatchesToRead(ReadOnlyMemory<byte> utf8)
     {
-        JsonDocumentParser.RequireFewValues(utf8.Span);
+        JsonDocumentParser.EnforceValueLimit(utf8.Span);
         // JsonDocument validates a string's encoding only on access.
         if (!Ascii.IsValid(utf8.Span) || utf8.Span.IndexOf("\\u"u8) >= 0) ParsePatch(utf8.Span);
         try
@@ -162,7 +162,7 @@ public static class DocumentReader
         if (validation == FieldValidation.Ignore || (unknownFields.Count == 0 && duplicates.Count == 0)) return;
         var isStrict = validation == FieldValidation.Strict;
         var texts = duplicates.Select(path => (Path: path, Text: $"duplicate field \"{path}\""))
-            .Concat(unknownFields.Select(field => (field.Path, Text: isStrict ? field.TextWithRemedy : field.Text)))
+            .Concat(unknownFields.Select(field => (field.Path, Text: isStrict ? field.TextWithSuggestion : field.Text)))
             .OrderBy(field => DocumentOrder.KeyOf(sent, field.Path), StringComparer.Ordinal)
             .Select(field => field.Text);
         if (!isStrict)
@@ -171,15 +171,15 @@ public static class DocumentReader
             return;
         }
 
-        throw (cleaner ?? new(kind)).Refuse($"strict decoding error: {string.Join(", ", texts)}");
+        throw (cleaner ?? new(kind)).Reject($"strict decoding error: {string.Join(", ", texts)}");
     }
 
     /// <summary>Checks <c>apiVersion</c> and <c>kind</c>, filling them in if they are absent or empty.</summary>
     /// <exception cref="ApiException">400 if the document is of another kind.</exception>
     public static void RequireKind(JsonObject document, GroupVersionKind expected)
     {
-        RequireText(document, "apiVersion", expected.ApiVersion, expected);
-        RequireText(document, "kind", expected.Kind, expected);
+        RequireString(document, "apiVersion", expected.ApiVersion, expected);
+        RequireString(document, "kind", expected.Kind, expected);
         var (apiVersion, kind) = (document.Text("apiVersion"), document.Text("kind"));
         var sent = GroupVersionKind.From(
             apiVersion.Length == 0 ? expected.ApiVersion : apiVersion, kind.Length == 0 ? expected.Kind : kind);
@@ -197,7 +197,7 @@ public static class DocumentReader
         if (document.ContainsKey("metadata")) MoveTo(document, "metadata", 2);
     }
 
-    private static void RequireText(JsonObject document, string name, string example, GroupVersionKind expected)
+    private static void RequireString(JsonObject document, string name, string example, GroupVersionKind expected)
     {
         if (document[name] is not { } value || value.GetValueKind() == JsonValueKind.String) return;
         throw ApiErrors.BadRequest($"the object provided is unrecognized (must be of type {expected.Kind}):"

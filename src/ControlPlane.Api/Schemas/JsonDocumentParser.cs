@@ -9,9 +9,9 @@ namespace ControlPlane.Api.Schemas;
 /// <summary>A single-pass JSON parser that detects duplicate keys and reports errors with a line and column.</summary>
 /// <param name="duplicates">Receives the path of each duplicate key.</param>
 /// <param name="expectedKind">The kind to name in error messages, or null.</param>
-/// <param name="opening">The prefix of error messages.</param>
+/// <param name="messagePrefix">The prefix of error messages.</param>
 internal sealed class JsonDocumentParser(
-    ICollection<string> duplicates, string? expectedKind, string opening = "the object provided is unrecognized")
+    ICollection<string> duplicates, string? expectedKind, string messagePrefix = "the object provided is unrecognized")
 {
     // The maximum length of the input quoted in an error message.
     private const int ExcerptLengthMax = 80;
@@ -25,14 +25,14 @@ internal sealed class JsonDocumentParser(
     {
         var node = ParseAny(utf8);
         if (node is JsonObject document) return document;
-        throw Refuse($"json: cannot unmarshal {Describe(node)} into an object: send one object, starting with '{{'");
+        throw Reject($"json: cannot unmarshal {Describe(node)} into an object: send one object, starting with '{{'");
     }
 
     public JsonNode? ParseAny(ReadOnlySpan<byte> utf8)
     {
         if (utf8.StartsWith(Encoding.UTF8.Preamble)) utf8 = utf8[Encoding.UTF8.Preamble.Length..];
         var reader = new Utf8JsonReader(utf8, new JsonReaderOptions { MaxDepth = DocumentReader.DepthMax });
-        RequireFewValues(utf8);
+        EnforceValueLimit(utf8);
         try
         {
             reader.Read();
@@ -43,18 +43,19 @@ internal sealed class JsonDocumentParser(
         }
         catch (JsonException error)
         {
-            throw Refuse($"json parse error: {Reason(error, utf8, reader.CurrentDepth)}{Place(error)}{Excerpt(utf8)}");
+            throw Reject(
+                $"json parse error: {Reason(error, utf8, reader.CurrentDepth)}{Position(error)}{Excerpt(utf8)}");
         }
         catch (InvalidOperationException)
         {
             // Utf8JsonReader throws this for a string with an invalid encoding.
-            throw Refuse($"json parse error: a string near byte {reader.TokenStartIndex} is not valid UTF-8 or has"
+            throw Reject($"json parse error: a string near byte {reader.TokenStartIndex} is not valid UTF-8 or has"
                 + " an unpaired surrogate");
         }
     }
 
     // Count values before allocating any node. A bare reader is 50 times faster and does not allocate.
-    public static void RequireFewValues(ReadOnlySpan<byte> utf8)
+    public static void EnforceValueLimit(ReadOnlySpan<byte> utf8)
     {
         // Each value takes at least two bytes, including its separator.
         if (utf8.Length / 2 < DocumentReader.ValueCountMax) return;
@@ -117,7 +118,7 @@ internal sealed class JsonDocumentParser(
             var value = Node(ref reader);
             if (!result.TryAdd(name, value))
             {
-                if (_repeated.Count < DocumentReader.ComplaintCountMax && _path.ToString() is var path
+                if (_repeated.Count < DocumentReader.ErrorCountMax && _path.ToString() is var path
                     && _repeated.Add(path))
                 {
                     duplicates.Add(path);
@@ -147,9 +148,9 @@ internal sealed class JsonDocumentParser(
         return result;
     }
 
-    private ApiException Refuse(string problem) => ApiErrors.BadRequest(expectedKind is null
-        ? $"{opening}: {problem}"
-        : $"{opening} (must be of type {expectedKind}): couldn't get version/kind; {problem}");
+    private ApiException Reject(string problem) => ApiErrors.BadRequest(expectedKind is null
+        ? $"{messagePrefix}: {problem}"
+        : $"{messagePrefix} (must be of type {expectedKind}): couldn't get version/kind; {problem}");
 
     private static string Reason(JsonException error, ReadOnlySpan<byte> utf8, int depth)
     {
@@ -160,7 +161,7 @@ internal sealed class JsonDocumentParser(
         return (place < 0 ? error.Message : error.Message[..place]).TrimEnd('.');
     }
 
-    private static string Place(JsonException error) =>
+    private static string Position(JsonException error) =>
         $" at line {(error.LineNumber ?? 0) + 1}, column {(error.BytePositionInLine ?? 0) + 1}";
 
     private static long Offset(JsonException error, ReadOnlySpan<byte> utf8)

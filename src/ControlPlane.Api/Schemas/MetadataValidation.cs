@@ -15,7 +15,7 @@ public static class MetadataValidation
     private static readonly string[] StandardFinalizers = ["kubernetes", "orphan", "foregroundDeletion"];
 
     // Fields that keep their stored value if an update omits them.
-    private static readonly string[] Kept = ["name", "namespace", "uid", "creationTimestamp", "generation"];
+    private static readonly string[] Inherited = ["name", "namespace", "uid", "creationTimestamp", "generation"];
     private static readonly string[] Immutable =
         ["name", "namespace", "uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"];
 
@@ -104,7 +104,7 @@ public static class MetadataValidation
     {
         if (existing["metadata"] is not JsonObject source) return;
         if (updated["metadata"] is not JsonObject target) updated["metadata"] = target = [];
-        foreach (var name in Kept)
+        foreach (var name in Inherited)
         {
             if (target[name] is null && source[name] is { } value) target[name] = value.DeepClone();
         }

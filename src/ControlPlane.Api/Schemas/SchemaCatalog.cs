@@ -22,7 +22,7 @@ internal sealed class SchemaCatalog
     {
         _types = types;
         _slots = types.Names.ToFrozenDictionary(name => name, _ => new Slot());
-        foreach (var name in types.Names) NoteKinds(name);
+        foreach (var name in types.Names) IndexKinds(name);
     }
 
     /// <summary>Returns the name of a kind's type, or null.</summary>
@@ -34,7 +34,7 @@ internal sealed class SchemaCatalog
     /// <summary>Returns a compiled type.</summary>
     /// <exception cref="KeyNotFoundException">There is no such type.</exception>
     // A race is harmless: both threads compile equivalent nodes.
-    public SchemaNode Get(string name) => _slots[name].Node ??= new SchemaCompiler(this).Compile(name, TextOf(name));
+    public SchemaNode Get(string name) => _slots[name].Node ??= new SchemaCompiler(this).Compile(name, JsonOf(name));
 
     /// <summary>Returns the compiled type of a resource's objects.</summary>
     public SchemaNode Of(ResourceDescriptor resource) => Get(_names[resource.Kind]);
@@ -43,19 +43,19 @@ internal sealed class SchemaCatalog
     public bool Contains(string name) => _types.Contains(name);
 
     /// <summary>Returns a type's raw JSON.</summary>
-    public ReadOnlyMemory<byte> TextOf(string name) => _types.TextOf(name);
+    public ReadOnlyMemory<byte> JsonOf(string name) => _types.JsonOf(name);
 
     /// <summary>Returns a type's scalar <c>omitempty</c> fields, whose zero values Kubernetes does not store.</summary>
     public HashSet<string> OmittedScalarsOf(string? name)
     {
         if (name is null || !_omittedWhenEmpty.Contains(name)) return [];
-        using var fields = JsonDocument.Parse(_omittedWhenEmpty.TextOf(name));
+        using var fields = JsonDocument.Parse(_omittedWhenEmpty.JsonOf(name));
         return [.. fields.RootElement.EnumerateArray().Select(field => field.GetString()!)];
     }
 
-    private void NoteKinds(string name)
+    private void IndexKinds(string name)
     {
-        var reader = new Utf8JsonReader(TextOf(name).Span);
+        var reader = new Utf8JsonReader(JsonOf(name).Span);
         reader.Read();
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {

@@ -92,8 +92,8 @@ public sealed class LabelSelector
         var key = expression.Text("key");
         ImmutableArray<string> values = expression["values"] is JsonArray array
             ? [.. array.Select(item => item.Text())] : [];
-        var spelled = expression.Text("operator");
-        LabelOperator? @operator = spelled switch
+        var operatorName = expression.Text("operator");
+        LabelOperator? @operator = operatorName switch
         {
             "In" => LabelOperator.In,
             "NotIn" => LabelOperator.NotIn,
@@ -104,7 +104,7 @@ public sealed class LabelSelector
         if (@operator is null)
         {
             throw ApiErrors.BadRequest(
-                $"\"{spelled}\" is not a valid label selector operator: use In, NotIn, Exists or DoesNotExist");
+                $"\"{operatorName}\" is not a valid label selector operator: use In, NotIn, Exists or DoesNotExist");
         }
 
         return new(key, @operator.Value, values);

@@ -28,23 +28,23 @@ internal struct LabelSelectorParser(string text)
             if (next.Length == 0) return requirements.ToImmutable();
             if (next != "!" && !IsWord(next))
             {
-                throw Refuse($"found '{next}', expected: !, identifier, or 'end of string'");
+                throw Reject($"found '{next}', expected: !, identifier, or 'end of string'");
             }
 
             requirements.Add(Requirement());
-            var after = Take();
+            var after = NextToken();
             if (after.Length == 0) return requirements.ToImmutable();
-            if (after != ",") throw Refuse($"found '{after}', expected: ',' or 'end of string'");
+            if (after != ",") throw Reject($"found '{after}', expected: ',' or 'end of string'");
             next = Peek();
-            if (next != "!" && !IsWord(next)) throw Refuse($"found '{next}', expected: identifier after ','");
+            if (next != "!" && !IsWord(next)) throw Reject($"found '{next}', expected: identifier after ','");
         }
     }
 
     private LabelRequirement Requirement()
     {
         var isNegated = Peek() == "!";
-        if (isNegated) Take();
-        var key = Take();
+        if (isNegated) NextToken();
+        var key = NextToken();
         if (!IsWord(key)) throw Unparsable($"found '{key}', expected: identifier");
         if (ObjectNames.QualifiedNameProblem(key) is { } problem)
         {
@@ -53,7 +53,7 @@ internal struct LabelSelectorParser(string text)
 
         if (isNegated) return new(key, LabelOperator.DoesNotExist, []);
         if (Peek() is "" or ",") return new(key, LabelOperator.Exists, []);
-        var @operator = Take();
+        var @operator = NextToken();
         return @operator switch
         {
             "=" or "==" => new(key, LabelOperator.In, [ExactValue(key)]),
@@ -69,14 +69,14 @@ internal struct LabelSelectorParser(string text)
     private string ExactValue(string key)
     {
         if (Peek() is "" or ",") return "";
-        var value = Take();
+        var value = NextToken();
         if (!IsWord(value)) throw Unparsable($"found '{value}', expected: identifier");
         return Checked(key, value, 0);
     }
 
     private string Integer()
     {
-        var value = Take();
+        var value = NextToken();
         return long.TryParse(value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out _)
             ? value
             : throw Unparsable(
@@ -85,21 +85,21 @@ internal struct LabelSelectorParser(string text)
 
     private ImmutableArray<string> Values(string key)
     {
-        var open = Take();
+        var open = NextToken();
         if (open != "(") throw Unparsable($"found '{open}' expected: '('");
         var values = ImmutableArray.CreateBuilder<string>();
         while (true)
         {
-            var token = Take();
+            var token = NextToken();
             if (IsWord(token))
             {
                 values.Add(Checked(key, token, values.Count));
-                token = Take();
+                token = NextToken();
                 if (token == ")") return values.ToImmutable();
                 if (token != ",") throw Unparsable($"found '{token}', expected: ',' or ')'");
                 // "(a,)" ends with an empty value.
                 if (Peek() != ")") continue;
-                Take();
+                NextToken();
                 values.Add("");
                 return values.ToImmutable();
             }
@@ -118,13 +118,13 @@ internal struct LabelSelectorParser(string text)
     private string Peek()
     {
         var start = _at;
-        var token = Take();
+        var token = NextToken();
         _at = start;
         return token;
     }
 
     // Consumes the next token. Returns "" at the end of the input.
-    private string Take()
+    private string NextToken()
     {
         while (_at < text.Length && IsSpace(text[_at])) _at++;
         if (_at == text.Length) return "";
@@ -146,7 +146,7 @@ internal struct LabelSelectorParser(string text)
 
     private static bool IsSpace(char letter) => letter is ' ' or '\t' or '\r' or '\n';
 
-    private static ApiException Unparsable(string problem) => Refuse($"unable to parse requirement: {problem}");
+    private static ApiException Unparsable(string problem) => Reject($"unable to parse requirement: {problem}");
 
-    private static ApiException Refuse(string problem) => ApiErrors.BadRequest(problem);
+    private static ApiException Reject(string problem) => ApiErrors.BadRequest(problem);
 }

@@ -85,9 +85,10 @@ public static class Conditions
         for (var i = 0; i < conditions.Length; i++)
         {
             if (conditions[i].Type != condition.Type) continue;
-            var hasTurned = conditions[i].Status != condition.Status;
+            var statusChanged = conditions[i].Status != condition.Status;
             return conditions.SetItem(
-                i, hasTurned ? condition : condition with { LastTransitionTime = conditions[i].LastTransitionTime });
+                i, statusChanged ? condition
+                    : condition with { LastTransitionTime = conditions[i].LastTransitionTime });
         }
 
         return conditions.Add(condition);

@@ -27,7 +27,7 @@ public static class KindJson
         PropertyNamingPolicy = JsonNamingPolicy.CamelCase,
         DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
         NumberHandling = JsonNumberHandling.AllowReadingFromString,
-        Converters = { new TimeConverter(), new SharedTextConverter() },
+        Converters = { new TimeConverter(), new InternedStringConverter() },
     };
 
     /// <summary>The serialization metadata for owner references.</summary>
@@ -46,7 +46,7 @@ public static class KindJson
     {
         var options = new JsonSerializerOptions(Shared)
         {
-            TypeInfoResolver = resolver.WithAddedModifier(LeaveOutWhatIsEmpty).WithAddedModifier(ShareMetadata)
+            TypeInfoResolver = resolver.WithAddedModifier(OmitEmptyValues).WithAddedModifier(ShareMetadata)
                 .WithAddedModifier(AllowMissingLists),
         };
         foreach (var converter in converters) options.Converters.Add(converter);
@@ -71,7 +71,7 @@ public static class KindJson
     }
 
     // Kubernetes omits empty lists, empty maps and zero times. Views use them in place of null for convenience.
-    private static void LeaveOutWhatIsEmpty(JsonTypeInfo type)
+    private static void OmitEmptyValues(JsonTypeInfo type)
     {
         if (type.Kind != JsonTypeInfoKind.Object) return;
         foreach (var property in type.Properties)

@@ -20,7 +20,7 @@ public class SharedPartConverter<T> : JsonConverter<T>
         if (reader.TokenType == JsonTokenType.Null) return default;
         var ahead = reader;
         var bytes = SkipOver(ref ahead);
-        if (!_parts.TryFind(bytes, out var part)) return _parts.Keep(bytes, Parse(ref reader, options));
+        if (!_parts.TryFind(bytes, out var part)) return _parts.Add(bytes, Parse(ref reader, options));
         reader = ahead;
         return part;
     }

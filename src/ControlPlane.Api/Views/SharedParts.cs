@@ -12,7 +12,7 @@ internal sealed class SharedParts<T>
 {
     private const int SlotCount = 1024, SizeMaxBytes = 8 * 1024;
 
-    private readonly Known?[] _known = new Known?[SlotCount];
+    private readonly Entry?[] _slots = new Entry?[SlotCount];
 
     public bool TryFind(ReadOnlySpan<byte> json, out T? part)
     {
@@ -22,7 +22,7 @@ internal sealed class SharedParts<T>
         return true;
     }
 
-    public T? Keep(ReadOnlySpan<byte> json, T? part)
+    public T? Add(ReadOnlySpan<byte> json, T? part)
     {
         if (json.Length is > 0 and <= SizeMaxBytes) SlotOf(json) = new(json.ToArray(), part);
         return part;
@@ -32,7 +32,7 @@ internal sealed class SharedParts<T>
     /// Returns the cached value for the JSON, or deserializes it. Empty input yields the default value.
     /// </summary>
     public T? Read(ReadOnlySpan<byte> json, JsonTypeInfo<T> type) => json.IsEmpty ? default
-        : TryFind(json, out var part) ? part : Keep(json, JsonSerializer.Deserialize(json, type));
+        : TryFind(json, out var part) ? part : Add(json, JsonSerializer.Deserialize(json, type));
 
     /// <summary>Like <c>Read</c>, but first removes the members that differ between sibling objects.</summary>
     /// <param name="values">Receives the ranges of the removed members' values.</param>
@@ -42,7 +42,7 @@ internal sealed class SharedParts<T>
         return Read(JsonSearch.CopyWithout(json, names, copy, values), type);
     }
 
-    private ref Known? SlotOf(ReadOnlySpan<byte> json) => ref _known[SharedTexts.HashOf(json) % SlotCount];
+    private ref Entry? SlotOf(ReadOnlySpan<byte> json) => ref _slots[SharedTexts.HashOf(json) % SlotCount];
 
-    private sealed record Known(byte[] Bytes, T? Part);
+    private sealed record Entry(byte[] Bytes, T? Part);
 }

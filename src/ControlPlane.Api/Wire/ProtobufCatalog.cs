@@ -65,7 +65,7 @@ internal sealed class ProtobufCatalog
             "ExtraValue" or "Verbs" => ProtobufForm.Strings,
             _ => ProtobufForm.Fields,
         };
-        using var rows = JsonDocument.Parse(_messages.TextOf(name));
+        using var rows = JsonDocument.Parse(_messages.JsonOf(name));
         var schemaName = Renamed(name, "k8s.io.", "io.k8s.");
         var schema = form == ProtobufForm.Fields && SchemaCatalog.BuiltIn.Contains(schemaName)
             ? SchemaCatalog.BuiltIn.Get(schemaName)

@@ -26,14 +26,14 @@ internal sealed class ProtobufEncoder
     /// </summary>
     public bool TryEncodeEnvelope(JsonObject document, ProtobufMessage message, GroupVersionKind kind)
     {
-        WriteText(4, "");
-        WriteText(3, "");
+        WriteString(4, "");
+        WriteString(3, "");
         var end = Written;
         if (!TryEncodeFields(document, message)) return false;
         WriteLength(2, end);
         end = Written;
-        WriteText(2, kind.Kind);
-        WriteText(1, kind.ApiVersion);
+        WriteString(2, kind.Kind);
+        WriteString(1, kind.ApiVersion);
         WriteLength(1, end);
         Write(ProtobufTranscoder.Magic);
         return true;
@@ -85,7 +85,7 @@ internal sealed class ProtobufEncoder
             var (key, value) = entries.GetAt(i);
             var end = Written;
             if (value is not null && !TryWriteValue(value, field.Value!)) return false;
-            WriteText(1, key);
+            WriteString(1, key);
             WriteLength(field.Number, end);
         }
 
@@ -99,7 +99,7 @@ internal sealed class ProtobufEncoder
         switch (field.Kind)
         {
             case ProtobufKind.String when value.TryGetValue<string>(out var text):
-                WriteText(field.Number, text);
+                WriteString(field.Number, text);
                 return true;
             case ProtobufKind.Bytes when value.TryGetValue<string>(out var base64):
                 return TryWriteBase64(field.Number, base64);
@@ -131,7 +131,7 @@ internal sealed class ProtobufEncoder
                 if (!TryWriteFields(inner, field.Message)) return false;
                 break;
             case ProtobufForm.Quantity when node is JsonValue quantity:
-                WriteText(1, quantity.TryGetValue<string>(out var amount) ? amount : quantity.ToJsonString());
+                WriteString(1, quantity.TryGetValue<string>(out var amount) ? amount : quantity.ToJsonString());
                 break;
             case ProtobufForm.Time or ProtobufForm.MicroTime when node is JsonValue time
                 && time.TryGetValue<string>(out var text):
@@ -152,7 +152,7 @@ internal sealed class ProtobufEncoder
                 for (var i = items.Count - 1; i >= 0; i--)
                 {
                     if (items[i] is not JsonValue item || !item.TryGetValue<string>(out var entry)) return false;
-                    WriteText(1, entry);
+                    WriteString(1, entry);
                 }
 
                 break;
@@ -166,7 +166,7 @@ internal sealed class ProtobufEncoder
 
     private void WriteIntOrString(long type, long number, string text)
     {
-        WriteText(3, text);
+        WriteString(3, text);
         WriteNumber(2, number);
         WriteNumber(1, type);
     }
@@ -191,7 +191,7 @@ internal sealed class ProtobufEncoder
         WriteVarint((ulong)field << 3);
     }
 
-    private void WriteText(int field, string text)
+    private void WriteString(int field, string text)
     {
         var end = Written;
         var length = Encoding.UTF8.GetByteCount(text);

@@ -33,7 +33,7 @@ internal sealed record AddressPool(long First, int Count, int ReservedCount)
     /// Picks a free number, starting at a hash of <c>name</c>, so a re-created Service gets the same one if it is free.
     /// </summary>
     /// <returns>Null if the pool is exhausted.</returns>
-    public long? Choose(string name, IReadOnlySet<long> taken)
+    public long? Allocate(string name, IReadOnlySet<long> taken)
     {
         if (Count == 0) return null;
         var open = Count - ReservedCount;

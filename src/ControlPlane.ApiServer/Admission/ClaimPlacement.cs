@@ -20,43 +20,43 @@ internal static class ClaimPlacement
     /// changed: a claim deleted concurrently would lose its data under a running pod.
     /// </returns>
     /// <exception cref="ApiException">422 if a claim is missing, is being deleted, or is on another node.</exception>
-    public static IReadOnlyCollection<Replacement> Take(StoreView view, JsonObject pod, string node)
+    public static IReadOnlyCollection<Replacement> Assign(StoreView view, JsonObject pod, string node)
     {
-        List<Replacement>? taken = null;
+        List<Replacement>? claims = null;
         foreach (var volume in pod.Items("spec", "volumes"))
         {
             if (StoredPods.ClaimOf(pod, volume) is not { Length: > 0 } name) continue;
             var record = view.Find(PersistentVolumeClaim.Resource, pod.Metadata().Text("namespace"), name)
-                ?? throw Refusal(pod, node, $"persistentvolumeclaim \"{name}\" not found");
-            if (taken?.Any(other => other.Existing == record) == true) continue;
+                ?? throw Rejection(pod, node, $"persistentvolumeclaim \"{name}\" not found");
+            if (claims?.Any(other => other.Existing == record) == true) continue;
             var claim = StoredObjects.ToDocument(record);
             if (claim.Metadata().Has("deletionTimestamp"))
             {
-                throw Refusal(pod, node, $"persistentvolumeclaim \"{name}\" is being deleted");
+                throw Rejection(pod, node, $"persistentvolumeclaim \"{name}\" is being deleted");
             }
 
-            if (NodeOf(view, claim) is { Length: > 0 } home)
+            if (NodeOf(view, claim) is { Length: > 0 } claimNode)
             {
-                if (home != node)
+                if (claimNode != node)
                 {
-                    throw Refusal(pod, node, $"persistentvolumeclaim \"{name}\" is on node \"{home}\"");
+                    throw Rejection(pod, node, $"persistentvolumeclaim \"{name}\" is on node \"{claimNode}\"");
                 }
 
-                (taken ??= []).Add(Replacement.Unchanged(record));
+                (claims ??= []).Add(Replacement.Unchanged(record));
                 continue;
             }
 
             if (claim.Text("spec", "volumeName").Length > 0)
             {
-                (taken ??= []).Add(Replacement.Unchanged(record));
+                (claims ??= []).Add(Replacement.Unchanged(record));
                 continue;
             }
 
             claim.Metadata().ObjectOrNew("annotations")[PersistentVolumeClaim.SelectedNodeAnnotation] = node;
-            (taken ??= []).Add(new Replacement(record, StoredForm.Encode(claim)));
+            (claims ??= []).Add(new Replacement(record, StoredForm.Encode(claim)));
         }
 
-        return taken ?? [];
+        return claims ?? [];
     }
 
     // A statically provisioned volume can be on any node; the scheduler checks its node affinity.
@@ -72,7 +72,7 @@ internal static class ClaimPlacement
             : "";
     }
 
-    private static ApiException Refusal(JsonObject pod, string node, string detail)
+    private static ApiException Rejection(JsonObject pod, string node, string detail)
     {
         var errors = new FieldErrors();
         errors.Invalid("target.name", $"\"{node}\"", detail);

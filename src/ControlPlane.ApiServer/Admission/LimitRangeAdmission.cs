@@ -20,7 +20,7 @@ internal static class LimitRangeAdmission
     private const string Annotation = "kubernetes.io/limit-ranger";
 
     /// <summary>Sets missing container requests and limits, and lists them in a pod annotation.</summary>
-    public static void Default(JsonObject pod, ValueCheck values, StoreView view, string? @namespace)
+    public static void Default(JsonObject pod, StoredValueValidator values, StoreView view, string? @namespace)
     {
         var notes = new List<string>();
         foreach (var item in ItemsOf(values, view, @namespace))
@@ -31,8 +31,8 @@ internal static class LimitRangeAdmission
             {
                 foreach (var container in (pod.Object("spec")?[list] as JsonArray ?? []).OfType<JsonObject>())
                 {
-                    Complete(container, "requests", item.DefaultRequest, name, notes);
-                    Complete(container, "limits", item.Default, name, notes);
+                    ApplyDefaults(container, "requests", item.DefaultRequest, name, notes);
+                    ApplyDefaults(container, "limits", item.Default, name, notes);
                 }
             }
         }
@@ -48,7 +48,7 @@ internal static class LimitRangeAdmission
 
     /// <summary>Validates a pod's resources after defaulting.</summary>
     /// <exception cref="ApiException">403, listing every violated bound.</exception>
-    public static void Check(JsonObject document, ValueCheck values, StoreView view, string? @namespace)
+    public static void Check(JsonObject document, StoredValueValidator values, StoreView view, string? @namespace)
     {
         var items = ItemsOf(values, view, @namespace).ToList();
         if (items.Count == 0) return;
@@ -69,12 +69,12 @@ internal static class LimitRangeAdmission
             }
         }
 
-        Refuse(Pod.Resource, pod.Metadata.Name, problems);
+        ThrowIfAny(Pod.Resource, pod.Metadata.Name, problems);
     }
 
     /// <summary>Validates a claim's size.</summary>
     /// <exception cref="ApiException">403, listing every violated bound.</exception>
-    public static void CheckClaim(JsonObject document, ValueCheck values, StoreView view, string? @namespace)
+    public static void CheckClaim(JsonObject document, StoredValueValidator values, StoreView view, string? @namespace)
     {
         var problems = new List<string>();
         foreach (var item in ItemsOf(values, view, @namespace).Where(item => item.Type == "PersistentVolumeClaim"))
@@ -84,10 +84,10 @@ internal static class LimitRangeAdmission
             Check(item, size, size, problems);
         }
 
-        Refuse(PersistentVolumeClaim.Resource, document.Metadata().Text("name"), problems);
+        ThrowIfAny(PersistentVolumeClaim.Resource, document.Metadata().Text("name"), problems);
     }
 
-    private static void Refuse(ResourceDescriptor resource, string name, List<string> problems)
+    private static void ThrowIfAny(ResourceDescriptor resource, string name, List<string> problems)
     {
         if (problems.Count == 0) return;
         var distinct = problems.Distinct().ToList();
@@ -95,10 +95,11 @@ internal static class LimitRangeAdmission
             resource, name, distinct.Count == 1 ? distinct[0] : $"[{string.Join(", ", distinct)}]");
     }
 
-    private static IEnumerable<LimitRangeItem> ItemsOf(ValueCheck values, StoreView view, string? @namespace) =>
+    private static IEnumerable<LimitRangeItem> ItemsOf(
+        StoredValueValidator values, StoreView view, string? @namespace) =>
         values.All<LimitRange>(view, @namespace).SelectMany(found => found.Object.Spec.Limits);
 
-    private static void Complete(
+    private static void ApplyDefaults(
         JsonObject container,
         string field,
         IReadOnlyDictionary<string, string>? defaults,
@@ -125,23 +126,23 @@ internal static class LimitRangeAdmission
         IReadOnlyDictionary<string, Quantity> limits,
         List<string> problems)
     {
-        foreach (var (name, least) in Read(item.Min))
+        foreach (var (name, min) in Read(item.Min))
         {
-            var rule = $"minimum {name} usage per {item.Type} is {least}";
+            var rule = $"minimum {name} usage per {item.Type} is {min}";
             if (!requests.TryGetValue(name, out var request)) problems.Add($"{rule}.  No request is specified");
-            else if (request < least) problems.Add($"{rule}, but request is {request}");
-            else if (limits.TryGetValue(name, out var limit) && limit < least)
+            else if (request < min) problems.Add($"{rule}, but request is {request}");
+            else if (limits.TryGetValue(name, out var limit) && limit < min)
             {
                 problems.Add($"{rule}, but limit is {limit}");
             }
         }
 
-        foreach (var (name, most) in Read(item.Max))
+        foreach (var (name, max) in Read(item.Max))
         {
-            var rule = $"maximum {name} usage per {item.Type} is {most}";
+            var rule = $"maximum {name} usage per {item.Type} is {max}";
             if (!limits.TryGetValue(name, out var limit)) problems.Add($"{rule}.  No limit is specified");
-            else if (limit > most) problems.Add($"{rule}, but limit is {limit}");
-            else if (requests.TryGetValue(name, out var request) && request > most)
+            else if (limit > max) problems.Add($"{rule}, but limit is {limit}");
+            else if (requests.TryGetValue(name, out var request) && request > max)
             {
                 problems.Add($"{rule}, but request is {request}");
             }

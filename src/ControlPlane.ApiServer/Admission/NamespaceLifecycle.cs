@@ -20,14 +20,15 @@ internal static class NamespaceLifecycle
         resource.IsNamespaced && @namespace is not null ? view.Find(Namespace.Resource, null, @namespace) : null;
 
     /// <exception cref="ApiException">404 when the namespace does not exist, 403 when it is terminating.</exception>
-    public static void AdmitCreate(Record? home, ResourceDescriptor resource, string? @namespace, string name)
+    public static void AdmitCreate(
+        Record? namespaceRecord, ResourceDescriptor resource, string? @namespace, string name)
     {
         if (!resource.IsNamespaced) return;
-        if (home is null) throw ApiErrors.NotFound(Namespace.Resource, @namespace ?? "");
+        if (namespaceRecord is null) throw ApiErrors.NotFound(Namespace.Resource, @namespace ?? "");
         // Skip parsing when the bytes show that the namespace is not terminating, which is the common case.
-        var stored = home.Value.Span;
+        var stored = namespaceRecord.Value.Span;
         if (stored.IndexOf("\"deletionTimestamp\""u8) < 0 && stored.IndexOf("\"Terminating\""u8) < 0) return;
-        var document = StoredObjects.ToDocument(home);
+        var document = StoredObjects.ToDocument(namespaceRecord);
         if (document.Metadata()["deletionTimestamp"] is null
             && document.Object("status").Text("phase") != "Terminating")
         {

@@ -34,7 +34,7 @@ internal static class NodeAdmission
             // Only real nodes get a range. Tens of thousands of simulated nodes would exhaust the pool.
             if (node.Text("metadata", "annotations", Node.AgentAnnotation).Length == 0
                 || node.Text("metadata", "labels", Node.SimulatedLabel) == "true") return null;
-            if (Choose(node.Metadata().Text("name"), view) is not { } range)
+            if (Allocate(node.Metadata().Text("name"), view) is not { } range)
             {
                 warnings.Add(ClusterRanges.ExhaustedMessage);
                 return null;
@@ -57,7 +57,7 @@ internal static class NodeAdmission
         return isNew ? new Compare.ModifiedRevision(Start, Comparison.Less, view.Revision.Next) { End = End } : null;
     }
 
-    private static Ipv4Range? Choose(string name, StoreView view)
+    private static Ipv4Range? Allocate(string name, StoreView view)
     {
         var cluster = StoredRanges.Of(view);
         var size = new Ipv4Range(0, cluster.NodePrefixLength).Count;
@@ -73,7 +73,7 @@ internal static class NodeAdmission
                 for (var part = first; part * size < end; part++) taken.Add(part);
             }
 
-            if (new AddressPool(0, (int)(pods.Count / size), 0).Choose(name, taken) is { } free)
+            if (new AddressPool(0, (int)(pods.Count / size), 0).Allocate(name, taken) is { } free)
             {
                 return new(pods.First + free * size, cluster.NodePrefixLength);
             }

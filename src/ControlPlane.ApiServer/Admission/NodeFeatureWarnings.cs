@@ -26,15 +26,15 @@ internal sealed class NodeFeatureWarnings(StoreView view, ICollection<string> wa
     public void Add(JsonObject document, ResourceDescriptor resource)
     {
         if (resource.Group is not ("" or "apps" or "batch")) return;
-        if (resource.Plural == "services") AddOfService(document);
-        else if (resource.Plural == "pods") AddOfPod(document, null);
+        if (resource.Plural == "services") CheckService(document);
+        else if (resource.Plural == "pods") CheckPod(document, null);
         else if (Array.Find(TemplatePaths, path => document.Object(path) is not null) is { } found)
         {
-            AddOfPod(document.Object(found)!, string.Join('.', found));
+            CheckPod(document.Object(found)!, string.Join('.', found));
         }
     }
 
-    private void AddOfService(JsonObject service)
+    private void CheckService(JsonObject service)
     {
         if (service.Text("spec", "clusterIP") is "" or "None") return;
         if (AnyNode(node => node is { Runtime: not "process", IsRootless: false })) return;
@@ -42,20 +42,21 @@ internal sealed class NodeFeatureWarnings(StoreView view, ICollection<string> wa
             + "service's endpoints");
     }
 
-    private void AddOfPod(JsonObject pod, string? templatePath)
+    private void CheckPod(JsonObject pod, string? templatePath)
     {
         if (pod.Object("spec") is not { } spec) return;
         var path = templatePath is null ? "spec" : $"{templatePath}.spec";
         var choice = pod.Text("metadata", "annotations", RuntimeLabels.Runtime);
         bool RunsImages(NodeRuntime node) =>
             node.Runtime == "oci" || choice == "images" || (choice != "process" && node.Runtime == "images");
-        Need images = new(RunsImages, choice == "process"
+        Requirement images = new(RunsImages, choice == "process"
             ? $"the annotation {RuntimeLabels.Runtime} asks for host processes" : "no node runs images");
-        Need root = new(node => !node.IsRootless, "no agent runs as root");
+        Requirement root = new(node => !node.IsRootless, "no agent runs as root");
 
         if (spec.TextOrNull("runtimeClassName") is { } name && HandlerOf(name) is not ("runc" or "crun"))
         {
-            Require($"{path}.runtimeClassName", new Need(node => node.Runtime == "oci", "no agent has --runtime oci"));
+            Require($"{path}.runtimeClassName",
+                new Requirement(node => node.Runtime == "oci", "no agent has --runtime oci"));
         }
 
         if (spec.Count("hostAliases") > 0) Require($"{path}.hostAliases", images);
@@ -68,21 +69,21 @@ internal sealed class NodeFeatureWarnings(StoreView view, ICollection<string> wa
             if (security.Text("supplementalGroupsPolicy") == "Strict")
             {
                 Require($"{path}.securityContext.supplementalGroupsPolicy",
-                    new Need(node => node.Runtime != "oci", "all agents have --runtime oci"));
+                    new Requirement(node => node.Runtime != "oci", "all agents have --runtime oci"));
             }
         }
 
-        AddOfPart(spec, path);
+        CheckSharedFields(spec, path);
         foreach (var list in (ReadOnlySpan<string>)["initContainers", "containers"])
         {
             foreach (var (index, container) in spec.Items(list).Index())
             {
-                AddOfPart(container, $"{path}.{list}[{index}]");
+                CheckSharedFields(container, $"{path}.{list}[{index}]");
             }
         }
 
         // Checks the fields that exist on both the pod and its containers.
-        void AddOfPart(JsonObject part, string at)
+        void CheckSharedFields(JsonObject part, string at)
         {
             if (part.Object("resources", "limits") is { } limits && (limits.Has("cpu") || limits.Has("memory")))
             {
@@ -108,11 +109,11 @@ internal sealed class NodeFeatureWarnings(StoreView view, ICollection<string> wa
         view.Find(RuntimeClassAdmission.Resource, null, runtimeClass) is { } record
             ? StoredObjects.ToDocument(record).Text("handler") : runtimeClass;
 
-    private void Require(string path, params Need[] needs)
+    private void Require(string path, params Requirement[] needs)
     {
         if (Array.Find(needs, need => !AnyNode(need.IsMetBy)) is { } unmet)
         {
-            warnings.Add($"{path}: has no effect: {unmet.WhyNot}");
+            warnings.Add($"{path}: has no effect: {unmet.UnmetReason}");
         }
     }
 
@@ -135,5 +136,5 @@ internal sealed class NodeFeatureWarnings(StoreView view, ICollection<string> wa
 
     private readonly record struct NodeRuntime(string Runtime, bool IsRootless);
 
-    private sealed record Need(Func<NodeRuntime, bool> IsMetBy, string WhyNot);
+    private sealed record Requirement(Func<NodeRuntime, bool> IsMetBy, string UnmetReason);
 }

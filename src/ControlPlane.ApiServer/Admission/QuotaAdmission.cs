@@ -28,7 +28,7 @@ internal static class QuotaAdmission
     /// 403 if the object would exceed a quota or omits a resource that a quota requires.
     /// </exception>
     public static IReadOnlyCollection<Replacement> Charge(
-        ValueCheck values,
+        StoredValueValidator values,
         StoreView view,
         ResourceDescriptor resource,
         string? @namespace,
@@ -43,22 +43,22 @@ internal static class QuotaAdmission
         {
             // `Count` includes the quota itself. A transaction cannot both delete a quota and update its usage.
             if (resource == ResourceQuota.Resource && quota.Metadata.Name == before?.Metadata().Text("name")) continue;
-            var (former, next) =
+            var (previous, next) =
                 (QuotaUsage.Of(quota.Spec, resource, before), QuotaUsage.Of(quota.Spec, resource, after));
             var used = new SortedDictionary<string, Quantity>(StringComparer.Ordinal);
-            var more = new SortedDictionary<string, Quantity>(StringComparer.Ordinal);
+            var increase = new SortedDictionary<string, Quantity>(StringComparer.Ordinal);
             foreach (var name in (quota.Spec.Hard ?? new Dictionary<string, string>()).Keys)
             {
-                var difference = next.GetValueOrDefault(name) - former.GetValueOrDefault(name);
+                var difference = next.GetValueOrDefault(name) - previous.GetValueOrDefault(name);
                 if (difference.IsZero) continue;
-                more[name] = difference;
+                increase[name] = difference;
                 var sum = Read(quota.Status.Used, name) + difference;
                 used[name] = sum.IsNegative ? Quantity.Zero : sum;
             }
 
             if (before is null) RequireAmounts(quota, resource, after!);
             if (used.Count == 0) continue;
-            RequireRoom(quota, resource, (after ?? before)!.Metadata().Text("name"), more, used);
+            RequireWithinQuota(quota, resource, (after ?? before)!.Metadata().Text("name"), increase, used);
             var document = StoredObjects.ToDocument(record);
             var total = document.ObjectOrNew("status").ObjectOrNew("used");
             foreach (var (name, amount) in used) total[name] = amount.ToString();
@@ -70,7 +70,7 @@ internal static class QuotaAdmission
 
     /// <summary>Sets a quota's status to the current usage of its namespace.</summary>
     public static void Count(
-        JsonObject document, ValueCheck values, StoreView view, ResourceRegistry registry, string @namespace)
+        JsonObject document, StoredValueValidator values, StoreView view, ResourceRegistry registry, string @namespace)
     {
         var quota = document.Deserialize(ResourceQuota.TypeInfo)!;
         var used = new SortedDictionary<string, Quantity>(StringComparer.Ordinal);
@@ -139,22 +139,23 @@ internal static class QuotaAdmission
             $"failed quota: {quota.Metadata.Name}: must specify {missing}");
     }
 
-    private static void RequireRoom(
+    private static void RequireWithinQuota(
         ResourceQuota quota,
         ResourceDescriptor resource,
         string name,
-        SortedDictionary<string, Quantity> more,
+        SortedDictionary<string, Quantity> increase,
         SortedDictionary<string, Quantity> used)
     {
-        var exceeded = used.Where(amount => more[amount.Key] > Quantity.Zero && amount.Value > Read(
+        var exceeded = used.Where(amount => increase[amount.Key] > Quantity.Zero && amount.Value > Read(
             quota.Spec.Hard, amount.Key)).Select(amount => amount.Key).ToList();
         if (exceeded.Count == 0) return;
         throw ApiErrors.Forbidden(
-            resource, name, $"exceeded quota: {quota.Metadata.Name}, requested: {Spell(one => more[one])},"
-            + $" used: {Spell(one => Read(quota.Status.Used, one))}, limited:"
-                + $" {Spell(one => Read(quota.Spec.Hard, one))}");
+            resource, name, $"exceeded quota: {quota.Metadata.Name}, requested: {Format(one => increase[one])},"
+            + $" used: {Format(one => Read(quota.Status.Used, one))}, limited:"
+                + $" {Format(one => Read(quota.Spec.Hard, one))}");
 
-        string Spell(Func<string, Quantity> amount) => string.Join(",", exceeded.Select(one => $"{one}={amount(one)}"));
+        string Format(Func<string, Quantity> amount) =>
+            string.Join(",", exceeded.Select(one => $"{one}={amount(one)}"));
     }
 
     private static Quantity Read(IReadOnlyDictionary<string, string>? amounts, string name) =>

@@ -16,7 +16,7 @@ internal sealed class ServiceAdmission
     /// The lock key that serializes Service writes that allocate, so they do not conflict with each other. It is not a
     /// valid namespace name.
     /// </summary>
-    public const string Turn = "/services";
+    public const string LockKey = "/services";
 
     private const string HealthCheckPort = "healthCheckNodePort";
 
@@ -28,8 +28,8 @@ internal sealed class ServiceAdmission
     private readonly string _name;
     private readonly StoreView _view;
     private readonly FieldErrors _errors = new();
-    private readonly Lazy<Taken> _taken;
-    private bool _hasNew;
+    private readonly Lazy<Allocations> _allocations;
+    private bool _hasAllocated;
 
     private ServiceAdmission(JsonObject service, JsonObject? existing, StoreView view)
     {
@@ -38,8 +38,9 @@ internal sealed class ServiceAdmission
         var metadata = service.Metadata();
         _name = $"{metadata.Text("namespace")}/{metadata.Text("name")}";
         _view = view;
-        _taken =
-            new(() => ByOthers(ObjectKeys.Of(Service.Resource, metadata.Text("namespace"), metadata.Text("name"))));
+        _allocations =
+            new(() => AllocationsOfOthers(
+                ObjectKeys.Of(Service.Resource, metadata.Text("namespace"), metadata.Text("name"))));
     }
 
     /// <summary>Allocates missing addresses and ports, and validates requested ones.</summary>
@@ -56,7 +57,7 @@ internal sealed class ServiceAdmission
             throw ApiErrors.Invalid(Service.Resource.Kind, service.Metadata().Text("name"), admission._errors);
         }
 
-        return admission._hasNew
+        return admission._hasAllocated
             ? new Compare.ModifiedRevision(Start, Comparison.Less, view.Revision.Next) { End = End }
             : null;
     }
@@ -89,18 +90,18 @@ internal sealed class ServiceAdmission
         }
 
         if (given.Length == 0) given = _spec.Texts("clusterIPs").FirstOrDefault(before);
-        if (given.Length == 0) given = ChooseAddress();
+        if (given.Length == 0) given = AllocateAddress();
         else if (given != before && given != "None") CheckAddress(given);
         _spec["clusterIP"] = given;
         _spec["clusterIPs"] = new JsonArray(given);
     }
 
-    private string ChooseAddress()
+    private string AllocateAddress()
     {
-        _hasNew = true;
+        _hasAllocated = true;
         foreach (var pool in StoredRanges.OfServices(_view).Select(AddressPool.ClusterIpsOf))
         {
-            if (pool.Choose(_name, _taken.Value.Addresses) is { } number) return Ipv4Range.AddressOf(number);
+            if (pool.Allocate(_name, _allocations.Value.Addresses) is { } number) return Ipv4Range.AddressOf(number);
         }
 
         _errors.Invalid("spec.clusterIPs",
@@ -111,7 +112,7 @@ internal sealed class ServiceAdmission
 
     private void CheckAddress(string given)
     {
-        _hasNew = true;
+        _hasAllocated = true;
         var value = $"[\"{given}\"]";
         if (!AddressPool.TryNumber(given, out var number))
         {
@@ -124,7 +125,7 @@ internal sealed class ServiceAdmission
             _errors.Invalid("spec.clusterIPs", value, $"failed to allocate IP {given}: the provided IP is not "
                 + $"in the valid range. The range of valid IPs is {string.Join(", ", ranges)}");
         }
-        else if (_taken.Value.Addresses.Contains(number))
+        else if (_allocations.Value.Addresses.Contains(number))
         {
             _errors.Invalid(
                 "spec.clusterIPs", value, $"failed to allocate IP {given}: provided IP is already allocated");
@@ -153,7 +154,7 @@ internal sealed class ServiceAdmission
             }
 
             if (given == 0) given = before;
-            if (given == 0) given = ChoosePort(ports, port, own);
+            if (given == 0) given = AllocatePort(ports, port, own);
             else if (given != before) CheckPort(given, $"spec.ports[{i}].nodePort");
             own.Add(given);
             port["nodePort"] = given;
@@ -163,18 +164,18 @@ internal sealed class ServiceAdmission
         var stored = _before.Number(HealthCheckPort);
         var wanted = _spec.Number(HealthCheckPort) ?? stored;
         if (wanted is { } number && number != stored) CheckPort(number, $"spec.{HealthCheckPort}");
-        _spec[HealthCheckPort] = wanted ?? ChoosePort([], [], own);
+        _spec[HealthCheckPort] = wanted ?? AllocatePort([], [], own);
     }
 
     // Entries with the same port and different protocols share a node port.
-    private long ChoosePort(List<JsonObject> ports, JsonObject port, HashSet<long> own)
+    private long AllocatePort(List<JsonObject> ports, JsonObject port, HashSet<long> own)
     {
-        _hasNew = true;
+        _hasAllocated = true;
         var twin = ports.Find(
             other => other != port && other.Number("port") == port.Number("port") && other.Number("nodePort") is > 0);
         if (twin.Number("nodePort") is { } shared) return shared;
-        if (AddressPool.NodePorts.Choose(
-            $"{_name}:{port.Number("port")}", new HashSet<long>(_taken.Value.Ports.Concat(own))) is { } number)
+        if (AddressPool.NodePorts.Allocate(
+            $"{_name}:{port.Number("port")}", new HashSet<long>(_allocations.Value.Ports.Concat(own))) is { } number)
         {
             return number;
         }
@@ -186,13 +187,13 @@ internal sealed class ServiceAdmission
 
     private void CheckPort(long given, string path)
     {
-        _hasNew = true;
+        _hasAllocated = true;
         if (!AddressPool.NodePorts.Contains(given))
         {
             _errors.Invalid(
                 path, $"{given}", "provided port is not in the valid range. The range of valid ports is 30000-32767");
         }
-        else if (_taken.Value.Ports.Contains(given))
+        else if (_allocations.Value.Ports.Contains(given))
         {
             _errors.Invalid(path, $"{given}", "provided port is already allocated");
         }
@@ -205,9 +206,9 @@ internal sealed class ServiceAdmission
         left.Number("port") == right.Number("port") && left.Text("protocol") == right.Text("protocol");
 
     // Scans all other Services. That is cheap enough: there are at most thousands, and creates are infrequent.
-    private Taken ByOthers(byte[] self)
+    private Allocations AllocationsOfOthers(byte[] self)
     {
-        var taken = new Taken([], []);
+        var taken = new Allocations([], []);
         foreach (var record in _view.Range(Start, End))
         {
             if (record.Key.Span.SequenceEqual(self)) continue;
@@ -223,5 +224,5 @@ internal sealed class ServiceAdmission
         return taken;
     }
 
-    private sealed record Taken(HashSet<long> Addresses, HashSet<long> Ports);
+    private sealed record Allocations(HashSet<long> Addresses, HashSet<long> Ports);
 }

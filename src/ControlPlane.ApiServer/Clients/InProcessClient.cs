@@ -30,10 +30,10 @@ public sealed class InProcessClient : IResourceClient
     internal InProcessClient(ApiPipeline pipeline) => _pipeline = pipeline;
 
     public async Task<ResourceObject> GetAsync(ResourceKey key, CancellationToken cancellationToken) =>
-        await AnswerAsync(() => _pipeline.GetAsync(key, Freshness.Consistent, cancellationToken).AsTask());
+        await MapErrorsAsync(() => _pipeline.GetAsync(key, Freshness.Consistent, cancellationToken).AsTask());
 
     public Task<ResourceList> ListAsync(
-        ResourceDescriptor resource, ListQuery query, CancellationToken cancellationToken) => AnswerAsync(async () =>
+        ResourceDescriptor resource, ListQuery query, CancellationToken cancellationToken) => MapErrorsAsync(async () =>
     {
         var freshness = query.AtRevision is { } revision ? Freshness.Exactly(revision) : Freshness.Consistent;
         var page = await _pipeline.ListAsync(
@@ -49,7 +49,7 @@ public sealed class InProcessClient : IResourceClient
         long afterRevision,
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        using var cursor = await AnswerAsync(() => _pipeline.WatchAsync(
+        using var cursor = await MapErrorsAsync(() => _pipeline.WatchAsync(
             Selection.Of(resource, query), afterRevision, cancellationToken).AsTask());
         await using var cancelled = cancellationToken.UnsafeRegister(
             static state => ((WatchCursor)state!).Wake(), cursor);
@@ -58,29 +58,29 @@ public sealed class InProcessClient : IResourceClient
         try
         {
             var changes = new List<SelectedChange>();
-            var told = afterRevision;
-            var isAsked = false;
+            var lastSent = afterRevision;
+            var isBookmarkRequested = false;
             while (!cancellationToken.IsCancellationRequested)
             {
                 // Check before reading, so that the bookmark covers everything committed before it was requested.
-                isAsked |= watch.TakeQuestion();
+                isBookmarkRequested |= watch.ConsumeBookmarkRequest();
                 cursor.Read(changes, ChangesPerRead);
                 foreach (var change in changes)
                 {
-                    told = change.Revision;
+                    lastSent = change.Revision;
                     yield return new WatchEvent(change.Type, change.Object, change.Revision);
                 }
 
                 if (cursor.HasEnded) yield break;
                 if (changes.Count == 0)
                 {
-                    if (isAsked && cursor.Revision > told)
+                    if (isBookmarkRequested && cursor.Revision > lastSent)
                     {
-                        told = cursor.Revision;
-                        yield return new WatchEvent(WatchEventType.Bookmark, null, told);
+                        lastSent = cursor.Revision;
+                        yield return new WatchEvent(WatchEventType.Bookmark, null, lastSent);
                     }
 
-                    isAsked = false;
+                    isBookmarkRequested = false;
                     await cursor.WaitAsync();
                 }
 
@@ -97,7 +97,7 @@ public sealed class InProcessClient : IResourceClient
     {
         foreach (var watch in _watches)
         {
-            if (watch.Cursor.Selection.Resource.Kind == resource.Kind) watch.Ask();
+            if (watch.Cursor.Selection.Resource.Kind == resource.Kind) watch.RequestBookmark();
         }
 
         return true;
@@ -109,7 +109,7 @@ public sealed class InProcessClient : IResourceClient
         ReadOnlyMemory<byte> json,
         WriteQuery query,
         CancellationToken cancellationToken) =>
-        AnswerAsync(() => _pipeline.CreateAsync(
+        MapErrorsAsync(() => _pipeline.CreateAsync(
             resource, @namespace, () => Parse(json), RequestOf(query), cancellationToken));
 
     public Task<ResourceObject> UpdateAsync(
@@ -118,7 +118,7 @@ public sealed class InProcessClient : IResourceClient
         ReadOnlyMemory<byte> json,
         WriteQuery query,
         CancellationToken cancellationToken) =>
-        AnswerAsync(() => _pipeline.UpdateAsync(
+        MapErrorsAsync(() => _pipeline.UpdateAsync(
             key, subresource, () => Parse(json), RequestOf(query), cancellationToken));
 
     public Task<ResourceObject> PatchAsync(
@@ -128,11 +128,11 @@ public sealed class InProcessClient : IResourceClient
         ReadOnlyMemory<byte> patch,
         WriteQuery query,
         CancellationToken cancellationToken) =>
-        AnswerAsync(() => _pipeline.PatchAsync(
+        MapErrorsAsync(() => _pipeline.PatchAsync(
             key, subresource, kind, DocumentReader.ParsePatch(patch.Span), RequestOf(query), cancellationToken));
 
     public Task<ResourceObject> DeleteAsync(
-        ResourceKey key, DeleteQuery query, CancellationToken cancellationToken) => AnswerAsync(async () =>
+        ResourceKey key, DeleteQuery query, CancellationToken cancellationToken) => MapErrorsAsync(async () =>
     {
         var request = new DeleteRequest(
             query.Propagation, query.GracePeriodSeconds, query.Uid, query.ResourceVersion?.ToString(), DryRun: false,
@@ -143,7 +143,7 @@ public sealed class InProcessClient : IResourceClient
     /// <summary>Deletes a pod unless that would violate a PodDisruptionBudget.</summary>
     /// <exception cref="ApiException">429 if the eviction is not allowed now; the message gives the reason.</exception>
     public Task EvictAsync(ResourceKey pod, string uid, CancellationToken cancellationToken) =>
-        AnswerAsync(async () =>
+        MapErrorsAsync(async () =>
         {
             await _pipeline.EvictAsync(pod, new(null, null, uid, null, DryRun: false, []), cancellationToken);
             return true;
@@ -151,7 +151,7 @@ public sealed class InProcessClient : IResourceClient
 
     public Task<IReadOnlyList<ApiStatus?>> BindAsync(
         IReadOnlyList<PodBinding> bindings, CancellationToken cancellationToken) =>
-        AnswerAsync(() => _pipeline.BindAsync(bindings, cancellationToken));
+        MapErrorsAsync(() => _pipeline.BindAsync(bindings, cancellationToken));
 
     private static JsonObject Parse(ReadOnlyMemory<byte> json) => DocumentReader.Parse(json.Span, []);
 
@@ -163,11 +163,11 @@ public sealed class InProcessClient : IResourceClient
         };
 
     // Map store exceptions to API errors, so that this client fails like the HTTP client.
-    private static async Task<T> AnswerAsync<T>(Func<Task<T>> ask)
+    private static async Task<T> MapErrorsAsync<T>(Func<Task<T>> call)
     {
         try
         {
-            return await ask();
+            return await call();
         }
         catch (StoreUnavailableException exception)
         {
@@ -178,17 +178,17 @@ public sealed class InProcessClient : IResourceClient
     /// <summary>A watch on which a bookmark can be requested.</summary>
     private sealed class OpenWatch(WatchCursor cursor)
     {
-        private bool _isAsked;
+        private bool _isBookmarkRequested;
 
         public WatchCursor Cursor => cursor;
 
-        public void Ask()
+        public void RequestBookmark()
         {
-            Volatile.Write(ref _isAsked, true);
+            Volatile.Write(ref _isBookmarkRequested, true);
             cursor.Wake();
         }
 
         /// <summary>Returns whether a bookmark was requested since the last call.</summary>
-        public bool TakeQuestion() => Interlocked.Exchange(ref _isAsked, false);
+        public bool ConsumeBookmarkRequest() => Interlocked.Exchange(ref _isBookmarkRequested, false);
     }
 }

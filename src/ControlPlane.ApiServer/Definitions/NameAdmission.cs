@@ -18,7 +18,7 @@ internal static class NameAdmission
 
     /// <summary>Sets the accepted names in the definition's status.</summary>
     /// <returns>The comparison that guarantees they are still free at commit.</returns>
-    public static Compare Admit(JsonObject definition, ValueCheck values, StoreView view, DateTimeOffset now)
+    public static Compare Admit(JsonObject definition, StoredValueValidator values, StoreView view, DateTimeOffset now)
     {
         var (name, group) = (definition.Text("metadata", "name"), definition.Text("spec", "group"));
         // A definition is named "plural.group".

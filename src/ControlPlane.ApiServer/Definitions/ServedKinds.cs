@@ -14,13 +14,13 @@ namespace ControlPlane.ApiServer.Definitions;
 /// The resources that this server serves: the built-in ones and those defined by CRDs. Custom resources are a function
 /// of the store's state, so all servers agree on them and serve them as soon as they apply the CRD. Thread-safe.
 /// </summary>
-internal sealed class ServedKinds(ResourceRegistry builtIn, IReplicatedStore store, ValueCheck values)
+internal sealed class ServedKinds(ResourceRegistry builtIn, IReplicatedStore store, StoredValueValidator values)
 {
     private static readonly byte[] Start = ObjectKeys.Prefix(CustomResourceDefinition.Resource, null);
     private static readonly byte[] End = ObjectKeys.EndOf(Start);
 
     // Caches the most recently requested catalog. A request at an older revision rebuilds it, which is rare.
-    private volatile Edition _edition = new([], builtIn);
+    private volatile Catalog _catalog = new([], builtIn);
 
     /// <summary>The built-in resources, which never change.</summary>
     public ResourceRegistry BuiltIn => builtIn;
@@ -29,7 +29,7 @@ internal sealed class ServedKinds(ResourceRegistry builtIn, IReplicatedStore sto
     public ResourceRegistry Latest => At(store.Latest);
 
     /// <summary>Returns all resources in a view. The instance is reused until a CRD changes.</summary>
-    public ResourceRegistry At(StoreView view) => EditionOf(view).Registry;
+    public ResourceRegistry At(StoreView view) => CatalogOf(view).Registry;
 
     /// <summary>Returns all resources after a linearizable read.</summary>
     public async ValueTask<ResourceRegistry> ReadAsync(CancellationToken cancellationToken) =>
@@ -41,7 +41,7 @@ internal sealed class ServedKinds(ResourceRegistry builtIn, IReplicatedStore sto
     public (ResourceDescriptor Resource, Record Definition, bool IsTerminating) Find(
         ResourceDescriptor resource, StoreView view)
     {
-        foreach (var (record, definition) in EditionOf(view).Definitions)
+        foreach (var (record, definition) in CatalogOf(view).Definitions)
         {
             if (definition is null) continue;
             // In-process clients can use the storage version even if it is not served.
@@ -54,11 +54,11 @@ internal sealed class ServedKinds(ResourceRegistry builtIn, IReplicatedStore sto
         throw ApiErrors.NotServed();
     }
 
-    private Edition EditionOf(StoreView view)
+    private Catalog CatalogOf(StoreView view)
     {
-        var edition = _edition;
-        if (edition.IsOf(view.Range(Start, End))) return edition;
-        var known = edition.Definitions.ToDictionary(one => NameOf(one.Record));
+        var catalog = _catalog;
+        if (catalog.Matches(view.Range(Start, End))) return catalog;
+        var known = catalog.Definitions.ToDictionary(one => NameOf(one.Record));
         var definitions = ImmutableArray.CreateBuilder<Entry>();
         foreach (var record in view.Range(Start, End))
         {
@@ -67,7 +67,7 @@ internal sealed class ServedKinds(ResourceRegistry builtIn, IReplicatedStore sto
                 : new(record, Read(record)));
         }
 
-        return _edition = new Edition(definitions.ToImmutable(), builtIn);
+        return _catalog = new Catalog(definitions.ToImmutable(), builtIn);
     }
 
     private CustomDefinition? Read(Record record) =>
@@ -82,7 +82,7 @@ internal sealed class ServedKinds(ResourceRegistry builtIn, IReplicatedStore sto
     private sealed record Entry(Record Record, CustomDefinition? Definition);
 
     /// <summary>The CRDs of one store revision, sorted by name, and the registry built from them.</summary>
-    private sealed class Edition(ImmutableArray<Entry> definitions, ResourceRegistry builtIn)
+    private sealed class Catalog(ImmutableArray<Entry> definitions, ResourceRegistry builtIn)
     {
         private readonly Lazy<ResourceRegistry> _registry = new(() => definitions.IsEmpty
             ? builtIn
@@ -92,7 +92,7 @@ internal sealed class ServedKinds(ResourceRegistry builtIn, IReplicatedStore sto
 
         public ResourceRegistry Registry => _registry.Value;
 
-        public bool IsOf(IEnumerable<Record> records)
+        public bool Matches(IEnumerable<Record> records)
         {
             var at = 0;
             foreach (var record in records)

@@ -15,7 +15,7 @@ internal static class DiscoveryDocuments
     private static string SystemName =>
         OperatingSystem.IsWindows() ? "windows" : OperatingSystem.IsMacOS() ? "darwin" : "linux";
 
-    private static string ProcessorName =>
+    private static string ArchitectureName =>
         RuntimeInformation.ProcessArchitecture == Architecture.Arm64 ? "arm64" : "amd64";
 
     public static JsonObject Version() => new()
@@ -29,7 +29,7 @@ internal static class DiscoveryDocuments
         ["buildDate"] = "1970-01-01T00:00:00Z",
         ["goVersion"] = "",
         ["compiler"] = RuntimeInformation.FrameworkDescription,
-        ["platform"] = $"{SystemName}/{ProcessorName}",
+        ["platform"] = $"{SystemName}/{ArchitectureName}",
     };
 
     /// <summary>The document at <c>/api</c>.</summary>
@@ -73,10 +73,10 @@ internal static class DiscoveryDocuments
                 ["singularName"] = resource.Singular,
                 ["namespaced"] = resource.IsNamespaced,
                 ["kind"] = resource.Kind.Kind,
-                ["verbs"] = Texts(resource.Verbs),
+                ["verbs"] = StringArray(resource.Verbs),
             };
-            if (!resource.ShortNames.IsEmpty) row["shortNames"] = Texts(resource.ShortNames);
-            if (!resource.Categories.IsEmpty) row["categories"] = Texts(resource.Categories);
+            if (!resource.ShortNames.IsEmpty) row["shortNames"] = StringArray(resource.ShortNames);
+            if (!resource.Categories.IsEmpty) row["categories"] = StringArray(resource.Categories);
             if (resource.Verbs.Contains("watch")) row["storageVersionHash"] = StorageVersionHash(resource);
             rows.Add(row);
             foreach (var subresource in resource.Subresources)
@@ -94,7 +94,7 @@ internal static class DiscoveryDocuments
                 }
 
                 child["kind"] = subresource.Kind.Kind;
-                child["verbs"] = Texts(subresource.Verbs);
+                child["verbs"] = StringArray(subresource.Verbs);
                 rows.Add(child);
             }
         }
@@ -157,7 +157,7 @@ internal static class DiscoveryDocuments
             if (group.Length > 0) paths.Add("/apis/" + group);
         }
 
-        return new JsonObject { ["paths"] = Texts(paths) };
+        return new JsonObject { ["paths"] = StringArray(paths) };
     }
 
     // Computed as in kube-apiserver. Clients compare it to detect a change of storage version. Resources that cannot be
@@ -177,10 +177,10 @@ internal static class DiscoveryDocuments
                 ["responseKind"] = KindOf(resource.Kind, resource.Kind),
                 ["scope"] = resource.IsNamespaced ? "Namespaced" : "Cluster",
                 ["singularResource"] = resource.Singular,
-                ["verbs"] = Texts(resource.Verbs),
+                ["verbs"] = StringArray(resource.Verbs),
             };
-            if (!resource.ShortNames.IsEmpty) row["shortNames"] = Texts(resource.ShortNames);
-            if (!resource.Categories.IsEmpty) row["categories"] = Texts(resource.Categories);
+            if (!resource.ShortNames.IsEmpty) row["shortNames"] = StringArray(resource.ShortNames);
+            if (!resource.Categories.IsEmpty) row["categories"] = StringArray(resource.Categories);
             if (!resource.Subresources.IsEmpty)
             {
                 row["subresources"] = new JsonArray(
@@ -188,7 +188,7 @@ internal static class DiscoveryDocuments
                 {
                     ["subresource"] = subresource.Name,
                     ["responseKind"] = KindOf(subresource.Kind, resource.Kind),
-                    ["verbs"] = Texts(subresource.Verbs),
+                    ["verbs"] = StringArray(subresource.Verbs),
                 })]);
             }
 
@@ -199,9 +199,9 @@ internal static class DiscoveryDocuments
     }
 
     // Group and version are set only if they differ from the enclosing ones.
-    private static JsonObject KindOf(GroupVersionKind kind, GroupVersionKind around)
+    private static JsonObject KindOf(GroupVersionKind kind, GroupVersionKind enclosing)
     {
-        var isSame = kind.ApiVersion == around.ApiVersion;
+        var isSame = kind.ApiVersion == enclosing.ApiVersion;
         return new JsonObject
         {
             ["group"] = isSame ? "" : kind.Group,
@@ -231,5 +231,5 @@ internal static class DiscoveryDocuments
         registry.All.Where(resource => resource.Group == group).Select(resource => resource.Version).Distinct()
             .Order(VersionPriority.Instance);
 
-    private static JsonArray Texts(IEnumerable<string> texts) => new([.. texts.Select(text => (JsonNode)text)]);
+    private static JsonArray StringArray(IEnumerable<string> texts) => new([.. texts.Select(text => (JsonNode)text)]);
 }

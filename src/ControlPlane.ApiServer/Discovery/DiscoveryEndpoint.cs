@@ -19,47 +19,47 @@ internal sealed class DiscoveryEndpoint(ServedKinds kinds, Func<string> address)
         var registry = kinds.Latest;
         var pages = _pages;
         if (!ReferenceEquals(pages.Registry, registry)) _pages = pages = new(registry, address);
-        if (pages.Find(http.Request, path.Length > 1 ? path.TrimEnd('/') : path) is not { } made) return false;
+        if (pages.Find(http.Request, path.Length > 1 ? path.TrimEnd('/') : path) is not { } page) return false;
         http.Request.RequireGet();
-        if (made.RedirectTo is { } target)
+        if (page.RedirectTo is { } target)
         {
             http.Response.Redirect(target, permanent: true);
             return true;
         }
 
-        await SendAsync(http, made);
+        await SendAsync(http, page);
         return true;
     }
 
-    private static async Task SendAsync(HttpContext http, DiscoveryPage made)
+    private static async Task SendAsync(HttpContext http, DiscoveryPage page)
     {
         var (request, response) = (http.Request, http.Response);
-        response.Headers.ETag = made.Tag;
+        response.Headers.ETag = page.Tag;
         response.Headers.Vary = "Accept, Accept-Encoding";
         // A document whose URL contains its hash is immutable.
-        response.Headers.CacheControl = made.IsForEver ? "public, immutable, max-age=31536000" : "public";
-        if (request.Headers.IfNoneMatch.ToString() == made.Tag)
+        response.Headers.CacheControl = page.IsImmutable ? "public, immutable, max-age=31536000" : "public";
+        if (request.Headers.IfNoneMatch.ToString() == page.Tag)
         {
             response.StatusCode = StatusCodes.Status304NotModified;
             return;
         }
 
-        response.ContentType = made.ContentType;
-        if (made.Bytes.Length >= GzipThresholdBytes
+        response.ContentType = page.ContentType;
+        if (page.Bytes.Length >= GzipThresholdBytes
             && request.Headers.AcceptEncoding.ToString().Contains("gzip", StringComparison.OrdinalIgnoreCase))
         {
             response.Headers.ContentEncoding = "gzip";
             if (HttpMethods.IsHead(request.Method)) return;
             await using var gzip = new GZipStream(
                 response.BodyWriter.AsStream(leaveOpen: true), CompressionLevel.Fastest);
-            await gzip.WriteAsync(made.Bytes, http.RequestAborted);
+            await gzip.WriteAsync(page.Bytes, http.RequestAborted);
             return;
         }
 
-        response.ContentLength = made.Bytes.Length;
+        response.ContentLength = page.Bytes.Length;
         if (!HttpMethods.IsHead(request.Method))
         {
-            await response.BodyWriter.WriteInPiecesAsync(made.Bytes, http.RequestAborted);
+            await response.BodyWriter.WriteChunkedAsync(page.Bytes, http.RequestAborted);
         }
     }
 }

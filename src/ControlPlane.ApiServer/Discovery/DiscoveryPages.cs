@@ -19,7 +19,7 @@ internal sealed class DiscoveryPages(ResourceRegistry registry, Func<string> add
     private static readonly string BuildId = typeof(OpenApiDocuments).Module.ModuleVersionId.ToString("N")
         .ToUpperInvariant();
 
-    private readonly ConcurrentDictionary<string, DiscoveryPage> _made = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, DiscoveryPage> _cache = new(StringComparer.Ordinal);
 
     public ResourceRegistry Registry => registry;
 
@@ -42,10 +42,10 @@ internal sealed class DiscoveryPages(ResourceRegistry registry, Func<string> add
                                 : DiscoveryDocuments.Groups(registry));
             case "/openapi/v2":
                 return WantsProtobuf(request)
-                    ? Kept(
+                    ? Cached(
                         path + "?protobuf", "application/com.github.proto-openapi.spec.v2.v1.0+protobuf",
                         () => OpenApiDocuments.V2Protobuf(registry))
-                    : Kept(path, "application/json", () => OpenApiDocuments.V2(registry));
+                    : Cached(path, "application/json", () => OpenApiDocuments.V2(registry));
             case "/openapi/v3":
                 return Json(path, SchemaIndex) with { ContentType = "text/plain; charset=utf-8" };
         }
@@ -126,10 +126,10 @@ internal sealed class DiscoveryPages(ResourceRegistry registry, Func<string> add
                 return new DiscoveryPage([], "", "", $"/openapi/v3/{path}?hash={HashOf(path)}", false);
             }
 
-            var made = Kept(
+            var page = Cached(
                 "/openapi/v3/" + path, "application/json",
                 () => OpenApiDocuments.V3(registry, served.Group, served.Version));
-            return made with { IsForEver = hash.Length > 0 };
+            return page with { IsImmutable = hash.Length > 0 };
         }
 
         return null;
@@ -139,14 +139,14 @@ internal sealed class DiscoveryPages(ResourceRegistry registry, Func<string> add
         make() is { } document ? Json(path, () => document) : null;
 
     private DiscoveryPage Json(string key, Func<JsonObject> make) =>
-        Kept(key, "application/json", () => AnswerWriter.ToJson(make(), isPretty: false));
+        Cached(key, "application/json", () => ResponseWriter.ToJson(make(), isPretty: false));
 
-    private DiscoveryPage Kept(string key, string contentType, Func<byte[]> make)
+    private DiscoveryPage Cached(string key, string contentType, Func<byte[]> make)
     {
-        if (_made.TryGetValue(key, out var kept)) return kept;
+        if (_cache.TryGetValue(key, out var cached)) return cached;
         var bytes = make();
         var tag = $"\"{Convert.ToHexString(SHA256.HashData(bytes))}\"";
-        var made = new DiscoveryPage(bytes, contentType, tag, null, false);
-        return _made.GetOrAdd(key, made);
+        var page = new DiscoveryPage(bytes, contentType, tag, null, false);
+        return _cache.GetOrAdd(key, page);
     }
 }

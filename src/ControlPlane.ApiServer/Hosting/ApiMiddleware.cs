@@ -21,13 +21,13 @@ namespace ControlPlane.ApiServer.Hosting;
 internal sealed partial class ApiMiddleware(
     Authenticator authenticator,
     IAuthorizer authorizer,
-    PageOrigins origins,
+    CorsPolicy origins,
     ServedKinds kinds,
     ResourceEndpoint resources,
     ReportEndpoint reports,
     DiscoveryEndpoint discovery,
     ServerEndpoint server,
-    AnswerWriter answers,
+    ResponseWriter responses,
     RequestLimits limits,
     RequestCounters counters,
     ILogger logger)
@@ -38,10 +38,10 @@ internal sealed partial class ApiMiddleware(
         var verb = http.Request.Method;
         try
         {
-            if (origins.TryAnswer(http)) return;
-            var caller = authenticator.Identify(http);
+            if (origins.TryHandlePreflight(http)) return;
+            var caller = authenticator.Authenticate(http);
             http.SetCaller(caller);
-            RefuseImpersonation(http.Request);
+            RejectImpersonation(http.Request);
             var path = http.Request.Path.Value ?? "/";
             if (await TargetOfAsync(path, http.RequestAborted) is { } target)
             {
@@ -66,7 +66,7 @@ internal sealed partial class ApiMiddleware(
             if (path == PodReports.Path)
             {
                 Authorize(caller, ReportEndpoint.Access, null);
-                origins.RequireLeave(http);
+                origins.RequireAllowedOrigin(http);
                 await limits.ServeAsync(http, caller, () => reports.ServeAsync(http, caller));
                 return;
             }
@@ -83,12 +83,12 @@ internal sealed partial class ApiMiddleware(
             else if (await server.TryServeAsync(http, path)) return;
             else await limits.ServeAsync(http, caller, async () =>
             {
-                if (!await discovery.TryServeAsync(http, path)) await AnswerUnknownAsync(http, path);
+                if (!await discovery.TryServeAsync(http, path)) await RespondNotFoundAsync(http, path);
             });
         }
         catch (Exception exception)
         {
-            await RefuseAsync(http, exception);
+            await WriteErrorAsync(http, exception);
         }
         finally
         {
@@ -110,7 +110,7 @@ internal sealed partial class ApiMiddleware(
         verb == "watch" || target.Subresource == "log" || target.IsConnection || target.IsProxy;
 
     // Ignoring the headers would run the request with the caller's own permissions, which it meant to drop.
-    private static void RefuseImpersonation(HttpRequest request)
+    private static void RejectImpersonation(HttpRequest request)
     {
         foreach (var header in request.Headers)
         {
@@ -129,7 +129,7 @@ internal sealed partial class ApiMiddleware(
         throw resource is null ? ApiErrors.ForbiddenPath(denial) : ApiErrors.Forbidden(resource, request.Name, denial);
     }
 
-    private async Task RefuseAsync(HttpContext http, Exception exception)
+    private async Task WriteErrorAsync(HttpContext http, Exception exception)
     {
         if (exception is ConnectionResetException or ConnectionAbortedException
             || (exception is OperationCanceledException && http.RequestAborted.IsCancellationRequested))
@@ -141,10 +141,10 @@ internal sealed partial class ApiMiddleware(
 
         var status = exception switch
         {
-            ApiException refusal => refusal.Status,
+            ApiException rejection => rejection.Status,
             StoreUnavailableException unavailable => ApiErrors.ServiceUnavailable(unavailable.Message).Status,
-            FormatException wrong when http.Request.Path.StartsWithSegments("/controlplane") =>
-                ApiErrors.BadRequest(wrong.Message).Status,
+            FormatException invalid when http.Request.Path.StartsWithSegments("/controlplane") =>
+                ApiErrors.BadRequest(invalid.Message).Status,
             BadHttpRequestException { StatusCode: StatusCodes.Status413PayloadTooLarge } =>
                 ApiErrors.TooLarge($"Request entity too large: limit is {RequestBody.SizeMax}").Status,
             BadHttpRequestException bad => ApiErrors.BadRequest(bad.Message).Status,
@@ -160,7 +160,7 @@ internal sealed partial class ApiMiddleware(
             return;
         }
 
-        await answers.WriteAsync(http, status);
+        await responses.WriteAsync(http, status);
     }
 
     private ApiStatus Unexpected(HttpContext http, Exception exception)
@@ -171,7 +171,7 @@ internal sealed partial class ApiMiddleware(
     }
 
     // As in Kubernetes, respond with a Status inside a served group and with plain text elsewhere.
-    private async Task AnswerUnknownAsync(HttpContext http, string path)
+    private async Task RespondNotFoundAsync(HttpContext http, string path)
     {
         var parts = path.Split('/', StringSplitOptions.RemoveEmptyEntries);
         if (parts is ["api", ..]

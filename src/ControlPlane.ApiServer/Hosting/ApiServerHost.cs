@@ -109,7 +109,7 @@ public sealed class ApiServerHost : IAsyncDisposable
             var bootstrap = new Bootstrap(
                 pipeline, () => advertised, options.Ranges, logging.CreateLogger<Bootstrap>());
             var connections =
-                new AgentConnections(options.Time, options.NodeLoss.GracePeriod) { HearBeat = options.HearBeat };
+                new AgentConnections(options.Time, options.NodeLoss.GracePeriod) { OnHeartbeat = options.OnHeartbeat };
             var agents = new AgentStreamEndpoint(connections, stopping.Token);
             var logs = new AgentLogs(pipeline, connections);
             var sessions = new AgentSessions(pipeline, connections, options.Time, stopping.Token);
@@ -157,7 +157,7 @@ public sealed class ApiServerHost : IAsyncDisposable
     /// Preloads and JIT-compiles the startup code, which dominates startup time. Optional; call it on an idle thread
     /// while the store opens.
     /// </summary>
-    public static void LoadCode()
+    public static void WarmUp()
     {
         _ = KindTable.RulesOf(Namespace.Resource);
         var options = new ApiServerOptions { Listen = [] };
@@ -218,7 +218,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         builder.Services.AddRoutingCore();
         builder.Services.AddSingleton(new LiveContext(pipeline, options.Authorizer, stopping));
         builder.Services.AddSignalR().AddMessagePackProtocol();
-        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = options.DrainPatience);
+        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = options.DrainTimeout);
         return builder.Build();
     }
 
@@ -269,7 +269,7 @@ public sealed class ApiServerHost : IAsyncDisposable
         AgentSessions sessions,
         CancellationToken stopping)
     {
-        var answers = new AnswerWriter(options.Yaml, options.Time);
+        var responses = new ResponseWriter(options.Yaml, options.Time);
         var limits = new RequestLimits(
             options.RequestDurationMax, options.ReadCountMax, options.WriteCountMax, options.Time);
         var counters = new RequestCounters();
@@ -280,29 +280,29 @@ public sealed class ApiServerHost : IAsyncDisposable
         var exec = new ExecEndpoint(sessions, stopping);
         var dialer = new PodDialer(pipeline, sessions);
         var ports = new PortForwardEndpoint(sessions, dialer, stopping);
-        var proxy = new ProxyEndpoint(dialer, new KubeletPages(pipeline, agents), stopping);
+        var proxy = new ProxyEndpoint(dialer, new KubeletEndpoints(pipeline, agents), stopping);
         var subresources = new Dictionary<string, SubresourceEndpoint>(StringComparer.Ordinal)
         {
             ["attach"] = (http, target, _, _) => exec.AttachAsync(http, target.Key),
-            ["eviction"] = new EvictionEndpoint(pipeline, bodies, answers).ServeAsync,
+            ["eviction"] = new EvictionEndpoint(pipeline, bodies, responses).ServeAsync,
             ["exec"] = (http, target, _, _) => exec.ExecuteAsync(http, target.Key),
             ["log"] = (http, target, _, _) => logEndpoint.ServeAsync(http, target.Key),
             ["portforward"] = (http, target, _, _) => ports.ServeAsync(http, target.Key),
             ["proxy"] = (http, target, _, _) => proxy.ServeAsync(http, target),
-            ["scale"] = new ScaleEndpoint(pipeline, bodies, answers).ServeAsync,
+            ["scale"] = new ScaleEndpoint(pipeline, bodies, responses).ServeAsync,
         };
         var resources = new ResourceEndpoint(
             pipeline,
             bodies,
-            answers,
-            new WatchEndpoint(pipeline, answers, stopping),
+            responses,
+            new WatchEndpoint(pipeline, responses, stopping),
             new SelfReviews(options.Authorizer),
             new NodeRestriction(store, pipeline.Context.Values),
             subresources);
         return new ApiMiddleware(
             new Authenticator(options.Tokens, options.Nodes),
             options.Authorizer,
-            new PageOrigins(options.AllowedOrigins),
+            new CorsPolicy(options.AllowedOrigins),
             pipeline.Context.Kinds,
             resources,
             new ReportEndpoint(pipeline, bodies),
@@ -311,7 +311,7 @@ public sealed class ApiServerHost : IAsyncDisposable
                 options, store, pipeline.Feeds, bootstrap, counters,
                 new MemberEndpoint(store, store as IMemberOperations),
                 options.Nodes is { } authority ? new JoinEndpoint(pipeline, authority) : null, stopping),
-            answers,
+            responses,
             limits,
             counters,
             logging.CreateLogger<ApiMiddleware>());

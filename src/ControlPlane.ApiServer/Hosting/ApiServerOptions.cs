@@ -69,7 +69,7 @@ public sealed record ApiServerOptions
     /// <summary>
     /// The time that <see cref="ApiServerHost.StopAsync"/> waits for in-flight requests. Watches close immediately.
     /// </summary>
-    public TimeSpan DrainPatience { get; init; } = TimeSpan.FromSeconds(5);
+    public TimeSpan DrainTimeout { get; init; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
     /// The timeout for requests other than watches, logs and other streams. A shorter one cuts off large lists on slow
@@ -89,7 +89,7 @@ public sealed record ApiServerOptions
     /// <summary>
     /// Handles agent heartbeats; called on any thread. If it returns null, the agent renews its Lease instead.
     /// </summary>
-    public Func<NodeBeat, BeatAnswer?>? HearBeat { get; init; }
+    public Func<NodeBeat, BeatAnswer?>? OnHeartbeat { get; init; }
 
     public ResourceRegistry Registry { get; init; } = KindTable.Served;
 

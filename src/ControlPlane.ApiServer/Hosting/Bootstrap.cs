@@ -153,14 +153,18 @@ internal sealed partial class Bootstrap(
         {
             var updated = (JsonObject)existing.DeepClone();
             if (updated["subsets"] is not JsonArray subsets) updated["subsets"] = subsets = [];
-            if (!subsets.OfType<JsonObject>().Any(subset => Holds(subset, host, port))) subsets.Add(Subset(host, port));
+            if (!subsets.OfType<JsonObject>().Any(subset => Contains(subset, host, port)))
+            {
+                subsets.Add(Subset(host, port));
+            }
+
             return updated;
         }, cancellationToken);
     }
 
     // One subset per server: servers on the same host differ only by port, and a subset is the product of its addresses
     // and ports.
-    private static bool Holds(JsonObject subset, string host, int port) =>
+    private static bool Contains(JsonObject subset, string host, int port) =>
         (subset["addresses"] as JsonArray ?? []).OfType<JsonObject>().Any(address => address.Text("ip") == host)
         && (subset["ports"] as JsonArray ?? []).OfType<JsonObject>().Any(candidate => candidate.Number("port") == port);
 

@@ -21,7 +21,7 @@ internal sealed class ServerEndpoint(
     CancellationToken stopping)
 {
     // The time a health check waits for a quorum read.
-    private static readonly TimeSpan HealthPatience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan HealthTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>Returns false if this endpoint does not serve the path.</summary>
     public async Task<bool> TryServeAsync(HttpContext http, string path)
@@ -45,7 +45,7 @@ internal sealed class ServerEndpoint(
             case "/controlplane" when path == MemberEndpoint.Root + "dashboard-links":
                 // The authorizer admits only administrators to this path.
                 http.Request.RequirePost();
-                await SmallBody.AnswerAsync(
+                await SmallBody.RespondAsync(
                     http, new JsonObject { ["link"] = options.DashboardLink(http.Request.Host.Host)?.AbsoluteUri });
                 return true;
             case "/controlplane":
@@ -62,7 +62,7 @@ internal sealed class ServerEndpoint(
             "watch-feeds", feeds.Completion.IsCompleted ? "the watch dispatcher has stopped" : null)];
         if (name != "livez")
         {
-            checks.Add(new Check("store", await StoreTroubleAsync(http.RequestAborted)));
+            checks.Add(new Check("store", await CheckStoreAsync(http.RequestAborted)));
             checks.Add(new Check("bootstrap", bootstrap.IsDone ? null : "the system namespaces do not exist yet"));
             checks.Add(new Check("shutdown", stopping.IsCancellationRequested ? "the server is stopping" : null));
         }
@@ -73,8 +73,8 @@ internal sealed class ServerEndpoint(
             if (checks.Count == 0) throw ApiErrors.NotServed();
         }
 
-        var isWell = checks.TrueForAll(check => check.Trouble is null);
-        if (isWell && (only is not null || !http.Request.Query.ContainsKey("verbose")))
+        var isHealthy = checks.TrueForAll(check => check.Error is null);
+        if (isHealthy && (only is not null || !http.Request.Query.ContainsKey("verbose")))
         {
             await WriteAsync(http, 200, "ok", "text/plain; charset=utf-8");
             return;
@@ -83,20 +83,20 @@ internal sealed class ServerEndpoint(
         var text = new StringBuilder();
         foreach (var check in checks)
         {
-            text.Append(check.Trouble is null ? $"[+]{check.Name} ok\n" : $"[-]{check.Name} failed: {check.Trouble}\n");
+            text.Append(check.Error is null ? $"[+]{check.Name} ok\n" : $"[-]{check.Name} failed: {check.Error}\n");
         }
 
-        text.Append(isWell ? $"{name} check passed\n" : $"{name} check failed\n");
-        await WriteAsync(http, isWell ? 200 : 500, text.ToString(), "text/plain; charset=utf-8");
+        text.Append(isHealthy ? $"{name} check passed\n" : $"{name} check failed\n");
+        await WriteAsync(http, isHealthy ? 200 : 500, text.ToString(), "text/plain; charset=utf-8");
     }
 
-    private async Task<string?> StoreTroubleAsync(CancellationToken cancellationToken)
+    private async Task<string?> CheckStoreAsync(CancellationToken cancellationToken)
     {
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        patience.CancelAfter(HealthPatience);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        timeout.CancelAfter(HealthTimeout);
         try
         {
-            await store.ReadAsync(patience.Token);
+            await store.ReadAsync(timeout.Token);
             return null;
         }
         catch (StoreUnavailableException exception)
@@ -105,7 +105,7 @@ internal sealed class ServerEndpoint(
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return $"no quorum responded within {HealthPatience.TotalSeconds} s";
+            return $"no quorum responded within {HealthTimeout.TotalSeconds} s";
         }
     }
 
@@ -156,6 +156,6 @@ internal sealed class ServerEndpoint(
         }
     }
 
-    /// <param name="Trouble">Null if the check passed.</param>
-    private readonly record struct Check(string Name, string? Trouble);
+    /// <param name="Error">Null if the check passed.</param>
+    private readonly record struct Check(string Name, string? Error);
 }

@@ -6,18 +6,18 @@ namespace ControlPlane.ApiServer.Http;
 /// A parsed request body. Dispose it before writing the response, so that a client that does not read the response
 /// cannot pin a large document or its seats.
 /// </summary>
-/// <param name="readAgain">Parses another copy of the content.</param>
+/// <param name="reparse">Parses another copy of the content.</param>
 /// <param name="duplicates">The paths of duplicate keys.</param>
-/// <param name="room">The memory seat of a large body; otherwise null.</param>
-/// <param name="processor">The CPU seat of a large body; otherwise null.</param>
+/// <param name="memorySeat">The memory seat of a large body; otherwise null.</param>
+/// <param name="cpuSeat">The CPU seat of a large body; otherwise null.</param>
 internal sealed class Body<T>(
     T content,
-    Func<T> readAgain,
+    Func<T> reparse,
     IReadOnlyList<string> duplicates,
-    SeatGate.Seat? room,
-    SeatGate.Seat? processor) : IDisposable
+    ConcurrencyLimiter.Seat? memorySeat,
+    ConcurrencyLimiter.Seat? cpuSeat) : IDisposable
 {
-    private Func<T>? _readAgain = readAgain;
+    private Func<T>? _reparse = reparse;
     private T? _content = content;
     private bool _isTaken;
 
@@ -27,9 +27,9 @@ internal sealed class Body<T>(
     public IReadOnlyList<string> Duplicates => duplicates;
 
     /// <summary>Transfers the content to the caller, which may modify it. Later calls parse a new copy.</summary>
-    public T Take()
+    public T TakeOrReparse()
     {
-        if (_isTaken) return _readAgain!();
+        if (_isTaken) return _reparse!();
         var taken = _content!;
         (_isTaken, _content) = (true, default);
         return taken;
@@ -38,8 +38,8 @@ internal sealed class Body<T>(
     public void Dispose()
     {
         _content = default;
-        _readAgain = null;
-        processor?.Dispose();
-        room?.Dispose();
+        _reparse = null;
+        cpuSeat?.Dispose();
+        memorySeat?.Dispose();
     }
 }

@@ -11,7 +11,7 @@ namespace ControlPlane.ApiServer.Http;
 /// <summary>
 /// Serves <c>pods/eviction</c>, a delete that respects PodDisruptionBudgets. <c>kubectl drain</c> uses it.
 /// </summary>
-internal sealed class EvictionEndpoint(ApiPipeline pipeline, RequestBody bodies, AnswerWriter answers)
+internal sealed class EvictionEndpoint(ApiPipeline pipeline, RequestBody bodies, ResponseWriter responses)
 {
     private static readonly GroupVersionKind Kind = new("policy", "v1", "Eviction");
 
@@ -19,7 +19,7 @@ internal sealed class EvictionEndpoint(ApiPipeline pipeline, RequestBody bodies,
     {
         var form = Negotiation.Choose(
             http.Request, isList: false, isWatch: false, allowsShapes: false, media =>
-                answers.CanEncode(media, target.Resource, false));
+                responses.CanEncode(media, target.Resource, false));
         using var body = await bodies.ReadDocumentAsync(http.Request, Kind.Kind, http.RequestAborted);
         DocumentReader.RequireKind(body.Content, Kind);
         if (body.Content.Metadata().Text("name") is { Length: > 0 } name && name != target.Name)
@@ -29,6 +29,6 @@ internal sealed class EvictionEndpoint(ApiPipeline pipeline, RequestBody bodies,
 
         var request = http.Request.DeleteRequest(body.Content.Object("deleteOptions"));
         await pipeline.EvictAsync(target.Key, request, http.RequestAborted);
-        await answers.WriteSuccessAsync(http, form);
+        await responses.WriteSuccessAsync(http, form);
     }
 }

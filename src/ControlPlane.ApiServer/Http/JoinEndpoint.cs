@@ -31,15 +31,15 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
         if (path is not (INodeAuthority.JoinPath or TokensPath)) return false;
         http.Request.RequirePost();
         var body = await SmallBody.ReadAsync(http);
-        await SmallBody.AnswerAsync(
+        await SmallBody.RespondAsync(
             http,
             path == INodeAuthority.JoinPath
                 ? await JoinAsync(body, http.Caller(), http.RequestAborted)
-                : MakeToken(body));
+                : CreateToken(body));
         return true;
     }
 
-    private JsonObject MakeToken(SmallBody body)
+    private JsonObject CreateToken(SmallBody body)
     {
         var lifetime = TokenLifetimeDefault;
         if (body["lifetimeSeconds"] is { } given)
@@ -89,9 +89,9 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
         {
             return new JsonObject { ["certificate"] = authority.IssueNode(scope, request) };
         }
-        catch (FormatException wrong)
+        catch (FormatException invalid)
         {
-            throw ApiErrors.BadRequest($"certificateRequest: {wrong.Message}");
+            throw ApiErrors.BadRequest($"certificateRequest: {invalid.Message}");
         }
     }
 

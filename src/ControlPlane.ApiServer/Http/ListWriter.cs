@@ -16,7 +16,7 @@ namespace ControlPlane.ApiServer.Http;
 
 /// <summary>Streams a list item by item in any format. Memory use is bounded by the largest item.</summary>
 internal sealed class ListWriter(
-    ListPage page, ResourceDescriptor resource, AnswerForm form, IYamlCodec? yaml, DateTimeOffset now)
+    ListPage page, ResourceDescriptor resource, ResponseFormat form, IYamlCodec? yaml, DateTimeOffset now)
 {
     private static readonly JsonWriterOptions Pretty = new()
     {
@@ -43,7 +43,7 @@ internal sealed class ListWriter(
             if (i > 0) output.Write(","u8);
             var rest = WriteItem(output, page.Records[i]);
             // Write the rest of a large object directly from the store's buffer, without copying it.
-            if (rest.Length > Pieces.SizeBytes) await output.WriteInPiecesAsync(rest, cancellationToken);
+            if (rest.Length > ChunkedWriter.SizeBytes) await output.WriteChunkedAsync(rest, cancellationToken);
             else output.Write(rest.Span);
             await output.SendWhenFullAsync(cancellationToken);
         }
@@ -55,10 +55,10 @@ internal sealed class ListWriter(
     private async Task WritePrettyAsync(PipeWriter output, CancellationToken cancellationToken)
     {
         // Flush in chunks, so that a slow reader holds only one item's text and not its parsed document.
-        var buffer = new ArrayBufferWriter<byte>(Pieces.SizeBytes);
+        var buffer = new ArrayBufferWriter<byte>(ChunkedWriter.SizeBytes);
         using var writer = new Utf8JsonWriter(buffer, Pretty);
         writer.WriteStartObject();
-        foreach (var (name, value) in Frame())
+        foreach (var (name, value) in Envelope())
         {
             writer.WritePropertyName(name);
             if (value is not JsonArray { Count: 0 } || name is not ("items" or "rows"))
@@ -73,8 +73,8 @@ internal sealed class ListWriter(
             {
                 ItemOf(record).WriteTo(writer);
                 writer.Flush();
-                if (buffer.WrittenCount < Pieces.SizeBytes) continue;
-                await output.WriteInPiecesAsync(buffer.WrittenMemory, cancellationToken);
+                if (buffer.WrittenCount < ChunkedWriter.SizeBytes) continue;
+                await output.WriteChunkedAsync(buffer.WrittenMemory, cancellationToken);
                 buffer.ResetWrittenCount();
                 await Task.Yield();
             }
@@ -84,13 +84,13 @@ internal sealed class ListWriter(
 
         writer.WriteEndObject();
         writer.Flush();
-        await output.WriteInPiecesAsync(buffer.WrittenMemory, cancellationToken);
+        await output.WriteChunkedAsync(buffer.WrittenMemory, cancellationToken);
     }
 
     // YAML responses have sorted keys, so the items are in the middle of the document.
     private async Task WriteYamlAsync(PipeWriter output, CancellationToken cancellationToken)
     {
-        foreach (var (name, value) in Frame().OrderBy(member => member.Key, StringComparer.Ordinal))
+        foreach (var (name, value) in Envelope().OrderBy(member => member.Key, StringComparer.Ordinal))
         {
             if (value is not JsonArray { Count: 0 } || name is not ("items" or "rows") || page.Records.Count == 0)
             {
@@ -101,7 +101,7 @@ internal sealed class ListWriter(
             output.Write(Encoding.UTF8.GetBytes($"{name}:\n"));
             foreach (var record in page.Records)
             {
-                await output.WriteInPiecesAsync(yaml!.Encode(new JsonArray(ItemOf(record))), cancellationToken);
+                await output.WriteChunkedAsync(yaml!.Encode(new JsonArray(ItemOf(record))), cancellationToken);
                 await Task.Yield();
             }
         }
@@ -120,14 +120,14 @@ internal sealed class ListWriter(
             await Task.Yield();
         }
 
-        var frame = Frame();
+        var frame = Envelope();
         frame.Remove("items");
         output.Write(ProtobufTranscoder.TryEncodeListHead(frame, size));
         foreach (var record in page.Records)
         {
             var item = EncodeItem(record);
             output.Write(ProtobufTranscoder.ItemHead(item.Length));
-            await output.WriteInPiecesAsync(item, cancellationToken);
+            await output.WriteChunkedAsync(item, cancellationToken);
         }
 
         output.Write(ProtobufTranscoder.ListEnd);
@@ -142,7 +142,7 @@ internal sealed class ListWriter(
     }
 
     // Returns the list without its items.
-    private JsonObject Frame()
+    private JsonObject Envelope()
     {
         var buffer = new ArrayBufferWriter<byte>(512);
         WriteHead(buffer);
@@ -162,10 +162,10 @@ internal sealed class ListWriter(
     {
         switch (form.Shape)
         {
-            case AnswerShape.Table:
-                ObjectForms.WriteTableHead(output, resource, form.MetaVersion, Metadata(), hasColumns: true);
+            case ResponseShape.Table:
+                ObjectEncoder.WriteTableHead(output, resource, form.MetaVersion, Metadata(), hasColumns: true);
                 return;
-            case AnswerShape.PartialObjectMetadata or AnswerShape.PartialObjectMetadataList:
+            case ResponseShape.PartialObjectMetadata or ResponseShape.PartialObjectMetadataList:
                 WriteKind(output, "PartialObjectMetadata", $"meta.k8s.io/{form.MetaVersion}");
                 break;
             default:
@@ -182,11 +182,11 @@ internal sealed class ListWriter(
     {
         switch (form.Shape)
         {
-            case AnswerShape.Table:
-                ObjectForms.WriteTableRow(output, StoredObjects.ToObject(resource, record), form, now);
+            case ResponseShape.Table:
+                ObjectEncoder.WriteTableRow(output, StoredObjects.ToObject(resource, record), form, now);
                 return default;
-            case AnswerShape.PartialObjectMetadata or AnswerShape.PartialObjectMetadataList:
-                ObjectForms.WritePartialMetadata(output, StoredObjects.ToObject(resource, record), form.MetaVersion);
+            case ResponseShape.PartialObjectMetadata or ResponseShape.PartialObjectMetadataList:
+                ObjectEncoder.WritePartialMetadata(output, StoredObjects.ToObject(resource, record), form.MetaVersion);
                 return default;
             default:
                 // List items omit kind and apiVersion.
@@ -198,7 +198,7 @@ internal sealed class ListWriter(
     }
 
     // Returns the members of the list's metadata, without braces.
-    private byte[] Metadata() => AnswerWriter.ListMetadata(page.Revision, page.Continue, page.RemainingCount);
+    private byte[] Metadata() => ResponseWriter.ListMetadata(page.Revision, page.Continue, page.RemainingCount);
 
     private static void WriteKind(IBufferWriter<byte> output, string item, string apiVersion) =>
         Write(output, $"{{\"kind\":\"{item}List\",\"apiVersion\":\"{apiVersion}\",\"metadata\":{{");

@@ -24,7 +24,7 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
         string[] parts = [.. path[Root.Length..].Split('/').Select(Uri.UnescapeDataString)];
         if (parts is ["members"] && (HttpMethods.IsGet(method) || HttpMethods.IsHead(method)))
         {
-            await SmallBody.AnswerAsync(http, List());
+            await SmallBody.RespondAsync(http, List());
             return true;
         }
 
@@ -50,32 +50,33 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
 
     private async Task ServeAsync(HttpContext http, string method, string[] parts, IMemberOperations operations)
     {
-        var gone = http.RequestAborted;
+        var aborted = http.RequestAborted;
         switch (method, parts)
         {
             case ("POST", ["members"]):
                 var body = await SmallBody.ReadAsync(http);
-                await AnswerAsync(
-                    http, await operations.AddLearnerAsync(body.Text("name"), body.Text("peerAddress"), gone));
+                await RespondAsync(
+                    http, await operations.AddLearnerAsync(body.Text("name"), body.Text("peerAddress"), aborted));
                 break;
-            case ("POST", ["members", var who, "promote"]):
-                await AnswerAsync(http, await operations.PromoteAsync(Find(who), gone));
+            case ("POST", ["members", var nameOrId, "promote"]):
+                await RespondAsync(http, await operations.PromoteAsync(Find(nameOrId), aborted));
                 break;
-            case ("PUT", ["members", var who]):
+            case ("PUT", ["members", var nameOrId]):
                 var address = (await SmallBody.ReadAsync(http)).Text("peerAddress");
-                await AnswerAsync(http, await operations.UpdateAddressAsync(Find(who), address, gone));
+                await RespondAsync(http, await operations.UpdateAddressAsync(Find(nameOrId), address, aborted));
                 break;
-            case ("DELETE", ["members", var who]):
-                await AnswerAsync(http, await operations.RemoveAsync(Find(who), gone));
+            case ("DELETE", ["members", var nameOrId]):
+                await RespondAsync(http, await operations.RemoveAsync(Find(nameOrId), aborted));
                 break;
             case ("POST", ["move-leader"]):
                 var target = (await SmallBody.ReadAsync(http)).TextOrNull("target");
-                await AnswerAsync(http, await operations.MoveLeaderAsync(target is null ? null : Find(target), gone));
+                await RespondAsync(
+                    http, await operations.MoveLeaderAsync(target is null ? null : Find(target), aborted));
                 break;
             case ("GET", ["snapshot"]):
                 http.Response.ContentType = "application/octet-stream";
                 // The length is not known in advance. The snapshot's checksums detect truncation.
-                await operations.WriteSnapshotAsync(http.Response.Body, gone);
+                await operations.WriteSnapshotAsync(http.Response.Body, aborted);
                 break;
             default:
                 throw ApiErrors.MethodNotAllowed();
@@ -89,11 +90,15 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
         ["versionFloor"] = members?.State.VersionFloor,
     };
 
-    private MemberId Find(string who)
+    private MemberId Find(string nameOrId)
     {
-        if (store.Members.FirstOrDefault(member => member.Name == who) is { } named) return named.Id;
-        if (ulong.TryParse(who, NumberStyles.None, CultureInfo.InvariantCulture, out var id)) return new MemberId(id);
-        throw ApiErrors.NotServed($"there is no member {who}; the members are"
+        if (store.Members.FirstOrDefault(member => member.Name == nameOrId) is { } named) return named.Id;
+        if (ulong.TryParse(nameOrId, NumberStyles.None, CultureInfo.InvariantCulture, out var id))
+        {
+            return new MemberId(id);
+        }
+
+        throw ApiErrors.NotServed($"there is no member {nameOrId}; the members are"
             + $" {string.Join(", ", store.Members.Select(member => member.Name))}");
     }
 
@@ -123,14 +128,14 @@ internal sealed class MemberEndpoint(IReplicatedStore store, IMemberOperations? 
         return member.UnreachableSince is null ? "reachable" : "unreachable";
     }
 
-    private static async Task AnswerAsync(HttpContext http, MembershipOutcome outcome)
+    private static async Task RespondAsync(HttpContext http, MembershipOutcome outcome)
     {
         switch (outcome)
         {
             case MembershipOutcome.Done(var member):
-                await SmallBody.AnswerAsync(http, ToJson(member));
+                await SmallBody.RespondAsync(http, ToJson(member));
                 break;
-            case MembershipOutcome.Refused(var problem, var reason):
+            case MembershipOutcome.Rejected(var problem, var reason):
                 throw problem switch
                 {
                     MembershipProblem.NoSuchMember => ApiErrors.NotServed(reason),

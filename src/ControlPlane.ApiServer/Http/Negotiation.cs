@@ -43,7 +43,7 @@ internal static class Negotiation
     /// <param name="allowsShapes">False if Table and PartialObjectMetadata do not apply.</param>
     /// <param name="canEncode">Returns whether the resource can be encoded in a media type.</param>
     /// <exception cref="ApiException">406, listing the available formats.</exception>
-    public static AnswerForm Choose(
+    public static ResponseFormat Choose(
         HttpRequest request, bool isList, bool isWatch, bool allowsShapes, Func<MediaKind, bool> canEncode)
     {
         string? listNeeded = null;
@@ -52,14 +52,14 @@ internal static class Negotiation
             if (MediaOf(range.Type) is not { } media || !canEncode(media)) continue;
             var shape = range.Parameter("as") switch
             {
-                "" => AnswerShape.Object,
-                "Table" => AnswerShape.Table,
-                "PartialObjectMetadata" => AnswerShape.PartialObjectMetadata,
-                "PartialObjectMetadataList" => AnswerShape.PartialObjectMetadataList,
-                _ => (AnswerShape?)null,
+                "" => ResponseShape.Object,
+                "Table" => ResponseShape.Table,
+                "PartialObjectMetadata" => ResponseShape.PartialObjectMetadata,
+                "PartialObjectMetadataList" => ResponseShape.PartialObjectMetadataList,
+                _ => (ResponseShape?)null,
             };
             if (shape is null) continue;
-            if (shape != AnswerShape.Object)
+            if (shape != ResponseShape.Object)
             {
                 if (!allowsShapes || range.Parameter("g") != "meta.k8s.io"
                     || range.Parameter("v") is not ("v1" or "v1beta1"))
@@ -69,7 +69,7 @@ internal static class Negotiation
 
                 // We have no protobuf schema for these types. Clients that request it list JSON as a fallback.
                 if (media == MediaKind.Protobuf) continue;
-                if (shape == AnswerShape.PartialObjectMetadataList && !isList)
+                if (shape == ResponseShape.PartialObjectMetadataList && !isList)
                 {
                     listNeeded = "you requested PartialObjectMetadataList, but the requested object is not a list";
                     continue;
@@ -83,7 +83,7 @@ internal static class Negotiation
                 "Object" => RowObject.Object,
                 _ => RowObject.Metadata,
             };
-            return new AnswerForm(
+            return new ResponseFormat(
                 media, shape.Value, range.Parameter("v") is { Length: > 0 } version ? version : "v1", rowObject,
                 IsPretty(request));
         }

@@ -30,9 +30,9 @@ internal sealed class ReportEndpoint(ApiPipeline pipeline, RequestBody bodies)
         }
 
         Write[] writes = [.. reports.EnumerateArray().Select((report, index) => Read(report, index, caller))];
-        await pipeline.Context.CarryOutAsync(writes, http.RequestAborted);
-        var stored = new JsonArray([.. writes.Select(write => (JsonNode)(write.Refusal is null))]);
-        await SmallBody.AnswerAsync(http, new() { ["stored"] = stored });
+        await pipeline.Context.ExecuteAsync(writes, http.RequestAborted);
+        var stored = new JsonArray([.. writes.Select(write => (JsonNode)(write.Rejection is null))]);
+        await SmallBody.RespondAsync(http, new() { ["stored"] = stored });
     }
 
     private PodReport Read(JsonElement report, int index, Caller caller) =>

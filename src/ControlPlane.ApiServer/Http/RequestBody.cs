@@ -85,7 +85,7 @@ internal sealed class RequestBody(IYamlCodec? yaml, RequestLimits limits)
     private async Task<Body<T>> ReadAsync<T>(
         HttpRequest request, Func<ReadOnlyMemory<byte>, List<string>, T> parse, CancellationToken cancellationToken)
     {
-        SeatGate.Seat? room = null, processor = null;
+        ConcurrencyLimiter.Seat? memorySeat = null, cpuSeat = null;
         var isRead = false;
         try
         {
@@ -95,7 +95,11 @@ internal sealed class RequestBody(IYamlCodec? yaml, RequestLimits limits)
                 throw TooLarge();
             }
 
-            if (request.ContentLength > LargeSize) room = await limits.TakeLargeBodyAsync(request.HttpContext);
+            if (request.ContentLength > LargeSize)
+            {
+                memorySeat = await limits.AcquireMemorySeatAsync(request.HttpContext);
+            }
+
             var buffer = new ArrayBufferWriter<byte>((int)Math.Max(request.ContentLength ?? 4096, 256));
             while (true)
             {
@@ -109,14 +113,17 @@ internal sealed class RequestBody(IYamlCodec? yaml, RequestLimits limits)
                 }
 
                 if (read.IsCompleted) break;
-                if (buffer.WrittenCount > LargeSize) room ??= await limits.TakeLargeBodyAsync(request.HttpContext);
+                if (buffer.WrittenCount > LargeSize)
+                {
+                    memorySeat ??= await limits.AcquireMemorySeatAsync(request.HttpContext);
+                }
             }
 
-            if (room is not null) processor = await limits.TakeLargeDocumentAsync(request.HttpContext);
+            if (memorySeat is not null) cpuSeat = await limits.AcquireCpuSeatAsync(request.HttpContext);
             var duplicates = new List<string>();
             var body = new Body<T>(
-                parse(buffer.WrittenMemory, duplicates), () => parse(buffer.WrittenMemory, []), duplicates, room,
-                processor);
+                parse(buffer.WrittenMemory, duplicates), () => parse(buffer.WrittenMemory, []), duplicates, memorySeat,
+                cpuSeat);
             isRead = true;
             return body;
         }
@@ -124,8 +131,8 @@ internal sealed class RequestBody(IYamlCodec? yaml, RequestLimits limits)
         {
             if (!isRead)
             {
-                processor?.Dispose();
-                room?.Dispose();
+                cpuSeat?.Dispose();
+                memorySeat?.Dispose();
             }
         }
     }

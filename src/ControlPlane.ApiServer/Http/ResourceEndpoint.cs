@@ -24,7 +24,7 @@ internal delegate Task SubresourceEndpoint(HttpContext http, RequestTarget targe
 internal sealed class ResourceEndpoint(
     ApiPipeline pipeline,
     RequestBody bodies,
-    AnswerWriter answers,
+    ResponseWriter responses,
     WatchEndpoint watches,
     SelfReviews reviews,
     NodeRestriction nodes,
@@ -77,12 +77,12 @@ internal sealed class ResourceEndpoint(
             return BindAsync(http, target, cancellationToken);
         }
 
-        if (reviews.Knows(target.Resource)) return ReviewAsync(http, target.Resource, caller, cancellationToken);
+        if (reviews.Handles(target.Resource)) return ReviewAsync(http, target.Resource, caller, cancellationToken);
         return verb switch
         {
             "get" => GetAsync(http, target, cancellationToken),
             "list" => ListAsync(http, target, caller, cancellationToken),
-            "watch" => watches.ServeAsync(http, SelectionOf(http.Request, target).SeenBy(caller), cancellationToken),
+            "watch" => watches.ServeAsync(http, SelectionOf(http.Request, target).VisibleTo(caller), cancellationToken),
             "create" => CreateAsync(http, target, caller, cancellationToken),
             "update" => UpdateAsync(http, target, caller, cancellationToken),
             "patch" => PatchAsync(http, target, caller, cancellationToken),
@@ -123,21 +123,21 @@ internal sealed class ResourceEndpoint(
         return Selection.Parse(target.Resource, target.Namespace, request.Text("labelSelector"), fields);
     }
 
-    private AnswerForm FormOf(HttpRequest request, ResourceDescriptor resource, bool isList) =>
+    private ResponseFormat FormatOf(HttpRequest request, ResourceDescriptor resource, bool isList) =>
         Negotiation.Choose(
-            request, isList, isWatch: false, allowsShapes: true, media => answers.CanEncode(media, resource, isList));
+            request, isList, isWatch: false, allowsShapes: true, media => responses.CanEncode(media, resource, isList));
 
     private async Task GetAsync(HttpContext http, RequestTarget target, CancellationToken cancellationToken)
     {
-        var form = FormOf(http.Request, target.Resource, isList: false);
-        await answers.WriteAsync(
+        var form = FormatOf(http.Request, target.Resource, isList: false);
+        await responses.WriteAsync(
             http, 200, await pipeline.GetAsync(target.Key, http.Request.FreshnessOfGet(), cancellationToken), form);
     }
 
     private async Task ListAsync(
         HttpContext http, RequestTarget target, Caller caller, CancellationToken cancellationToken)
     {
-        var form = FormOf(http.Request, target.Resource, isList: true);
+        var form = FormatOf(http.Request, target.Resource, isList: true);
         var page = await pipeline.ListAsync(ListRequestOf(http.Request, target, caller), cancellationToken);
         if (page.DamagedCount > 0)
         {
@@ -145,7 +145,7 @@ internal sealed class ResourceEndpoint(
                 + " in the store are damaged; the server's log names the keys"]);
         }
 
-        await answers.WriteAsync(http, page, target.Resource, form);
+        await responses.WriteAsync(http, page, target.Resource, form);
     }
 
     private static ListRequest ListRequestOf(HttpRequest request, RequestTarget target, Caller caller)
@@ -157,13 +157,13 @@ internal sealed class ResourceEndpoint(
         // With resourceVersion=0, ignore limit, as kube-apiserver's watch cache does.
         if (freshness.Kind == FreshnessKind.Any && next.Length == 0) limit = null;
         return new ListRequest(
-            SelectionOf(request, target).SeenBy(caller), freshness, limit, next.Length == 0 ? null : next);
+            SelectionOf(request, target).VisibleTo(caller), freshness, limit, next.Length == 0 ? null : next);
     }
 
     private async Task CreateAsync(
         HttpContext http, RequestTarget target, Caller caller, CancellationToken cancellationToken)
     {
-        var form = FormOf(http.Request, target.Resource, isList: false);
+        var form = FormatOf(http.Request, target.Resource, isList: false);
         using var sent = await bodies.ReadDocumentAsync(http.Request, target.Resource.Kind.Kind, cancellationToken);
         var @namespace = target.Namespace;
         // A POST without a namespace in the path uses the object's namespace.
@@ -176,21 +176,21 @@ internal sealed class ResourceEndpoint(
         var request = http.Request.WriteRequest(caller, "CreateOptions", sent.Duplicates);
         var created = await WriteAsync(
             http, request, sent,
-            () => pipeline.CreateAsync(target.Resource, @namespace, sent.Take, request, cancellationToken));
-        await answers.WriteAsync(http, 201, created, form);
+            () => pipeline.CreateAsync(target.Resource, @namespace, sent.TakeOrReparse, request, cancellationToken));
+        await responses.WriteAsync(http, 201, created, form);
     }
 
     private async Task UpdateAsync(
         HttpContext http, RequestTarget target, Caller caller, CancellationToken cancellationToken)
     {
-        var form = FormOf(http.Request, target.Resource, isList: false);
+        var form = FormatOf(http.Request, target.Resource, isList: false);
         using var sent = await bodies.ReadDocumentAsync(http.Request, target.Resource.Kind.Kind, cancellationToken);
         var request = http.Request.WriteRequest(caller, "UpdateOptions", sent.Duplicates);
         var code = StatusCodes.Status200OK;
         var updated = await WriteAsync(http, request, sent, () => pipeline.UpdateAsync(
-            target.Key, target.Subresource, sent.Take, request, cancellationToken,
+            target.Key, target.Subresource, sent.TakeOrReparse, request, cancellationToken,
             onCreate: () => code = StatusCodes.Status201Created));
-        await answers.WriteAsync(http, code, updated, form);
+        await responses.WriteAsync(http, code, updated, form);
     }
 
     /// <summary>Returns the patch type from the Content-Type.</summary>
@@ -211,14 +211,14 @@ internal sealed class ResourceEndpoint(
     private async Task PatchAsync(
         HttpContext http, RequestTarget target, Caller caller, CancellationToken cancellationToken)
     {
-        var form = FormOf(http.Request, target.Resource, isList: false);
+        var form = FormatOf(http.Request, target.Resource, isList: false);
         var kind = PatchKindOf(http.Request);
         var request = http.Request.WriteRequest(caller, "PatchOptions", []);
         using var patch = await bodies.ReadPatchAsync(http.Request, cancellationToken);
         var patched = await WriteAsync(
             http, request, patch,
             () => pipeline.PatchAsync(target.Key, target.Subresource, kind, patch.Content, request, cancellationToken));
-        await answers.WriteAsync(http, 200, patched, form);
+        await responses.WriteAsync(http, 200, patched, form);
     }
 
     // Releases the body as soon as the write completes, and adds the warnings to the response.
@@ -239,18 +239,18 @@ internal sealed class ResourceEndpoint(
 
     private async Task DeleteAsync(HttpContext http, RequestTarget target, CancellationToken cancellationToken)
     {
-        var form = FormOf(http.Request, target.Resource, isList: false);
+        var form = FormatOf(http.Request, target.Resource, isList: false);
         var options = await bodies.ReadOptionalAsync(http.Request, "DeleteOptions", cancellationToken);
         var request = http.Request.DeleteRequest(options);
         try
         {
-            var answer = await pipeline.DeleteAsync(target.Key, request, cancellationToken);
+            var result = await pipeline.DeleteAsync(target.Key, request, cancellationToken);
             WarningHeaders.Add(http.Response, request.Warnings);
-            if (!answer.IsGone || KindTable.RulesOf(target.Resource).IsDeletionAnsweredWithObject)
+            if (!result.IsGone || KindTable.RulesOf(target.Resource).IsDeletionAnsweredWithObject)
             {
-                await answers.WriteAsync(http, 200, answer.Object, form);
+                await responses.WriteAsync(http, 200, result.Object, form);
             }
-            else await answers.WriteAsync(http, 200, Success(target.Resource, answer.Object), form);
+            else await responses.WriteAsync(http, 200, Success(target.Resource, result.Object), form);
         }
         catch (ApiException)
         {
@@ -262,13 +262,13 @@ internal sealed class ResourceEndpoint(
     private async Task DeleteCollectionAsync(
         HttpContext http, RequestTarget target, Caller caller, CancellationToken cancellationToken)
     {
-        var form = FormOf(http.Request, target.Resource, isList: true);
+        var form = FormatOf(http.Request, target.Resource, isList: true);
         var options = await bodies.ReadOptionalAsync(http.Request, "DeleteOptions", cancellationToken);
         var request = http.Request.DeleteRequest(options);
         var page = await pipeline.DeleteCollectionAsync(
             ListRequestOf(http.Request, target, caller), request, cancellationToken);
         WarningHeaders.Add(http.Response, request.Warnings.Distinct());
-        await answers.WriteAsync(http, page, target.Resource, form);
+        await responses.WriteAsync(http, page, target.Resource, form);
     }
 
     private static JsonObject Success(ResourceDescriptor resource, ResourceObject deleted)
@@ -291,7 +291,7 @@ internal sealed class ResourceEndpoint(
     {
         var form = Negotiation.Choose(
             http.Request, isList: false, isWatch: false, allowsShapes: false,
-            media => answers.CanEncode(media, target.Resource, false));
+            media => responses.CanEncode(media, target.Resource, false));
         using var body = await bodies.ReadDocumentAsync(http.Request, "Binding", cancellationToken);
         var sent = body.Content;
         var name = target.Name ?? sent.Metadata().Text("name");
@@ -316,7 +316,7 @@ internal sealed class ResourceEndpoint(
             target.Namespace ?? "default", name, sent.Metadata().Text("uid"), node.Text("name"),
             annotations?.ToDictionary(entry => entry.Key, entry => annotations.Text(entry.Key)));
         await pipeline.BindAsync(binding, http.Request.DryRun("CreateOptions"), cancellationToken);
-        await answers.WriteSuccessAsync(http, form);
+        await responses.WriteSuccessAsync(http, form);
     }
 
     private async Task ReviewAsync(
@@ -324,9 +324,9 @@ internal sealed class ResourceEndpoint(
     {
         var form = Negotiation.Choose(
             http.Request, isList: false, isWatch: false, allowsShapes: false,
-            media => answers.CanEncode(media, resource, false));
+            media => responses.CanEncode(media, resource, false));
         using var review = await bodies.ReadDocumentAsync(http.Request, resource.Kind.Kind, cancellationToken);
         DocumentReader.RequireKind(review.Content, resource.Kind);
-        await answers.WriteAsync(http, 201, reviews.Answer(resource, review.Content, caller), form);
+        await responses.WriteAsync(http, 201, reviews.Review(resource, review.Content, caller), form);
     }
 }

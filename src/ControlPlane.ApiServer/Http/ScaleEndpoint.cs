@@ -17,7 +17,7 @@ namespace ControlPlane.ApiServer.Http;
 /// Serves the <c>scale</c> subresource, through which <c>kubectl scale</c> and autoscalers set the replica count of any
 /// kind.
 /// </summary>
-internal sealed class ScaleEndpoint(ApiPipeline pipeline, RequestBody bodies, AnswerWriter answers)
+internal sealed class ScaleEndpoint(ApiPipeline pipeline, RequestBody bodies, ResponseWriter responses)
 {
     private static readonly GroupVersionKind Kind = new("autoscaling", "v1", "Scale");
 
@@ -29,14 +29,14 @@ internal sealed class ScaleEndpoint(ApiPipeline pipeline, RequestBody bodies, An
         var cancellationToken = http.RequestAborted;
         var form = Negotiation.Choose(
             http.Request, isList: false, isWatch: false, allowsShapes: false, media => media != MediaKind.Protobuf);
-        var answer = verb switch
+        var result = verb switch
         {
             "get" => await pipeline.GetAsync(target.Key, http.Request.FreshnessOfGet(), cancellationToken),
             "update" => await UpdateAsync(http, target, caller, cancellationToken),
             "patch" => await PatchAsync(http, target, caller, cancellationToken),
             _ => throw ApiErrors.MethodNotAllowed(),
         };
-        await answers.WriteAsync(http, 200, ScaleOf(answer.ToDocument(), PathsOf(target.Resource)), form);
+        await responses.WriteAsync(http, 200, ScaleOf(result.ToDocument(), PathsOf(target.Resource)), form);
     }
 
     private async Task<ResourceObject> UpdateAsync(
@@ -70,9 +70,9 @@ internal sealed class ScaleEndpoint(ApiPipeline pipeline, RequestBody bodies, An
             var paths = PathsOf(target.Resource);
             var wanted = change(ScaleOf(existing, paths));
             var updated = (JsonObject)existing.DeepClone();
-            var place = updated;
-            foreach (var name in paths.SpecReplicas[..^1]) place = place.ObjectOrNew(name);
-            place[paths.SpecReplicas[^1]] = ReplicasOf(wanted, target.Key.Name);
+            var parent = updated;
+            foreach (var name in paths.SpecReplicas[..^1]) parent = parent.ObjectOrNew(name);
+            parent[paths.SpecReplicas[^1]] = ReplicasOf(wanted, target.Key.Name);
             // Apply the caller's preconditions, if any.
             var (metadata, given) = (updated.Metadata(), wanted.Metadata());
             metadata.Remove("resourceVersion");

@@ -50,7 +50,7 @@ internal sealed class SmallBody
     }
 
     /// <summary>Writes a small JSON object as the response.</summary>
-    public static async Task AnswerAsync(HttpContext http, JsonObject document)
+    public static async Task RespondAsync(HttpContext http, JsonObject document)
     {
         var bytes = JsonSerializer.SerializeToUtf8Bytes(document);
         http.Response.ContentType = "application/json";

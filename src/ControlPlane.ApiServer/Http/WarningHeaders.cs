@@ -11,13 +11,13 @@ internal static class WarningHeaders
 {
     // kube-apiserver's limit, including the final note about omitted warnings.
     private const int LengthMax = 4096;
-    private const int RemarkLength = 40;
+    private const int NoteLength = 40;
 
     // Python's http.client rejects a response with more than 100 headers.
     private const int CountMax = 50;
 
     // Long warnings are truncated to this length when they do not fit.
-    private const int CutLength = 256;
+    private const int TruncatedLength = 256;
 
     public static void Add(HttpResponse response, IEnumerable<string> warnings)
     {
@@ -29,12 +29,12 @@ internal static class WarningHeaders
         {
             if (!known.Add(warning)) continue;
             var text = Escape(warning);
-            if (length + text.Length > LengthMax - RemarkLength && warning.Length > CutLength)
+            if (length + text.Length > LengthMax - NoteLength && warning.Length > TruncatedLength)
             {
-                text = Escape(warning[..CutLength]) + "...";
+                text = Escape(warning[..TruncatedLength]) + "...";
             }
 
-            if (count == CountMax || length + text.Length > LengthMax - RemarkLength)
+            if (count == CountMax || length + text.Length > LengthMax - NoteLength)
             {
                 leftOutCount++;
                 continue;

@@ -14,12 +14,12 @@ namespace ControlPlane.ApiServer.Http;
 /// Serves watches over HTTP or WebSocket. A watch ends when it times out, the client disconnects, its revision is
 /// compacted, or the server stops.
 /// </summary>
-internal sealed class WatchEndpoint(ApiPipeline pipeline, AnswerWriter answers, CancellationToken stopping)
+internal sealed class WatchEndpoint(ApiPipeline pipeline, ResponseWriter responses, CancellationToken stopping)
 {
     private const int ChangesPerRead = 256;
 
     // Kubernetes' interval. A client that resumes is at most a minute of history behind.
-    private static readonly TimeSpan BookmarkEvery = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan BookmarkInterval = TimeSpan.FromMinutes(1);
 
     // Without timeoutSeconds a watch lasts 30 to 60 minutes, with jitter so that clients do not reconnect at once.
     private static readonly TimeSpan DurationMin = TimeSpan.FromMinutes(30);
@@ -31,11 +31,11 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, AnswerWriter answers, 
         var revision = request.Revision();
         var form = Negotiation.Choose(
             request, isList: true, isWatch: true, allowsShapes: true,
-            media => answers.CanEncode(media, selection.Resource, isList: false)) with
+            media => responses.CanEncode(media, selection.Resource, isList: false)) with
         { IsPretty = false };
-        if (form.Shape == AnswerShape.PartialObjectMetadataList)
+        if (form.Shape == ResponseShape.PartialObjectMetadataList)
         {
-            form = form with { Shape = AnswerShape.PartialObjectMetadata };
+            form = form with { Shape = ResponseShape.PartialObjectMetadata };
         }
 
         var frames = new WatchFrames(selection.Resource, form, pipeline.Context.Time);
@@ -96,7 +96,7 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, AnswerWriter answers, 
         foreach (var record in snapshot.Records)
         {
             await frames.WriteAsync(
-                output, WatchEventType.Added, new EncodedForms(StoredObjects.ToObject(selection.Resource, record)),
+                output, WatchEventType.Added, new EncodingCache(StoredObjects.ToObject(selection.Resource, record)),
                 record.Modified.Value, cancellationToken);
         }
 
@@ -114,7 +114,7 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, AnswerWriter answers, 
             static state => ((WatchCursor)state!).Wake(), cursor);
         var time = pipeline.Context.Time;
         await using var ticker = allowsBookmarks
-            ? time.CreateTimer(static state => ((WatchCursor)state!).Wake(), cursor, BookmarkEvery, BookmarkEvery)
+            ? time.CreateTimer(static state => ((WatchCursor)state!).Wake(), cursor, BookmarkInterval, BookmarkInterval)
             : null;
         var bookmarked = time.GetTimestamp();
         var changes = new List<SelectedChange>();
@@ -133,13 +133,13 @@ internal sealed class WatchEndpoint(ApiPipeline pipeline, AnswerWriter answers, 
 
             for (var i = 0; i < changes.Count; i++)
             {
-                var (change, forms) = (changes[i], changes[i].Forms);
+                var (change, forms) = (changes[i], changes[i].Encodings);
                 // A slow reader can block here for a long time, so release the changes already sent.
                 changes[i] = default;
                 await frames.WriteAsync(output, change.Type, forms, change.Revision, cancellationToken);
             }
 
-            if (allowsBookmarks && time.GetElapsedTime(bookmarked) >= BookmarkEvery)
+            if (allowsBookmarks && time.GetElapsedTime(bookmarked) >= BookmarkInterval)
             {
                 bookmarked = time.GetTimestamp();
                 frames.WriteBookmark(output, cursor.Revision, isSnapshotEnd: false);

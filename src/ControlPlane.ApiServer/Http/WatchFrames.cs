@@ -20,7 +20,7 @@ namespace ControlPlane.ApiServer.Http;
 /// whose field 1 is the type and whose field 2 is a <c>RawExtension</c> with the enveloped object in field 1. For type
 /// ADDED and the object <c>01 02 03</c>: <c>00 00 00 0e | 0a 05 41 44 44 45 44 | 12 05 0a 03 01 02 03</c>.
 /// </remarks>
-internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, TimeProvider time)
+internal sealed class WatchFrames(ResourceDescriptor resource, ResponseFormat form, TimeProvider time)
 {
     // An empty list of the kind, from which a WatchList client learns the list type to assemble.
     private readonly string _blueprint = Convert.ToBase64String(Encoding.UTF8.GetBytes(
@@ -29,21 +29,21 @@ internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, 
 
     // Other requests run after each chunk over HTTP/2, and otherwise at each yield. With smaller chunks, the
     // interleaved writes produce events faster than the watch can send them.
-    private const int PieceSizeBytes = 256 * 1024, PiecesPerTurn = 4;
+    private const int ChunkSizeBytes = 256 * 1024, ChunksPerYield = 4;
 
     private static readonly byte[][] JsonHeads = [.. Enum.GetValues<WatchEventType>()
         .Select(byte[] (type) => [.. "{\"type\":\""u8, .. NameOf(type), .. "\",\"object\":"u8])];
 
-    private readonly bool _isPlainJson = form is { Shape: AnswerShape.Object, Media: not MediaKind.Protobuf };
+    private readonly bool _isPlainJson = form is { Shape: ResponseShape.Object, Media: not MediaKind.Protobuf };
     private bool _hasColumns;
-    private int _pieceCount;
+    private int _chunkCount;
 
     /// <summary>Writes an event, in chunks if it is large, and flushes once a chunk is buffered.</summary>
     /// <param name="revision">The revision of the event.</param>
     public async ValueTask WriteAsync(
-        PipeWriter output, WatchEventType type, EncodedForms forms, long revision, CancellationToken cancellationToken)
+        PipeWriter output, WatchEventType type, EncodingCache forms, long revision, CancellationToken cancellationToken)
     {
-        if (_isPlainJson && forms.Source.Content.Length <= Pieces.SizeBytes)
+        if (_isPlainJson && forms.Source.Content.Length <= ChunkedWriter.SizeBytes)
         {
             BeginJson(output, type);
             forms.Source.WriteJson(output);
@@ -52,14 +52,14 @@ internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, 
         {
             var bytes = forms.Get(form, time.GetUtcNow());
             Begin(output, type, bytes.Length, revision);
-            if (bytes.Length > Pieces.SizeBytes) await output.WriteInPiecesAsync(bytes, cancellationToken);
+            if (bytes.Length > ChunkedWriter.SizeBytes) await output.WriteChunkedAsync(bytes, cancellationToken);
             else output.Write(bytes.Span);
         }
 
         End(output);
-        if (output.UnflushedBytes < PieceSizeBytes) return;
+        if (output.UnflushedBytes < ChunkSizeBytes) return;
         await output.SendAsync(cancellationToken);
-        if (++_pieceCount % PiecesPerTurn == 0) await Task.Yield();
+        if (++_chunkCount % ChunksPerYield == 0) await Task.Yield();
     }
 
     private void Begin(IBufferWriter<byte> output, WatchEventType type, int size, long revision)
@@ -71,9 +71,9 @@ internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, 
         }
 
         BeginJson(output, type);
-        if (form.Shape != AnswerShape.Table) return;
+        if (form.Shape != ResponseShape.Table) return;
         Span<byte> metadata = stackalloc byte[48];
-        ObjectForms.WriteTableHead(
+        ObjectEncoder.WriteTableHead(
             output, resource, form.MetaVersion, metadata[..ListMetadata(metadata, revision)], !_hasColumns);
         _hasColumns = true;
     }
@@ -81,18 +81,18 @@ internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, 
     private void End(IBufferWriter<byte> output)
     {
         if (form.Media == MediaKind.Protobuf) return;
-        output.Write(form.Shape == AnswerShape.Table ? "]}}\n"u8 : "}\n"u8);
+        output.Write(form.Shape == ResponseShape.Table ? "]}}\n"u8 : "}\n"u8);
     }
 
     /// <summary>Writes a bookmark: all events up to the revision have been sent.</summary>
     /// <param name="isSnapshotEnd">Marks the end of the initial events.</param>
     public void WriteBookmark(IBufferWriter<byte> output, long revision, bool isSnapshotEnd)
     {
-        if (form.Shape == AnswerShape.Table)
+        if (form.Shape == ResponseShape.Table)
         {
             BeginJson(output, WatchEventType.Bookmark);
             Span<byte> metadata = stackalloc byte[48];
-            ObjectForms.WriteTableHead(
+            ObjectEncoder.WriteTableHead(
                 output, resource, form.MetaVersion, metadata[..ListMetadata(metadata, revision)], hasColumns: false);
             if (isSnapshotEnd)
             {
@@ -138,7 +138,7 @@ internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, 
             };
         }
 
-        var isPartial = form.Shape == AnswerShape.PartialObjectMetadata;
+        var isPartial = form.Shape == ResponseShape.PartialObjectMetadata;
         return new JsonObject
         {
             ["kind"] = isPartial ? "PartialObjectMetadata" : resource.Kind.Kind,
@@ -150,7 +150,7 @@ internal sealed class WatchFrames(ResourceDescriptor resource, AnswerForm form, 
     private byte[] Encode(JsonObject document) =>
         form.Media == MediaKind.Protobuf
             ? ProtobufTranscoder.TryEncode(document) ?? []
-            : AnswerWriter.ToJson(document, isPretty: false);
+            : ResponseWriter.ToJson(document, isPretty: false);
 
     // Use a single write, because each write takes the connection's lock twice.
     private static void BeginJson(IBufferWriter<byte> output, WatchEventType type) =>

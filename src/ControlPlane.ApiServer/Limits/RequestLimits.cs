@@ -13,30 +13,30 @@ internal sealed class RequestLimits
     private const int LargeBodyCountMax = 32;
 
     // Long enough to absorb a burst. Beyond that, an error is more useful to the client than waiting.
-    private static readonly TimeSpan SeatPatience = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan SeatTimeout = TimeSpan.FromSeconds(5);
 
     private readonly TimeSpan _durationMax;
     private readonly TimeProvider _time;
-    private readonly SeatGate _reads;
-    private readonly SeatGate _writes;
-    private readonly SeatGate _agentReads;
-    private readonly SeatGate _agentWrites;
-    private readonly SeatGate _largeBodies;
-    private readonly SeatGate _largeDocuments;
+    private readonly ConcurrencyLimiter _reads;
+    private readonly ConcurrencyLimiter _writes;
+    private readonly ConcurrencyLimiter _agentReads;
+    private readonly ConcurrencyLimiter _agentWrites;
+    private readonly ConcurrencyLimiter _largeBodies;
+    private readonly ConcurrencyLimiter _largeDocuments;
 
     public RequestLimits(TimeSpan durationMax, int readCountMax, int writeCountMax, TimeProvider time)
     {
         _durationMax = durationMax;
         _time = time;
-        _reads = new SeatGate(readCountMax, SeatPatience, time);
-        _writes = new SeatGate(writeCountMax, SeatPatience, time);
+        _reads = new ConcurrencyLimiter(readCountMax, SeatTimeout, time);
+        _writes = new ConcurrencyLimiter(writeCountMax, SeatTimeout, time);
         // Agents have separate seats. Otherwise heartbeats could queue behind other clients' lists, and healthy nodes
         // would be marked unreachable.
-        _agentReads = new SeatGate(readCountMax, SeatPatience, time);
-        _agentWrites = new SeatGate(writeCountMax, SeatPatience, time);
-        _largeBodies = new SeatGate(LargeBodyCountMax, durationMax / 2, time);
+        _agentReads = new ConcurrencyLimiter(readCountMax, SeatTimeout, time);
+        _agentWrites = new ConcurrencyLimiter(writeCountMax, SeatTimeout, time);
+        _largeBodies = new ConcurrencyLimiter(LargeBodyCountMax, durationMax / 2, time);
         // Leave one CPU for all other requests.
-        _largeDocuments = new SeatGate(Math.Max(1, Environment.ProcessorCount - 1), durationMax / 2, time);
+        _largeDocuments = new ConcurrencyLimiter(Math.Max(1, Environment.ProcessorCount - 1), durationMax / 2, time);
     }
 
     /// <summary>
@@ -45,32 +45,32 @@ internal sealed class RequestLimits
     /// </summary>
     public async Task ServeAsync(HttpContext http, Caller caller, Func<Task> serve)
     {
-        var gone = http.RequestAborted;
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(gone);
+        var aborted = http.RequestAborted;
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(aborted);
         await using var timer = _time.CreateTimer(
             static state => ((CancellationTokenSource)state!).Cancel(), ending, _durationMax, Timeout.InfiniteTimeSpan);
         http.RequestAborted = ending.Token;
         try
         {
-            using var seat = await GateFor(http.Request, caller).TakeAsync(ClientOf(http), ending.Token);
+            using var seat = await LimiterFor(http.Request, caller).AcquireAsync(ClientOf(http), ending.Token);
             await serve();
         }
         finally
         {
             // Restore the token, so that the timeout error can still be sent.
-            http.RequestAborted = gone;
+            http.RequestAborted = aborted;
         }
     }
 
     /// <summary>Acquires a memory seat for a large body. Hold it until the document is released.</summary>
-    public ValueTask<SeatGate.Seat> TakeLargeBodyAsync(HttpContext http) =>
-        _largeBodies.TakeAsync(ClientOf(http), http.RequestAborted);
+    public ValueTask<ConcurrencyLimiter.Seat> AcquireMemorySeatAsync(HttpContext http) =>
+        _largeBodies.AcquireAsync(ClientOf(http), http.RequestAborted);
 
     /// <summary>Acquires a CPU seat for a large document, after its body has arrived.</summary>
-    public ValueTask<SeatGate.Seat> TakeLargeDocumentAsync(HttpContext http) =>
-        _largeDocuments.TakeAsync(ClientOf(http), http.RequestAborted);
+    public ValueTask<ConcurrencyLimiter.Seat> AcquireCpuSeatAsync(HttpContext http) =>
+        _largeDocuments.AcquireAsync(ClientOf(http), http.RequestAborted);
 
-    private SeatGate GateFor(HttpRequest request, Caller caller)
+    private ConcurrencyLimiter LimiterFor(HttpRequest request, Caller caller)
     {
         var isRead = HttpMethods.IsGet(request.Method) || HttpMethods.IsHead(request.Method);
         if (caller.IsIn(Caller.Nodes)) return isRead ? _agentReads : _agentWrites;

@@ -10,7 +10,7 @@ namespace ControlPlane.ApiServer.Live;
 internal sealed class Coalescer
 {
     private readonly List<SelectedChange?> _inOrder = [];
-    private readonly Dictionary<(string? Namespace, string Name), int> _places = [];
+    private readonly Dictionary<(string? Namespace, string Name), int> _indexes = [];
 
     /// <summary>The number of changes since the last drain.</summary>
     public int Count => _inOrder.Count;
@@ -18,20 +18,20 @@ internal sealed class Coalescer
     public void Add(SelectedChange change)
     {
         var key = (change.Change.Namespace, change.Change.Name);
-        if (_places.TryGetValue(key, out var place) && _inOrder[place] is { } earlier)
+        if (_indexes.TryGetValue(key, out var index) && _inOrder[index] is { } earlier)
         {
-            _inOrder[place] = null;
+            _inOrder[index] = null;
             // The object was created and deleted before the client saw it, so drop both events.
             if (earlier.Type == WatchEventType.Added && change.Type == WatchEventType.Deleted)
             {
-                _places.Remove(key);
+                _indexes.Remove(key);
                 return;
             }
 
             change = change with { Type = Combine(earlier.Type, change.Type) };
         }
 
-        _places[key] = _inOrder.Count;
+        _indexes[key] = _inOrder.Count;
         _inOrder.Add(change);
     }
 
@@ -44,7 +44,7 @@ internal sealed class Coalescer
         }
 
         _inOrder.Clear();
-        _places.Clear();
+        _indexes.Clear();
     }
 
     private static WatchEventType Combine(WatchEventType earlier, WatchEventType later) => (earlier, later) switch

@@ -18,7 +18,7 @@ internal sealed class EventStreamEndpoint(LiveContext context)
 
     // The keep-alive interval. Proxies close connections that are idle for a minute, and a disconnect is only detected
     // on write.
-    private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan KeepAliveInterval = TimeSpan.FromSeconds(15);
 
     /// <exception cref="ApiException">The request is invalid or forbidden. Nothing was sent.</exception>
     public async Task ServeAsync(HttpContext http)
@@ -84,7 +84,7 @@ internal sealed class EventStreamEndpoint(LiveContext context)
         var (time, stopping) = (context.Pipeline.Context.Time, ending.Token);
         var events = source.GetAsyncEnumerator(stopping);
         var next = Task.FromResult(true);
-        var silence = Task.Delay(SilenceMax, time, stopping);
+        var keepAlive = Task.Delay(KeepAliveInterval, time, stopping);
         try
         {
             while (true)
@@ -94,9 +94,9 @@ internal sealed class EventStreamEndpoint(LiveContext context)
                 {
                     // Flush before waiting.
                     await output.SendAsync(stopping);
-                    if (await Task.WhenAny(next, silence) == next) break;
+                    if (await Task.WhenAny(next, keepAlive) == next) break;
                     output.Write(":\n\n"u8);
-                    silence = Task.Delay(SilenceMax, time, stopping);
+                    keepAlive = Task.Delay(KeepAliveInterval, time, stopping);
                 }
 
                 if (!await next) break;

@@ -28,14 +28,14 @@ internal sealed class LiveLogs(LiveContext context)
     public async IAsyncEnumerable<LiveLogLine> FollowAsync(
         LiveLogRequest? request, Caller caller, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        var (about, pods) = await UnderstandAsync(request, caller, cancellationToken);
+        var (workload, pods) = await ResolveAsync(request, caller, cancellationToken);
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var lines = Channel.CreateBounded<LiveLogLine>(WaitingLinesMax);
-        var finding = FindAsync(about, request!, new LiveWatch(context).Follow(pods, caller, ending.Token),
+        var finding = FindAsync(workload, request!, new LiveWatch(context).Follow(pods, caller, ending.Token),
             lines.Writer, ending.Token);
         try
         {
-            await foreach (var line in lines.Reader.ReadAllAsync(ending.Token)) yield return line;
+            await foreach (var pending in lines.Reader.ReadAllAsync(ending.Token)) yield return pending;
         }
         finally
         {
@@ -44,7 +44,7 @@ internal sealed class LiveLogs(LiveContext context)
         }
     }
 
-    private async Task<(ResourceObject About, LiveRequest Pods)> UnderstandAsync(
+    private async Task<(ResourceObject About, LiveRequest Pods)> ResolveAsync(
         LiveLogRequest? request, Caller caller, CancellationToken cancellationToken)
     {
         if (string.IsNullOrEmpty(request?.Name))
@@ -59,8 +59,8 @@ internal sealed class LiveLogs(LiveContext context)
         Require(new("get", resource.Group, resource.Plural, null, @namespace, request.Name, ""), resource);
         Require(new("get", "", "pods", "log", @namespace, null, ""), Pod.Resource);
         var key = new ResourceKey(resource, resource.IsNamespaced ? @namespace : null, request.Name);
-        var about = await context.Pipeline.GetAsync(key, Freshness.Consistent, cancellationToken);
-        return (about, new() { Kind = "Pod", ApiVersion = "v1", Namespace = @namespace });
+        var workload = await context.Pipeline.GetAsync(key, Freshness.Consistent, cancellationToken);
+        return (workload, new() { Kind = "Pod", ApiVersion = "v1", Namespace = @namespace });
 
         void Require(AccessRequest access, ResourceDescriptor asked)
         {
@@ -70,7 +70,7 @@ internal sealed class LiveLogs(LiveContext context)
     }
 
     // Starts a reader for each container run. On cancellation, waits for the readers to finish.
-    private async Task FindAsync(ResourceObject about, LiveLogRequest request, IAsyncEnumerable<LiveEvent> pods,
+    private async Task FindAsync(ResourceObject workload, LiveLogRequest request, IAsyncEnumerable<LiveEvent> pods,
         ChannelWriter<LiveLogLine> lines, CancellationToken cancellationToken)
     {
         var readers = new Dictionary<(string Uid, string Container, int Run), Task>();
@@ -81,10 +81,10 @@ internal sealed class LiveLogs(LiveContext context)
             {
                 if (change.Object.Json.IsEmpty || change.Type == "DELETED") continue;
                 var pod = (JsonObject)JsonNode.Parse(change.Object.Json.Span)!;
-                if (!BelongsTo(pod, about)) continue;
+                if (!BelongsTo(pod, workload)) continue;
                 var statuses = pod.Items("status", "initContainerStatuses")
                     .Concat(pod.Items("status", "containerStatuses"));
-                foreach (var status in statuses.Where(status => HasRun(status) && IsAskedFor(status.Text("name"))))
+                foreach (var status in statuses.Where(status => HasRun(status) && IsRequested(status.Text("name"))))
                 {
                     var name = status.Text("name");
                     var run = (pod.Text("metadata", "uid"), name, (int)(status.Number("restartCount") ?? 0));
@@ -110,7 +110,7 @@ internal sealed class LiveLogs(LiveContext context)
         lines.TryComplete(problem);
         await Task.WhenAll(readers.Values);
 
-        bool IsAskedFor(string name) => string.IsNullOrEmpty(request.Container) || request.Container == name;
+        bool IsRequested(string name) => string.IsNullOrEmpty(request.Container) || request.Container == name;
     }
 
     private static bool HasRun(JsonObject status) => status.Number("restartCount") > 0
@@ -121,17 +121,17 @@ internal sealed class LiveLogs(LiveContext context)
     {
         try
         {
-            var cut = new LogLines();
+            var splitter = new LogLines();
             await foreach (var chunk in context.Logs.ReadAsync(query, cancellationToken))
             {
-                await WriteAsync(cut.Add(chunk.Span));
+                await WriteAsync(splitter.Add(chunk.Span));
             }
 
-            await WriteAsync(cut.End());
+            await WriteAsync(splitter.End());
         }
-        catch (Exception refusal) when (refusal is ApiException or IOException)
+        catch (Exception rejection) when (rejection is ApiException or IOException)
         {
-            lines.TryWrite(new(query.Pod, query.Container, refusal.Message, Problem: true));
+            lines.TryWrite(new(query.Pod, query.Container, rejection.Message, Problem: true));
         }
         catch (Exception end) when (end is OperationCanceledException or ChannelClosedException)
         {
@@ -149,24 +149,24 @@ internal sealed class LiveLogs(LiveContext context)
     }
 
     // Returns whether the pod is the object or one of its direct or indirect dependents.
-    private bool BelongsTo(JsonObject pod, ResourceObject about)
+    private bool BelongsTo(JsonObject pod, ResourceObject workload)
     {
         var view = context.Pipeline.Context.Store.Latest;
         var kinds = context.Pipeline.Context.Kinds.Latest;
-        var (line, seen) = (new Queue<JsonObject>([pod]), new HashSet<string>());
-        while (line.TryDequeue(out var one) && seen.Count < OwnersMax)
+        var (pending, seen) = (new Queue<JsonObject>([pod]), new HashSet<string>());
+        while (pending.TryDequeue(out var one) && seen.Count < OwnersMax)
         {
-            if (one.Text("metadata", "uid") == about.Uid) return true;
+            if (one.Text("metadata", "uid") == workload.Uid) return true;
             if (!seen.Add(one.Text("metadata", "uid"))) continue;
             foreach (var owner in one.Items("metadata", "ownerReferences"))
             {
-                if (owner.Text("uid") == about.Uid) return true;
+                if (owner.Text("uid") == workload.Uid) return true;
                 var kind = GroupVersionKind.From(owner.Text("apiVersion"), owner.Text("kind"));
                 if (!kinds.TryFind(kind, out var resource)) continue;
                 var @namespace = resource.IsNamespaced ? pod.Text("metadata", "namespace") : null;
                 if (view.Find(resource, @namespace, owner.Text("name")) is not { } record) continue;
                 var document = StoredObjects.ToDocument(record);
-                if (document.Text("metadata", "uid") == owner.Text("uid")) line.Enqueue(document);
+                if (document.Text("metadata", "uid") == owner.Text("uid")) pending.Enqueue(document);
             }
         }
 

@@ -38,8 +38,8 @@ public sealed record LiveRequest
     /// The resourceVersion of the last event seen, as a string or a number. If null, the watch starts with a snapshot.
     /// </summary>
     [Key("resourceVersion")]
-    [JsonConverter(typeof(RevisionText.JsonForm))]
-    [MessagePackFormatter(typeof(RevisionText.MessagePackForm))]
+    [JsonConverter(typeof(RevisionConverters.JsonForm))]
+    [MessagePackFormatter(typeof(RevisionConverters.MessagePackForm))]
     public string? ResourceVersion { get; init; }
 
     /// <summary>

@@ -34,7 +34,7 @@ internal sealed class LiveScheduling(LiveContext context)
             Namespace = request?.Namespace,
             ResourceVersion = request?.ResourceVersion,
         };
-        var selection = new LiveWatch(context).Understand(pods, caller, out var afterRevision);
+        var selection = new LiveWatch(context).Resolve(pods, caller, out var afterRevision);
         return FollowAsync(selection, afterRevision, cancellationToken);
     }
 

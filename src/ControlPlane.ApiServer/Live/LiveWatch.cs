@@ -27,7 +27,7 @@ internal sealed class LiveWatch(LiveContext context)
     public IAsyncEnumerable<LiveEvent> Follow(
         LiveRequest? request, Caller caller, CancellationToken cancellationToken)
     {
-        var selection = Understand(request, caller, out var afterRevision);
+        var selection = Resolve(request, caller, out var afterRevision);
         return FollowAsync(selection, afterRevision, request!.Snapshot != false, cancellationToken);
     }
 
@@ -66,7 +66,8 @@ internal sealed class LiveWatch(LiveContext context)
             while (pending.Count < ChangesMax && Read(cursor, changes)) changes.ForEach(pending.Add);
             if (pending.Count == 0 && cursor.HasEnded) yield break;
             if (pending.Count == 0) await cursor.WaitAsync();
-            foreach (var change in pending.Drain()) yield return Event(change.Type, change.Forms.Json, change.Revision);
+            foreach (var change in pending.Drain()) yield return Event(
+                change.Type, change.Encodings.Json, change.Revision);
         }
     }
 
@@ -80,7 +81,7 @@ internal sealed class LiveWatch(LiveContext context)
     /// <summary>Validates and authorizes a request, and returns its selection.</summary>
     /// <param name="afterRevision">Null to start with a snapshot.</param>
     /// <exception cref="ApiException">The request is invalid or forbidden.</exception>
-    public Selection Understand(LiveRequest? request, Caller caller, out long? afterRevision)
+    public Selection Resolve(LiveRequest? request, Caller caller, out long? afterRevision)
     {
         afterRevision = null;
         if (request is null)
@@ -116,7 +117,7 @@ internal sealed class LiveWatch(LiveContext context)
             }
         }
 
-        return Selection.Parse(resource, @namespace, request.LabelSelector, request.FieldSelector).SeenBy(caller);
+        return Selection.Parse(resource, @namespace, request.LabelSelector, request.FieldSelector).VisibleTo(caller);
     }
 
     /// <exception cref="ApiException">The kind is not served.</exception>
@@ -131,8 +132,8 @@ internal sealed class LiveWatch(LiveContext context)
 
         if (string.IsNullOrEmpty(apiVersion))
         {
-            return registry.TryFindByUserInput(typed, out var meant)
-                ? meant
+            return registry.TryFindByUserInput(typed, out var match)
+                ? match
                 : throw ApiErrors.BadRequest($"the server has no resource \"{typed}\"");
         }
 

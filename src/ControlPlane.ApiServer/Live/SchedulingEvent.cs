@@ -13,8 +13,8 @@ public sealed record SchedulingRequest
 
     /// <summary>The resourceVersion of the last event seen. If null, the stream starts with the pending pods.</summary>
     [Key("resourceVersion")]
-    [JsonConverter(typeof(RevisionText.JsonForm))]
-    [MessagePackFormatter(typeof(RevisionText.MessagePackForm))]
+    [JsonConverter(typeof(RevisionConverters.JsonForm))]
+    [MessagePackFormatter(typeof(RevisionConverters.MessagePackForm))]
     public string? ResourceVersion { get; init; }
 }
 

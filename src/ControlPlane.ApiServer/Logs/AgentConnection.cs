@@ -18,7 +18,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
     private const int ChunksMax = 256;
     private const int MessageBytesMax = 1024 * 1024;
 
-    private readonly ConcurrentDictionary<int, AgentAnswer> _answers = new();
+    private readonly ConcurrentDictionary<int, AgentResponse> _responses = new();
     private readonly SemaphoreSlim _sending = new(1, 1);
     private int _lastId;
 
@@ -44,7 +44,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
         finally
         {
             connections.Remove(this);
-            foreach (var log in _answers.Values)
+            foreach (var log in _responses.Values)
             {
                 log.Chunks.Writer.TryComplete(new IOException("the agent's stream has ended"));
             }
@@ -53,30 +53,30 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
 
     /// <summary>Requests a log from the agent.</summary>
     /// <param name="request">Its ID is assigned here.</param>
-    public Task<AgentAnswer> OpenAsync(LogRequest request, CancellationToken cancellationToken) =>
-        AskAsync(id => new() { OpenLog = request with { Id = id } }, cancellationToken);
+    public Task<AgentResponse> OpenAsync(LogRequest request, CancellationToken cancellationToken) =>
+        SendRequestAsync(id => new() { OpenLog = request with { Id = id } }, cancellationToken);
 
     /// <summary>Requests a <see cref="UsageReport"/> from the agent.</summary>
     /// <param name="node">Null for all of the agent's nodes.</param>
-    public Task<AgentAnswer> AskUsageAsync(string? node, CancellationToken cancellationToken) =>
-        AskAsync(id => new() { ReadUsage = new(id, node) }, cancellationToken);
+    public Task<AgentResponse> RequestUsageAsync(string? node, CancellationToken cancellationToken) =>
+        SendRequestAsync(id => new() { ReadUsage = new(id, node) }, cancellationToken);
 
     /// <summary>Asks the agent to open a <see cref="PodSession"/> with this server.</summary>
     public Task DialSessionAsync(string key, CancellationToken cancellationToken) =>
         SendAsync(new AgentStreamMessage { DialSession = key }, cancellationToken);
 
-    private async Task<AgentAnswer> AskAsync(
-        Func<int, AgentStreamMessage> question, CancellationToken cancellationToken)
+    private async Task<AgentResponse> SendRequestAsync(
+        Func<int, AgentStreamMessage> createRequest, CancellationToken cancellationToken)
     {
-        var answer = new AgentAnswer(this, Interlocked.Increment(ref _lastId));
-        _answers[answer.Id] = answer;
-        await SendAsync(question(answer.Id), cancellationToken);
-        return answer;
+        var response = new AgentResponse(this, Interlocked.Increment(ref _lastId));
+        _responses[response.Id] = response;
+        await SendAsync(createRequest(response.Id), cancellationToken);
+        return response;
     }
 
-    private async Task CloseAsync(AgentAnswer log)
+    private async Task CloseAsync(AgentResponse log)
     {
-        if (!_answers.TryRemove(log.Id, out _)) return;
+        if (!_responses.TryRemove(log.Id, out _)) return;
         try
         {
             await SendAsync(new AgentStreamMessage { Close = new StreamReference(log.Id) }, CancellationToken.None);
@@ -117,11 +117,11 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
 
     private async Task HandleAsync(AgentStreamMessage? message, CancellationToken cancellationToken)
     {
-        if (message?.Beat is { } beat)
+        if (message?.Beat is { } heartbeat)
         {
-            RequireOwn(beat.Nodes);
-            var heard = connections.HearBeat?.Invoke(beat);
-            if (heard is not null) await SendAsync(new() { Heard = heard }, cancellationToken);
+            RequireOwn(heartbeat.Nodes);
+            var response = connections.OnHeartbeat?.Invoke(heartbeat);
+            if (response is not null) await SendAsync(new() { Heard = response }, cancellationToken);
         }
 
         if (message?.Hello is { } hello)
@@ -130,12 +130,12 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
             connections.Register(this, hello.Nodes, hello.IsMore);
         }
 
-        if (message?.End is { } end && _answers.TryRemove(end.Id, out var log))
+        if (message?.End is { } end && _responses.TryRemove(end.Id, out var log))
         {
-            var refusal = end.Status is { } status
+            var rejection = end.Status is { } status
                 ? new ApiException(new ApiStatus(status.Code, status.Reason, status.Message))
                 : null;
-            log.Chunks.Writer.TryComplete(refusal);
+            log.Chunks.Writer.TryComplete(rejection);
         }
     }
 
@@ -144,7 +144,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
         if (message.Length < 4) throw new InvalidDataException("a binary frame of an agent has no request id");
         var id = BinaryPrimitives.ReadInt32LittleEndian(message.Span);
         // An unknown ID means that the reader has closed and the agent has not processed that yet.
-        if (_answers.TryGetValue(id, out var log)) await log.AddAsync(message[4..].ToArray(), cancellationToken);
+        if (_responses.TryGetValue(id, out var log)) await log.AddAsync(message[4..].ToArray(), cancellationToken);
     }
 
     private async Task<WebSocketMessageType?> ReadMessageAsync(
@@ -165,9 +165,9 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
     }
 
     /// <summary>A streamed response from an agent. Disposing it cancels the request.</summary>
-    public sealed class AgentAnswer(AgentConnection connection, int id) : IAsyncDisposable
+    public sealed class AgentResponse(AgentConnection connection, int id) : IAsyncDisposable
     {
-        private readonly CancellationTokenSource _left = new();
+        private readonly CancellationTokenSource _closed = new();
 
         public int Id => id;
 
@@ -179,7 +179,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
             if (Chunks.Writer.TryWrite(chunk)) return;
             try
             {
-                using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _left.Token);
+                using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _closed.Token);
                 await Chunks.Writer.WriteAsync(chunk, either.Token);
             }
             catch (Exception exception) when (exception is ChannelClosedException
@@ -192,7 +192,7 @@ internal sealed class AgentConnection(WebSocket socket, AgentConnections connect
 
         public async ValueTask DisposeAsync()
         {
-            await _left.CancelAsync();
+            await _closed.CancelAsync();
             await connection.CloseAsync(this);
         }
     }

@@ -13,7 +13,7 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
     public AgentSettings Settings { get; } = new(nodeGracePeriod.TotalSeconds);
 
     /// <summary>See <c>ApiServerOptions.OnHeartbeat</c>.</summary>
-    public Func<NodeBeat, BeatAnswer?>? HearBeat { get; init; }
+    public Func<NodeBeat, BeatAnswer?>? OnHeartbeat { get; init; }
 
     private readonly ConcurrentDictionary<string, AgentConnection> _byNode = new(StringComparer.Ordinal);
     private TaskCompletionSource _changed = NewSource();
@@ -49,9 +49,9 @@ internal sealed class AgentConnections(TimeProvider time, TimeSpan nodeGracePeri
     /// <summary>
     /// Returns the connection of a node's agent, waiting briefly for one that is connecting. Null on timeout.
     /// </summary>
-    public async Task<AgentConnection?> FindAsync(string node, TimeSpan patience, CancellationToken cancellationToken)
+    public async Task<AgentConnection?> FindAsync(string node, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        var deadline = Task.Delay(patience, time, cancellationToken);
+        var deadline = Task.Delay(timeout, time, cancellationToken);
         while (true)
         {
             // Read the signal before the lookup, so that a concurrent registration is not missed.

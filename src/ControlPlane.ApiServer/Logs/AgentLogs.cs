@@ -13,28 +13,28 @@ namespace ControlPlane.ApiServer.Logs;
 /// <summary>Resolves a pod's container and requests its log from the node's agent.</summary>
 internal sealed class AgentLogs(ApiPipeline pipeline, AgentConnections agents) : IPodLogs
 {
-    private static readonly TimeSpan AgentPatience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan AgentTimeout = TimeSpan.FromSeconds(2);
 
     /// <param name="container">The requested container, or empty for the pod's default.</param>
-    /// <param name="ask">
+    /// <param name="createRequest">
     /// Builds the request from the pod and the chosen container. The node name is set afterward.
     /// </param>
-    public async Task<AgentConnection.AgentAnswer> OpenAsync(ResourceKey key, string container,
-        Func<JsonObject, string, LogRequest> ask, CancellationToken cancellationToken)
+    public async Task<AgentConnection.AgentResponse> OpenAsync(ResourceKey key, string container,
+        Func<JsonObject, string, LogRequest> createRequest, CancellationToken cancellationToken)
     {
         var pod = (await pipeline.GetAsync(key, Freshness.Consistent, cancellationToken)).ToDocument();
         var chosen = LogContainer.Choose(pod, key.Name, container);
-        var asked = ask(pod, chosen);
+        var request = createRequest(pod, chosen);
         var node = pod.Object("spec").Text("nodeName");
         if (node.Length == 0) throw ApiErrors.BadRequest($"pod {key.Name} does not have a host assigned");
-        LogContainer.RequireLog(pod, key.Name, chosen, asked.Previous);
-        if (await agents.FindAsync(node, AgentPatience, cancellationToken) is not { } agent)
+        LogContainer.RequireLog(pod, key.Name, chosen, request.Previous);
+        if (await agents.FindAsync(node, AgentTimeout, cancellationToken) is not { } agent)
         {
             throw ApiErrors.ServiceUnavailable($"the agent of node \"{node}\" is not connected to this"
                 + " server; the log can be read when it reconnects");
         }
 
-        return await agent.OpenAsync(asked with { NodeName = node }, cancellationToken);
+        return await agent.OpenAsync(request with { NodeName = node }, cancellationToken);
     }
 
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(

@@ -29,11 +29,12 @@ internal sealed class AgentStreamEndpoint(AgentConnections agents, CancellationT
                 await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, ending.Token);
             }
         }
-        catch (Exception wrong) when (wrong is InvalidDataException or JsonException)
+        catch (Exception invalid) when (invalid is InvalidDataException or JsonException)
         {
             // A WebSocket close reason is limited to 123 bytes.
             await socket.CloseOutputAsync(
-                WebSocketCloseStatus.PolicyViolation, wrong.Message.Length > 100 ? wrong.Message[..100] : wrong.Message,
+                WebSocketCloseStatus.PolicyViolation, invalid.Message.Length > 100
+                    ? invalid.Message[..100] : invalid.Message,
                 CancellationToken.None);
         }
         catch (Exception exception) when (exception is OperationCanceledException or WebSocketException)

@@ -12,20 +12,20 @@ internal static class LogContainer
     private const string DefaultContainerAnnotation = "kubectl.kubernetes.io/default-container";
 
     /// <exception cref="ApiException">400 if the container does not exist or the choice is ambiguous.</exception>
-    public static string Choose(JsonObject pod, string podName, string asked)
+    public static string Choose(JsonObject pod, string podName, string requested)
     {
         var spec = pod.Object("spec");
         var containers = NamesIn(spec, "containers");
         var initContainers = NamesIn(spec, "initContainers");
-        if (asked.Length > 0)
+        if (requested.Length > 0)
         {
-            if (containers.Contains(asked) || initContainers.Contains(asked)
-                || NamesIn(spec, "ephemeralContainers").Contains(asked))
+            if (containers.Contains(requested) || initContainers.Contains(requested)
+                || NamesIn(spec, "ephemeralContainers").Contains(requested))
             {
-                return asked;
+                return requested;
             }
 
-            throw ApiErrors.BadRequest($"container {asked} is not valid for pod {podName}");
+            throw ApiErrors.BadRequest($"container {requested} is not valid for pod {podName}");
         }
 
         if (containers.Count == 1) return containers[0];

@@ -15,7 +15,7 @@ internal sealed class LogEndpoint(AgentLogs logs, TimeProvider time)
 {
     private const string Base64Protocol = "base64.binary.k8s.io";
 
-    private static readonly TimeSpan RefusalPatience = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan FirstChunkTimeout = TimeSpan.FromMilliseconds(250);
 
     public async Task ServeAsync(HttpContext http, ResourceKey key)
     {
@@ -32,7 +32,7 @@ internal sealed class LogEndpoint(AgentLogs logs, TimeProvider time)
         var more = chunks.WaitToReadAsync(cancellationToken).AsTask();
         if (isFollowed)
         {
-            await Task.WhenAny(more, Task.Delay(RefusalPatience, time, cancellationToken));
+            await Task.WhenAny(more, Task.Delay(FirstChunkTimeout, time, cancellationToken));
         }
 
         if (!isFollowed || more.IsCompleted) await more;

@@ -36,7 +36,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
         NodeLossTimes nodeLoss,
         ILogger logger)
     {
-        var values = new ValueCheck(logger);
+        var values = new StoredValueValidator(logger);
         Context = new PipelineContext(
             store, new ServedKinds(registry, store, values), time, ids, values, nodeLoss);
         Feeds = new WatchFeeds(store, values);
@@ -56,12 +56,12 @@ internal sealed class ApiPipeline : IAsyncDisposable
         ResourceKey key, Freshness freshness, CancellationToken cancellationToken) =>
         Computed.TryGetValue(key.Resource, out var list)
             ? GetComputedAsync(list, key, freshness, cancellationToken)
-            : _reader.GetAsync(key with { Resource = AsDefined(key.Resource) }, freshness, cancellationToken);
+            : _reader.GetAsync(key with { Resource = Current(key.Resource) }, freshness, cancellationToken);
 
     public ValueTask<ListPage> ListAsync(ListRequest request, CancellationToken cancellationToken) =>
         Computed.TryGetValue(request.Selection.Resource, out var list)
             ? list(request, cancellationToken)
-            : _reader.ListAsync(request with { Selection = AsDefined(request.Selection) }, cancellationToken);
+            : _reader.ListAsync(request with { Selection = Current(request.Selection) }, cancellationToken);
 
     /// <param name="document">Returns a mutable copy of the request body. Called again on each retry.</param>
     public Task<ResourceObject> CreateAsync(
@@ -121,12 +121,12 @@ internal sealed class ApiPipeline : IAsyncDisposable
         CancellationToken cancellationToken) =>
         UpdateAsync(new Update(Context, key, subresource, request, change), cancellationToken);
 
-    public async Task<DeleteAnswer> DeleteAsync(
+    public async Task<DeleteResult> DeleteAsync(
         ResourceKey key, DeleteRequest request, CancellationToken cancellationToken)
     {
         var deletion = new Deletion(Context, key, request);
-        await Context.CarryOutAsync(deletion, cancellationToken);
-        return deletion.Answer;
+        await Context.ExecuteAsync(deletion, cancellationToken);
+        return deletion.Result;
     }
 
     /// <summary>Deletes a pod unless that violates its disruption budget or it is a workload's only replica.</summary>
@@ -134,7 +134,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
     public async Task EvictAsync(ResourceKey pod, DeleteRequest request, CancellationToken cancellationToken)
     {
         var eviction = new Eviction(Context, pod, request);
-        await Context.CarryOutAsync(eviction, cancellationToken);
+        await Context.ExecuteAsync(eviction, cancellationToken);
         if (eviction.IsPostponed) throw ApiErrors.OnlyReplica(pod.Name);
     }
 
@@ -164,7 +164,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
 
     /// <summary>Binds a pod to a node.</summary>
     public Task BindAsync(PodBinding binding, bool dryRun, CancellationToken cancellationToken) =>
-        Context.CarryOutAsync(new Binding(Context, binding, dryRun), cancellationToken);
+        Context.ExecuteAsync(new Binding(Context, binding, dryRun), cancellationToken);
 
     /// <summary>Binds pods to nodes in a single log entry.</summary>
     /// <returns>The error of each binding, in order, or null where it succeeded.</returns>
@@ -172,8 +172,8 @@ internal sealed class ApiPipeline : IAsyncDisposable
         IReadOnlyList<PodBinding> bindings, CancellationToken cancellationToken)
     {
         Write[] writes = [.. bindings.Select(binding => new Binding(Context, binding, isDryRun: false))];
-        await Context.CarryOutAsync(writes, cancellationToken);
-        return [.. writes.Select(write => write.Refusal?.Status)];
+        await Context.ExecuteAsync(writes, cancellationToken);
+        return [.. writes.Select(write => write.Rejection?.Status)];
     }
 
     /// <summary>Opens a cursor over a resource's changes after a revision. The caller must dispose it.</summary>
@@ -186,17 +186,17 @@ internal sealed class ApiPipeline : IAsyncDisposable
     {
         var isOfAnotherHistory = afterRevision > Context.Store.Latest.Revision.Value
             && afterRevision > (await Context.Store.ReadAsync(cancellationToken)).Revision.Value;
-        return Feeds.Open(AsDefined(selection), afterRevision, isOfAnotherHistory);
+        return Feeds.Open(Current(selection), afterRevision, isOfAnotherHistory);
     }
 
     public ValueTask DisposeAsync() => Feeds.DisposeAsync();
 
     // Resolves the current descriptor of a custom resource, since the caller's may be stale.
-    private ResourceDescriptor AsDefined(ResourceDescriptor resource) =>
+    private ResourceDescriptor Current(ResourceDescriptor resource) =>
         resource.Custom is null ? resource : Context.Kinds.Find(resource, Context.Store.Latest).Resource;
 
-    private Selection AsDefined(Selection selection) =>
-        selection.Resource.Custom is null ? selection : selection with { Resource = AsDefined(selection.Resource) };
+    private Selection Current(Selection selection) =>
+        selection.Resource.Custom is null ? selection : selection with { Resource = Current(selection.Resource) };
 
     private static async ValueTask<ResourceObject> GetComputedAsync(
         ComputedList list, ResourceKey key, Freshness freshness, CancellationToken cancellationToken)
@@ -210,13 +210,13 @@ internal sealed class ApiPipeline : IAsyncDisposable
 
     private async Task<ResourceObject> CreateAsync(Creation creation, CancellationToken cancellationToken)
     {
-        await Context.CarryOutAsync(creation, cancellationToken);
+        await Context.ExecuteAsync(creation, cancellationToken);
         return await RecountAsync(creation.Created, creation.Request, isStatus: false, cancellationToken);
     }
 
     private async Task<ResourceObject> UpdateAsync(Update update, CancellationToken cancellationToken)
     {
-        await Context.CarryOutAsync(update, cancellationToken);
+        await Context.ExecuteAsync(update, cancellationToken);
         if (update is { Revision: > 0, IsReport: false }) Writers.Add(update.Revision, update.Request);
         return await RecountAsync(update.Updated, update.Request, update.IsReport, cancellationToken);
     }
@@ -229,7 +229,7 @@ internal sealed class ApiPipeline : IAsyncDisposable
     {
         if (!KindTable.RulesOf(written.Resource).CountsItsNamespace || request.DryRun) return written;
         var again = new Update(Context, written.Key, null, request, existing => (JsonObject)existing.DeepClone());
-        await Context.CarryOutAsync(again, cancellationToken);
+        await Context.ExecuteAsync(again, cancellationToken);
         return isStatus ? written : again.Updated;
     }
 }

@@ -23,9 +23,9 @@ internal sealed class Binding(PipelineContext context, PodBinding binding, bool 
     private static readonly SearchValues<char> NameCharacters =
         SearchValues.Create("abcdefghijklmnopqrstuvwxyz0123456789-.");
 
-    public override ApiException Overtaken() => ApiErrors.StaleConflict(Pod.Resource, binding.Name);
+    public override ApiException ConflictError() => ApiErrors.StaleConflict(Pod.Resource, binding.Name);
 
-    protected override Transaction? Prepare(StoreView view)
+    protected override Transaction? BuildTransaction(StoreView view)
     {
         var record = context.Require(view, new(Pod.Resource, binding.Namespace, binding.Name));
         if (!isDryRun && Splice(record.Value.Span) is { } bound)
@@ -73,7 +73,7 @@ internal sealed class Binding(PipelineContext context, PodBinding binding, bool 
             ["lastProbeTime"] = null,
             ["lastTransitionTime"] = Timestamps.Format(context.Now),
         });
-        var claims = ClaimPlacement.Take(view, pod, binding.NodeName);
+        var claims = ClaimPlacement.Assign(view, pod, binding.NodeName);
         var stored = WriteSteps.Encode(pod, Pod.Resource);
         return isDryRun ? null : Transaction.PutIf(record.Key, record.Modified, stored).With(claims);
     }

@@ -24,34 +24,34 @@ internal sealed class Creation(
     Func<JsonObject> document,
     WriteRequest request) : Write(request.Warnings)
 {
-    private ResourceObject? _answer;
+    private ResourceObject? _result;
 
     /// <summary>The created object, or the result of a dry run.</summary>
-    public ResourceObject Created => _answer!.At(Revision);
+    public ResourceObject Created => _result!.At(Revision);
 
     public WriteRequest Request => request;
 
-    public override ApiException Overtaken() => ApiErrors.TooManyRequests(
-        $"{resource.QualifiedName} \"{_answer!.Name}\" was not created: its namespace"
+    public override ApiException ConflictError() => ApiErrors.TooManyRequests(
+        $"{resource.QualifiedName} \"{_result!.Name}\" was not created: its namespace"
             + " is being modified concurrently; try again", 1);
 
-    protected override Transaction? Prepare(StoreView view)
+    protected override Transaction? BuildTransaction(StoreView view)
     {
-        var definition = resource.Custom is null ? null : Define(view);
+        var definition = resource.Custom is null ? null : ResolveDefinition(view);
         var draft = new Draft(resource, document(), request) { Namespace = @namespace, Name = name };
         var stored = WriteSteps.Run(context, draft, view);
-        _answer = WriteSteps.ToObject(draft.Document, stored, resource);
-        var key = ObjectKeys.Of(resource, @namespace, _answer.Name);
-        if (view.Get(key) is not null) throw ApiErrors.AlreadyExists(resource, _answer.Name);
+        _result = WriteSteps.ToObject(draft.Document, stored, resource);
+        var key = ObjectKeys.Of(resource, @namespace, _result.Name);
+        if (view.Get(key) is not null) throw ApiErrors.AlreadyExists(resource, _result.Name);
         var owner = request.OwnerVersion is { } version
             ? OwnerPrecondition.Of(context, view, draft, version)
             : null;
         var charges = QuotaAdmission.Charge(context.Values, view, resource, @namespace, null, draft.Document);
-        Turn = draft.Condition is not null ? ServiceAdmission.Turn : charges.Count > 0 ? @namespace : null;
+        LockKey = draft.Condition is not null ? ServiceAdmission.LockKey : charges.Count > 0 ? @namespace : null;
         // Touch the namespace, so that concurrent creates that did not see the new quota are retried.
         if (KindTable.RulesOf(resource).CountsItsNamespace)
         {
-            charges = [.. charges, Replacement.Touching(draft.Home!)];
+            charges = [.. charges, Replacement.Touching(draft.NamespaceRecord!)];
         }
 
         if (definition is not null) charges = [.. charges, Replacement.Unchanged(definition)];
@@ -59,7 +59,7 @@ internal sealed class Creation(
     }
 
     // Resolves the current CRD. The commit compares it, so that no object is created while the CRD is being deleted.
-    private Record Define(StoreView view)
+    private Record ResolveDefinition(StoreView view)
     {
         (resource, var definition, var isTerminating) = context.Kinds.Find(resource, view);
         return isTerminating
@@ -73,7 +73,7 @@ internal sealed class Creation(
     {
         var compares = ImmutableArray.CreateBuilder<Compare>(3);
         compares.Add(new Compare.ModifiedRevision(key, Comparison.Equal, Store.Revision.Zero));
-        if (draft.Home is { } home)
+        if (draft.NamespaceRecord is { } home)
         {
             compares.Add(new Compare.ModifiedRevision(home.Key, Comparison.Equal, home.Modified));
         }

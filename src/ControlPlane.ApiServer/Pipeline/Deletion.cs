@@ -16,7 +16,7 @@ namespace ControlPlane.ApiServer.Pipeline;
 
 /// <param name="Object">The deleted or terminating object.</param>
 /// <param name="IsGone">False if finalizers or a grace period delay its removal.</param>
-internal readonly record struct DeleteAnswer(ResourceObject Object, bool IsGone);
+internal readonly record struct DeleteResult(ResourceObject Object, bool IsGone);
 
 /// <summary>
 /// Deletes an object, or sets its deletionTimestamp if finalizers or a grace period delay its removal.
@@ -37,12 +37,12 @@ internal class Deletion(
 
     protected ResourceKey Key => key;
 
-    public DeleteAnswer Answer
+    public DeleteResult Result
     {
         get
         {
             var revision = Revision > 0 ? Revision : _record!.Modified.Value;
-            return new DeleteAnswer(
+            return new DeleteResult(
                 WriteSteps.ToObject(_document, WriteSteps.Encode(_document, key.Resource), key.Resource).At(revision),
                 _isGone);
         }
@@ -56,24 +56,24 @@ internal class Deletion(
         return !KindTable.RulesOf(resource).IsHeld(document);
     }
 
-    public override ApiException Overtaken() => ApiErrors.StaleConflict(key.Resource, key.Name);
+    public override ApiException ConflictError() => ApiErrors.StaleConflict(key.Resource, key.Name);
 
-    protected override Transaction? Prepare(StoreView view)
+    protected override Transaction? BuildTransaction(StoreView view)
     {
         _rules.AdmitDeletion(key);
         if (request.Propagation is null && _rules.DeletionWarning is { } warning) request.Warnings.Add(warning);
         _record = view.Get(ObjectKeys.Of(key)) ?? throw ApiErrors.NotFound(key.Resource, key.Name);
         _document = context.Values.Check(key.Resource, _record) is { } whole
             ? StoredObjects.ToDocument(whole)
-            : Nameless();
+            : Placeholder();
         RequirePreconditions();
         var isLeaving = Admit(view, _record, _document);
-        _isGone = isLeaving && Mark();
+        _isGone = isLeaving && MarkTerminating();
         if (request.DryRun) return null;
         if (_isGone)
         {
             var charges = QuotaAdmission.Charge(context.Values, view, key.Resource, key.Namespace, _document, null);
-            Turn = charges.Count > 0 ? key.Namespace : null;
+            LockKey = charges.Count > 0 ? key.Namespace : null;
             return Transaction.DeleteIf(_record.Key, _record.Modified).With(charges);
         }
 
@@ -89,7 +89,7 @@ internal class Deletion(
     protected virtual bool Admit(StoreView view, Record record, JsonObject document) => true;
 
     // A placeholder for a corrupt value, so that the object can still be deleted.
-    private JsonObject Nameless()
+    private JsonObject Placeholder()
     {
         var metadata = new JsonObject { ["name"] = key.Name };
         if (key.Namespace is not null) metadata["namespace"] = key.Namespace;
@@ -119,7 +119,7 @@ internal class Deletion(
     }
 
     // Marks the document as terminating. Returns true if it can be removed now.
-    private bool Mark()
+    private bool MarkTerminating()
     {
         var metadata = _document.Metadata();
         SetPropagationFinalizers(metadata);
@@ -131,12 +131,12 @@ internal class Deletion(
             _rules.MarkDeleted(_document, grace);
             if (metadata.Number("generation") is > 0 and { } generation) metadata["generation"] = generation + 1;
         }
-        else if (metadata.Number("deletionGracePeriodSeconds") is { } former && grace < former)
+        else if (metadata.Number("deletionGracePeriodSeconds") is { } previous && grace < previous)
         {
             // The grace period can be shortened but not extended.
             metadata.TryGetTime(out var marked, "deletionTimestamp");
             metadata["deletionTimestamp"] = Timestamps.Format(Saturating.Add(
-                marked, Saturating.Seconds(grace - former)));
+                marked, Saturating.Seconds(grace - previous)));
             metadata["deletionGracePeriodSeconds"] = grace;
         }
 

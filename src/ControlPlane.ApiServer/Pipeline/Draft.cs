@@ -36,7 +36,7 @@ internal sealed class Draft(ResourceDescriptor resource, JsonObject document, Wr
     public bool IsWithoutSpec { get; init; }
 
     /// <summary>The namespace that a new object was admitted to. Null for updates and cluster-scoped kinds.</summary>
-    public Record? Home { get; set; }
+    public Record? NamespaceRecord { get; set; }
 
     /// <summary>An additional comparison that must hold at commit, or null.</summary>
     public Compare? Condition { get; set; }

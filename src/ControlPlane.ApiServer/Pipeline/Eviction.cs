@@ -27,16 +27,16 @@ internal sealed class Eviction(
     public bool IsPostponed { get; private set; }
 
     // kubectl drain retries after 429 but gives up after 409.
-    public override ApiException Overtaken() => ApiErrors.TooManyRequests(
+    public override ApiException ConflictError() => ApiErrors.TooManyRequests(
         $"pod {Key.Name} was not evicted: its disruption budget is being modified concurrently; try again", 1);
 
-    protected override Transaction? Prepare(StoreView view)
+    protected override Transaction? BuildTransaction(StoreView view)
     {
         (_budget, IsPostponed) = (null, false);
-        var deletion = base.Prepare(view);
+        var deletion = base.BuildTransaction(view);
         if (_budget is not { } budget) return deletion;
         // Serialize evictions that share a budget, since they would conflict.
-        Turn ??= Key.Namespace;
+        LockKey ??= Key.Namespace;
         return deletion?.With([budget]);
     }
 
@@ -46,7 +46,7 @@ internal sealed class Eviction(
         if (pod.Metadata()["deletionTimestamp"] is not null) return true;
         var phase = pod.Object("status").Text("phase");
         if (phase is "Succeeded" or "Failed" or "Pending" or "") return true;
-        if (IsForReplacement(view, StoredObjects.ToObject(Pod.Resource, record).As<Pod>()))
+        if (NeedsReplacementFirst(view, StoredObjects.ToObject(Pod.Resource, record).As<Pod>()))
         {
             IsPostponed = true;
             pod.SetCondition(new JsonObject
@@ -75,12 +75,12 @@ internal sealed class Eviction(
     }
 
     // Returns whether a replacement must start first.
-    private bool IsForReplacement(StoreView view, Pod pod)
+    private bool NeedsReplacementFirst(StoreView view, Pod pod)
     {
         var only = new OnlyReplica(Context, view);
         if (!only.Is(pod) || PostponedEviction.IsOverdue(pod, Context.Now)) return false;
         if (PostponedEviction.TimeLeft(pod, Context.Now) is null) return true;
-        if (only.HasHomelessReplacement(pod)) return false;
+        if (only.HasUnschedulableReplacement(pod)) return false;
         throw ApiErrors.OnlyReplica(pod.Metadata.Name);
     }
 

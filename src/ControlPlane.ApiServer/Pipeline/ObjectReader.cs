@@ -11,7 +11,7 @@ namespace ControlPlane.ApiServer.Pipeline;
 internal sealed class ObjectReader(PipelineContext context)
 {
     // The time a read waits for a revision that this server has not applied yet.
-    private static readonly TimeSpan FutureRevisionPatience = TimeSpan.FromSeconds(3);
+    private static readonly TimeSpan FutureRevisionTimeout = TimeSpan.FromSeconds(3);
 
     /// <exception cref="ApiException">404 if the object does not exist.</exception>
     public async ValueTask<ResourceObject> GetAsync(
@@ -112,13 +112,13 @@ internal sealed class ObjectReader(PipelineContext context)
         if (view.Revision >= revision) return view;
         view = await context.Store.ReadAsync(cancellationToken);
         if (view.Revision >= revision) return view;
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         using var timer = context.Time.CreateTimer(
-            static state => ((CancellationTokenSource)state!).Cancel(), patience, FutureRevisionPatience,
+            static state => ((CancellationTokenSource)state!).Cancel(), timeout, FutureRevisionTimeout,
             Timeout.InfiniteTimeSpan);
         try
         {
-            await context.Store.WaitForChangeAsync(new Revision(revision.Value - 1), patience.Token);
+            await context.Store.WaitForChangeAsync(new Revision(revision.Value - 1), timeout.Token);
             return context.Store.Latest;
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)

@@ -21,18 +21,18 @@ internal sealed class OnlyReplica(PipelineContext context, StoreView view)
         if (!pod.IsReady || pod.Spec.Volumes.Any(volume => volume.PersistentVolumeClaim is not null)) return false;
         if (Owner<ReplicationController>(pod) is { } controller) return (controller.Spec.Replicas ?? 1) == 1;
         return Owner<ReplicaSet>(pod) is { Replicas: 1 } set && (Owner<Deployment>(set) is not { } deployment
-            || MayHaveOneMore(deployment.Spec.Strategy));
+            || AllowsSurge(deployment.Spec.Strategy));
     }
 
     /// <summary>Returns whether the pod has a replacement that is unschedulable.</summary>
-    public bool HasHomelessReplacement(Pod pod) =>
+    public bool HasUnschedulableReplacement(Pod pod) =>
         pod.Metadata.ControllerRef is { } owner && context.Values.All<Pod>(view, pod.Metadata.Namespace).Any(other =>
             other.Object.Metadata.ControllerRef?.Uid == owner.Uid && other.Object.IsAlive
             && string.IsNullOrEmpty(other.Object.Status.NominatedNodeName)
             && other.Object.Status.Conditions.Find("PodScheduled") is { IsTrue: false, Reason: "Unschedulable" });
 
     // A Recreate strategy or maxSurge 0 means that the workload must never run twice.
-    private static bool MayHaveOneMore(DeploymentStrategy strategy) =>
+    private static bool AllowsSurge(DeploymentStrategy strategy) =>
         !strategy.IsRecreate && strategy.RollingUpdate?.MaxSurge?.CountOf(1, roundsUp: true) != 0;
 
     private T? Owner<T>(IResource owned) where T : class, IResource<T>

@@ -16,14 +16,14 @@ internal sealed record PipelineContext(
     ServedKinds Kinds,
     TimeProvider Time,
     IdSource Ids,
-    ValueCheck Values,
+    StoredValueValidator Values,
     NodeLossTimes NodeLoss)
 {
     /// <summary>Batches Lease renewals, which nodes and leaders send constantly, into shared log entries.</summary>
     public RenewalWindow Renewals { get; } = new(Store, Time);
 
     /// <summary>Serializes writes that update the same quotas.</summary>
-    public Turns Turns { get; } = new();
+    public KeyedLock Locks { get; } = new();
 
     /// <summary>The current time, truncated to whole seconds like object timestamps.</summary>
     public DateTimeOffset Now

@@ -17,9 +17,9 @@ namespace ControlPlane.ApiServer.Pipeline;
 /// <param name="patch">A JSON object without duplicate keys.</param>
 internal sealed class PodReport(PipelineContext context, ResourceKey pod, JsonElement patch, Caller caller) : Write([])
 {
-    public override ApiException Overtaken() => ApiErrors.StaleConflict(pod.Resource, pod.Name);
+    public override ApiException ConflictError() => ApiErrors.StaleConflict(pod.Resource, pod.Name);
 
-    protected override Transaction? Prepare(StoreView view)
+    protected override Transaction? BuildTransaction(StoreView view)
     {
         var record = context.Require(view, pod);
         if (NodeScope.Of(caller) is { } scope) NodeRestriction.CheckBound(scope, pod, record);
@@ -33,12 +33,12 @@ internal sealed class PodReport(PipelineContext context, ResourceKey pod, JsonEl
         var request = new WriteRequest(caller, FieldValidation.Strict, DryRun: false, []);
         var document = DocumentReader.ParsePatch(JsonMarshal.GetRawUtf8Value(patch));
         var update = Update.Of(context, pod, "status", PatchKind.StrategicMerge, document, request);
-        var command = update.Judge(view);
+        var command = update.Prepare(view);
 
         // A pod that terminates changes its namespace's quota usage. That write needs the lock, so the agent must
         // resend it separately.
-        Refusal = update.Turn is null ? update.Refusal : Overtaken();
-        return Refusal is null ? command : null;
+        Rejection = update.LockKey is null ? update.Rejection : ConflictError();
+        return Rejection is null ? command : null;
     }
 
     /// <summary>The fast path: merges a patch of only the UID and a plain status into the stored bytes.</summary>

@@ -9,7 +9,7 @@ internal static class Proposals
 {
     // An election takes well under a second and should be invisible to clients. After this long, an error is more
     // useful than waiting.
-    private static readonly TimeSpan LeaderPatience = TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan LeaderTimeout = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(50);
 
     /// <summary>Completes when the command is committed and applied on this server.</summary>
@@ -27,12 +27,12 @@ internal static class Proposals
             () => context.Renewals.ProposeAsync(renewal, cancellationToken), cancellationToken);
 
     /// <summary>Maps a rejection by the store to an API error.</summary>
-    public static ApiException ErrorFor(RefusedResult refused) => refused.Refusal switch
+    public static ApiException ErrorFor(RejectedResult result) => result.Rejection switch
     {
-        Refusal.NoSpace =>
-            ApiErrors.InsufficientStorage($"the write was not carried out, the store is full: {refused.Reason}"),
-        Refusal.Corrupt => ApiErrors.ServiceUnavailable($"the write was not carried out: {refused.Reason}"),
-        _ => ApiErrors.Internal($"the store rejected the write: {refused.Reason}"),
+        Rejection.NoSpace =>
+            ApiErrors.InsufficientStorage($"the write was not carried out, the store is full: {result.Reason}"),
+        Rejection.Corrupt => ApiErrors.ServiceUnavailable($"the write was not carried out: {result.Reason}"),
+        _ => ApiErrors.Internal($"the store rejected the write: {result.Reason}"),
     };
 
     private static async Task<T> ProposeAsync<T>(
@@ -47,9 +47,9 @@ internal static class Proposals
             {
                 case ProposalOutcome.Committed { Result: T result }:
                     return result;
-                case ProposalOutcome.Committed { Result: RefusedResult refused }:
+                case ProposalOutcome.Committed { Result: RejectedResult refused }:
                     throw ErrorFor(refused);
-                case ProposalOutcome.NotLeader when context.Time.GetElapsedTime(started) < LeaderPatience:
+                case ProposalOutcome.NotLeader when context.Time.GetElapsedTime(started) < LeaderTimeout:
                     // The command never entered the log, so it is safe to retry.
                     await Task.Delay(RetryDelay, context.Time, cancellationToken);
                     break;

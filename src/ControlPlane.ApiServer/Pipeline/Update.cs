@@ -27,10 +27,10 @@ internal sealed class Update(
     Func<JsonObject, JsonObject> change) : Write(request.Warnings)
 {
     private Record? _record;
-    private ResourceObject? _answer;
+    private ResourceObject? _result;
 
     /// <summary>The object after the write.</summary>
-    public ResourceObject Updated => _answer!.At(Revision > 0 ? Revision : _record!.Modified.Value);
+    public ResourceObject Updated => _result!.At(Revision > 0 ? Revision : _record!.Modified.Value);
 
     public WriteRequest Request => request;
 
@@ -80,9 +80,9 @@ internal sealed class Update(
         }
     }
 
-    public override ApiException Overtaken() => ApiErrors.StaleConflict(key.Resource, key.Name);
+    public override ApiException ConflictError() => ApiErrors.StaleConflict(key.Resource, key.Name);
 
-    protected override Transaction? Prepare(StoreView view)
+    protected override Transaction? BuildTransaction(StoreView view)
     {
         if (key.Resource.Custom is not null)
         {
@@ -102,7 +102,7 @@ internal sealed class Update(
             IsWithoutSpec = IsWithoutSpec,
         };
         var stored = WriteSteps.Run(context, draft, view);
-        _answer = WriteSteps.ToObject(draft.Document, stored, key.Resource);
+        _result = WriteSteps.ToObject(draft.Document, stored, key.Resource);
         var isGone = Deletion.IsGone(draft.Document, key.Resource);
         var charges = QuotaAdmission.Charge(
             context.Values, view, key.Resource, key.Namespace, existing, isGone ? null : draft.Document);
@@ -110,12 +110,12 @@ internal sealed class Update(
         if (counts && !JsonNode.DeepEquals(existing["spec"], draft.Document["spec"]))
         {
             // Touch the namespace, so that concurrent creates that were admitted under the old limits are retried.
-            var home = NamespaceLifecycle.Find(view, key.Resource, key.Namespace)!;
-            charges = [.. charges, Replacement.Touching(home)];
+            var namespaceRecord = NamespaceLifecycle.Find(view, key.Resource, key.Namespace)!;
+            charges = [.. charges, Replacement.Touching(namespaceRecord)];
         }
 
-        Turn = charges.Count > 0 || counts ? key.Namespace : null;
-        if (draft.Condition is not null) Turn = ServiceAdmission.Turn;
+        LockKey = charges.Count > 0 || counts ? key.Namespace : null;
+        if (draft.Condition is not null) LockKey = ServiceAdmission.LockKey;
         if (request.DryRun) return null;
         if (isGone) return Transaction.DeleteIf(_record.Key, _record.Modified).With(charges);
         // A no-op write creates no revision and no event.
@@ -124,7 +124,7 @@ internal sealed class Update(
             && JsonNode.DeepEquals(draft.Document, existing))
         {
             // Only field order or empty values differ, so respond with the stored object.
-            _answer = WriteSteps.ToObject(StoredObjects.ToDocument(_record), _record.Value.ToArray(), key.Resource);
+            _result = WriteSteps.ToObject(StoredObjects.ToDocument(_record), _record.Value.ToArray(), key.Resource);
             return null;
         }
 

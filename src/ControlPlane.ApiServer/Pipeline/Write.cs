@@ -13,7 +13,7 @@ internal abstract class Write(List<string> warnings)
     private readonly int _warningCount = warnings.Count;
 
     /// <summary>The error, or null if the write succeeded or was a no-op.</summary>
-    public ApiException? Refusal { get; set; }
+    public ApiException? Rejection { get; set; }
 
     /// <summary>The revision that the write created, or 0 if nothing was stored.</summary>
     public long Revision { get; set; }
@@ -22,35 +22,35 @@ internal abstract class Write(List<string> warnings)
     /// The lock to hold while committing, or null. Writes that update the same quotas share a key, since they would
     /// conflict.
     /// </summary>
-    public string? Turn { get; protected set; }
+    public string? LockKey { get; protected set; }
 
     /// <summary>Whether the write renews a Lease, and is therefore batched with others.</summary>
     public virtual bool IsRenewal => false;
 
-    /// <summary>Prepares one attempt against a view. On rejection, sets <see cref="Refusal"/>.</summary>
+    /// <summary>Prepares one attempt against a view. On rejection, sets <see cref="Rejection"/>.</summary>
     /// <returns>The transaction, conditional on the state that it read, or null if there is nothing to store.</returns>
-    public Transaction? Judge(StoreView view)
+    public Transaction? Prepare(StoreView view)
     {
         warnings.RemoveRange(_warningCount, warnings.Count - _warningCount);
-        (Refusal, Turn) = (null, null);
+        (Rejection, LockKey) = (null, null);
         try
         {
-            return Prepare(view);
+            return BuildTransaction(view);
         }
-        catch (ApiException refusal)
+        catch (ApiException rejection)
         {
-            Refusal = refusal;
+            Rejection = rejection;
             return null;
         }
     }
 
     /// <summary>Returns the error for a write that conflicted in every attempt.</summary>
-    public abstract ApiException Overtaken();
+    public abstract ApiException ConflictError();
 
     /// <summary>
     /// Builds the transaction. Called once per attempt, with a newer view each time; must modify only its own copies.
     /// </summary>
     /// <returns>Null for a no-op or a dry run.</returns>
     /// <exception cref="ApiException">The write is rejected.</exception>
-    protected abstract Transaction? Prepare(StoreView view);
+    protected abstract Transaction? BuildTransaction(StoreView view);
 }

@@ -15,21 +15,21 @@ internal static class WriteLoop
 
     /// <summary>Completes when the write is committed or turns out to be a no-op.</summary>
     /// <exception cref="ApiException">The write was rejected.</exception>
-    public static async Task CarryOutAsync(
+    public static async Task ExecuteAsync(
         this PipelineContext context, Write write, CancellationToken cancellationToken)
     {
-        await context.CarryOutAsync([write], cancellationToken);
-        if (write.Refusal is { } refusal) throw refusal;
+        await context.ExecuteAsync([write], cancellationToken);
+        if (write.Rejection is { } rejection) throw rejection;
     }
 
     /// <summary>
     /// Executes several writes in one log entry, each with its own comparisons. Each write records its own outcome.
     /// </summary>
-    public static async Task CarryOutAsync(
+    public static async Task ExecuteAsync(
         this PipelineContext context, IReadOnlyList<Write> writes, CancellationToken cancellationToken)
     {
         var view = context.Store.Latest;
-        SemaphoreSlim? turn = null;
+        SemaphoreSlim? heldLock = null;
         try
         {
             for (var attempt = 1; ; attempt++)
@@ -38,45 +38,45 @@ internal static class WriteLoop
                 var open = new List<Write>();
                 foreach (var write in writes)
                 {
-                    if (write.Judge(view) is { } command) proposed.Add((write, command));
+                    if (write.Prepare(view) is { } command) proposed.Add((write, command));
                     else if (attempt == 1) open.Add(write);
                 }
 
                 // Only single writes take a lock.
-                if (turn is null && proposed is [({ Turn: { } name }, _)])
+                if (heldLock is null && proposed is [({ LockKey: { } name }, _)])
                 {
-                    turn = await context.Turns.TakeAsync(name, cancellationToken);
+                    heldLock = await context.Locks.AcquireAsync(name, cancellationToken);
                     // The previous lock holder changed the quotas, so prepare again. This does not count as an attempt.
                     view = context.Store.Latest;
                     attempt--;
                     continue;
                 }
 
-                var judgedCount = open.Count;
+                var unconfirmedCount = open.Count;
                 if (proposed.Count > 0) await context.ProposeAsync(proposed, open, cancellationToken);
                 if (attempt == AttemptsMax)
                 {
-                    foreach (var write in open) write.Refusal = write.Overtaken();
+                    foreach (var write in open) write.Rejection = write.ConflictError();
                     return;
                 }
 
                 if (open.Count == 0) return;
                 var newest = await context.Store.ReadAsync(cancellationToken);
-                if (open.Count == judgedCount && ReferenceEquals(newest, view)) return;
+                if (open.Count == unconfirmedCount && ReferenceEquals(newest, view)) return;
                 (view, writes) = (newest, open);
             }
         }
         finally
         {
-            turn?.Release();
+            heldLock?.Release();
         }
     }
 
-    /// <param name="overtaken">Receives the writes whose comparisons failed.</param>
+    /// <param name="conflicted">Receives the writes whose comparisons failed.</param>
     private static async Task ProposeAsync(
         this PipelineContext context,
         List<(Write Write, Transaction Command)> proposed,
-        List<Write> overtaken,
+        List<Write> conflicted,
         CancellationToken cancellationToken)
     {
         foreach (var (_, transaction) in proposed)
@@ -88,7 +88,7 @@ internal static class WriteLoop
 
         if (proposed is [var (only, command)])
         {
-            Settle(only, only.IsRenewal
+            RecordOutcome(only, only.IsRenewal
                 ? await context.ProposeRenewalAsync(command, cancellationToken)
                 : await context.ProposeAsync<TransactionResult>(command, cancellationToken));
             return;
@@ -96,13 +96,13 @@ internal static class WriteLoop
 
         var batch = new Batch([.. proposed.Select(one => one.Command)]);
         var results = (await context.ProposeAsync<BatchResult>(batch, cancellationToken)).Transactions;
-        for (var i = 0; i < proposed.Count; i++) Settle(proposed[i].Write, results[i]);
+        for (var i = 0; i < proposed.Count; i++) RecordOutcome(proposed[i].Write, results[i]);
 
-        void Settle(Write write, Result result)
+        void RecordOutcome(Write write, Result result)
         {
-            if (result is RefusedResult refused) write.Refusal = Proposals.ErrorFor(refused);
+            if (result is RejectedResult rejected) write.Rejection = Proposals.ErrorFor(rejected);
             else if (result is TransactionResult { Succeeded: true } stored) write.Revision = stored.Revision.Value;
-            else overtaken.Add(write);
+            else conflicted.Add(write);
         }
     }
 }

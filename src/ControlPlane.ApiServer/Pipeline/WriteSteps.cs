@@ -35,7 +35,7 @@ internal static class WriteSteps
     public static byte[] Run(PipelineContext context, Draft draft, StoreView view)
     {
         DocumentReader.RequireKind(draft.Document, draft.Resource.Kind);
-        RequirePlace(draft);
+        RequireMatchingName(draft);
         Clean(draft);
         Default(context, draft, view);
         Admit(context, draft, view);
@@ -50,7 +50,7 @@ internal static class WriteSteps
     /// <exception cref="ApiException">413 if the object is too large.</exception>
     public static byte[] Encode(JsonObject document, ResourceDescriptor resource)
     {
-        var bytes = Spellings.Encode(document, resource);
+        var bytes = VersionConversion.Encode(document, resource);
         if (bytes.Length <= StoredSizeMax) return bytes;
         throw ApiErrors.TooLarge($"{resource.Kind.Kind} \"{document.Metadata().Text("name")}\" is too large:"
             + $" {bytes.Length} bytes as stored, the limit is {StoredSizeMax}; split it up, or keep bulk"
@@ -64,18 +64,18 @@ internal static class WriteSteps
     public static ResourceObject ToObject(JsonObject document, byte[] stored, ResourceDescriptor resource)
     {
         var metadata = document.Metadata();
-        if (Spellings.IsOther(resource)) stored = StoredForm.Encode(document);
+        if (VersionConversion.NeedsConversion(resource)) stored = StoredForm.Encode(document);
         var @namespace = resource.IsNamespaced ? metadata.Text("namespace") : null;
         return new ResourceObject(resource, @namespace, metadata.Text("name"), metadata.Text("uid"), 0, stored);
     }
 
     /// <summary>Returns the result with its revision.</summary>
     /// <param name="revision">0 for a dry-run create, which has none.</param>
-    public static ResourceObject At(this ResourceObject answer, long revision) =>
-        revision > 0 ? ResourceObject.FromStored(answer.Key, answer.Uid, revision, answer.Content) : answer;
+    public static ResourceObject At(this ResourceObject result, long revision) =>
+        revision > 0 ? ResourceObject.FromStored(result.Key, result.Uid, revision, result.Content) : result;
 
     // The document's namespace and name must match the request's.
-    private static void RequirePlace(Draft draft)
+    private static void RequireMatchingName(Draft draft)
     {
         var metadata = draft.Document.Metadata();
         if (!draft.Resource.IsNamespaced)
@@ -136,7 +136,7 @@ internal static class WriteSteps
         var metadata = draft.Document.Metadata();
         if (draft.Existing is not null || metadata.Text("name").Length > 0) return;
         if (metadata.Text("generateName") is not { Length: > 0 } prefix) return;
-        for (var drawn = 0; drawn < GeneratedNamesMax; drawn++)
+        for (var attempt = 0; attempt < GeneratedNamesMax; attempt++)
         {
             var name = prefix + context.Ids.NewNameSuffix();
             metadata["name"] = name;
@@ -148,9 +148,9 @@ internal static class WriteSteps
     {
         if (draft.Existing is null)
         {
-            draft.Home = NamespaceLifecycle.Find(view, draft.Resource, draft.Namespace);
+            draft.NamespaceRecord = NamespaceLifecycle.Find(view, draft.Resource, draft.Namespace);
             NamespaceLifecycle.AdmitCreate(
-                draft.Home, draft.Resource, draft.Namespace, draft.Document.Metadata().Text("name"));
+                draft.NamespaceRecord, draft.Resource, draft.Namespace, draft.Document.Metadata().Text("name"));
         }
 
         var others = StoredSurroundings.Of(view, context.NodeLoss);
@@ -178,14 +178,14 @@ internal static class WriteSteps
         var metadata = draft.Document.Metadata();
         if (draft.Existing is not { } existing)
         {
-            Stamp(context, metadata);
+            SetCreateMetadata(context, metadata);
             rules.PrepareForCreate(
                 draft.Document, new WriteContext(context.Now, metadata.Text("uid"), draft.Request.Caller.Name));
             return;
         }
 
         RequirePreconditions(metadata, existing.Metadata(), draft);
-        Carry(metadata, existing.Metadata());
+        CarryOverMetadata(metadata, existing.Metadata());
         var writer = new WriteContext(context.Now, metadata.Text("uid"), draft.Request.Caller.Name);
         rules.PrepareForUpdate(draft.Document, existing, draft.Subresource, writer);
     }
@@ -227,7 +227,7 @@ internal static class WriteSteps
         new NodeFeatureWarnings(view, draft.Request.Warnings).Add(draft.Document, draft.Resource);
     }
 
-    private static void Stamp(PipelineContext context, JsonObject metadata)
+    private static void SetCreateMetadata(PipelineContext context, JsonObject metadata)
     {
         if (metadata.Text("resourceVersion").Length > 0)
         {
@@ -273,7 +273,7 @@ internal static class WriteSteps
     }
 
     // Copies omitted and server-managed metadata from the existing object.
-    private static void Carry(JsonObject updated, JsonObject existing)
+    private static void CarryOverMetadata(JsonObject updated, JsonObject existing)
     {
         foreach (var name in (ReadOnlySpan<string>)
             ["uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"])

@@ -8,7 +8,7 @@ namespace ControlPlane.ApiServer.Proxying;
 
 /// <summary>The <c>proxy</c> subresource of pods, services and nodes:
 /// <c>[scheme:]name[:port]/proxy/path</c>.</summary>
-internal sealed partial class ProxyEndpoint(PodDialer dialer, KubeletPages kubelet, CancellationToken stopping)
+internal sealed partial class ProxyEndpoint(PodDialer dialer, KubeletEndpoints kubelet, CancellationToken stopping)
 {
     public async Task ServeAsync(HttpContext http, RequestTarget target)
     {
@@ -32,7 +32,7 @@ internal sealed partial class ProxyEndpoint(PodDialer dialer, KubeletPages kubel
         }
 
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted, stopping);
-        if (target.Resource.Plural == "nodes" && port is "" or KubeletPages.Port)
+        if (target.Resource.Plural == "nodes" && port is "" or KubeletEndpoints.Port)
         {
             await kubelet.ServeAsync(http, name, path, ending.Token);
             return;

@@ -15,7 +15,7 @@ namespace ControlPlane.ApiServer.Security;
 /// Restricts an agent to the objects of its own nodes: Nodes, Leases, bound pods, the Secrets, ConfigMaps and claims
 /// that those pods use, and local volumes. Runs after the authorizer has allowed the verb on the resource.
 /// </summary>
-internal sealed class NodeRestriction(IReplicatedStore store, ValueCheck values)
+internal sealed class NodeRestriction(IReplicatedStore store, StoredValueValidator values)
 {
     /// <summary>The query parameter by which an agent names the pod that needs a Secret, ConfigMap or claim.</summary>
     public const string PodParameter = "pod";

@@ -11,19 +11,19 @@ internal sealed class SelfReviews(IAuthorizer authorizer)
     private const string MayI = "selfsubjectaccessreviews.authorization.k8s.io";
     private const string WhatMayI = "selfsubjectrulesreviews.authorization.k8s.io";
 
-    public bool Knows(ResourceDescriptor resource) => resource.QualifiedName is WhoAmI or MayI or WhatMayI;
+    public bool Handles(ResourceDescriptor resource) => resource.QualifiedName is WhoAmI or MayI or WhatMayI;
 
     /// <summary>Returns the review with its status set.</summary>
-    public JsonObject Answer(ResourceDescriptor resource, JsonObject review, Caller caller)
+    public JsonObject Review(ResourceDescriptor resource, JsonObject review, Caller caller)
     {
-        var answer = new JsonObject
+        var response = new JsonObject
         {
             ["kind"] = resource.Kind.Kind,
             ["apiVersion"] = resource.Kind.ApiVersion,
             ["metadata"] = new JsonObject { ["creationTimestamp"] = null },
         };
-        if (review["spec"] is { } spec) answer["spec"] = spec.DeepClone();
-        answer["status"] = resource.QualifiedName switch
+        if (review["spec"] is { } spec) response["spec"] = spec.DeepClone();
+        response["status"] = resource.QualifiedName switch
         {
             WhoAmI =>
                 new JsonObject
@@ -33,7 +33,7 @@ internal sealed class SelfReviews(IAuthorizer authorizer)
             MayI => Decide(review.Object("spec"), caller),
             _ => Rules(review.Object("spec").Text("namespace"), caller),
         };
-        return answer;
+        return response;
     }
 
     private JsonObject Decide(JsonObject? spec, Caller caller)

@@ -10,7 +10,7 @@ namespace ControlPlane.ApiServer.Sessions;
 /// </summary>
 internal sealed class AgentSession(WebSocket socket) : IAsyncDisposable
 {
-    private const int AnswerSizeMaxBytes = 64 * 1024;
+    private const int ResponseSizeMaxBytes = 64 * 1024;
 
     private readonly SemaphoreSlim _sending = new(1, 1);
     private readonly TaskCompletionSource _disposed = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -24,14 +24,15 @@ internal sealed class AgentSession(WebSocket socket) : IAsyncDisposable
     {
         var bytes = JsonSerializer.SerializeToUtf8Bytes(request, PodSessionJson.Default.SessionRequest);
         await socket.SendAsync(bytes, WebSocketMessageType.Text, endOfMessage: true, cancellationToken);
-        var answer = new byte[AnswerSizeMaxBytes];
-        for (var length = 0; length < answer.Length;)
+        var response = new byte[ResponseSizeMaxBytes];
+        for (var length = 0; length < response.Length;)
         {
-            var part = await socket.ReceiveAsync(answer.AsMemory(length), cancellationToken);
+            var part = await socket.ReceiveAsync(response.AsMemory(length), cancellationToken);
             if (part.MessageType == WebSocketMessageType.Close) break;
             length += part.Count;
             if (!part.EndOfMessage) continue;
-            return JsonSerializer.Deserialize(answer.AsSpan(0, length), PodSessionJson.Default.SessionAnswer)?.Refusal;
+            return JsonSerializer.Deserialize(
+                response.AsSpan(0, length), PodSessionJson.Default.SessionAnswer)?.Refusal;
         }
 
         throw new WebSocketException("the agent closed the session without responding");

@@ -18,25 +18,25 @@ namespace ControlPlane.ApiServer.Sessions;
 internal sealed class AgentSessions(
     ApiPipeline pipeline, AgentConnections agents, TimeProvider time, CancellationToken stopping)
 {
-    private static readonly TimeSpan AgentPatience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan AgentTimeout = TimeSpan.FromSeconds(2);
 
     // An agent older than this server may not support the request.
-    private static readonly TimeSpan DialPatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan DialTimeout = TimeSpan.FromSeconds(30);
 
     private readonly ConcurrentDictionary<string, Expected> _expected = new(StringComparer.Ordinal);
 
     public static bool Serves(PathString path) => path == PodSession.Path;
 
     /// <summary>Opens a session with a pod's agent.</summary>
-    /// <param name="ask">Builds the request from the pod.</param>
+    /// <param name="createRequest">Builds the request from the pod.</param>
     /// <exception cref="ApiException">
     /// The pod does not exist, or its agent is disconnected or rejects the request.
     /// </exception>
     public async Task<AgentSession> OpenAsync(
-        ResourceKey key, Func<JsonObject, SessionRequest> ask, CancellationToken cancellationToken)
+        ResourceKey key, Func<JsonObject, SessionRequest> createRequest, CancellationToken cancellationToken)
     {
         var pod = (await pipeline.GetAsync(key, Freshness.Consistent, cancellationToken)).ToDocument();
-        var request = ask(pod);
+        var request = createRequest(pod);
         return await OpenAsync(HostOf(pod, key), request, cancellationToken);
     }
 
@@ -44,7 +44,7 @@ internal sealed class AgentSessions(
     /// <exception cref="ApiException">The agent is disconnected or rejects the request.</exception>
     public async Task<AgentSession> OpenAsync(string node, SessionRequest request, CancellationToken cancellationToken)
     {
-        if (await agents.FindAsync(node, AgentPatience, cancellationToken) is not { } agent)
+        if (await agents.FindAsync(node, AgentTimeout, cancellationToken) is not { } agent)
         {
             throw ApiErrors.ServiceUnavailable($"the agent of node \"{node}\" is not connected to this server;"
                 + " try again when it reconnects");
@@ -53,8 +53,8 @@ internal sealed class AgentSessions(
         var session = await DialAsync(agent, node, cancellationToken);
         try
         {
-            if (await session.BeginAsync(request, cancellationToken) is not { } refusal) return session;
-            throw new ApiException(new ApiStatus(refusal.Code, refusal.Reason, refusal.Message));
+            if (await session.BeginAsync(request, cancellationToken) is not { } rejection) return session;
+            throw new ApiException(new ApiStatus(rejection.Code, rejection.Reason, rejection.Message));
         }
         catch (Exception exception)
         {
@@ -101,7 +101,7 @@ internal sealed class AgentSessions(
         try
         {
             await agent.DialSessionAsync(key, either.Token);
-            return await expected.Session.Task.WaitAsync(DialPatience, time, either.Token);
+            return await expected.Session.Task.WaitAsync(DialTimeout, time, either.Token);
         }
         catch (Exception exception)
         {

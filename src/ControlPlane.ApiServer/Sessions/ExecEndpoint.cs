@@ -36,7 +36,7 @@ internal sealed class ExecEndpoint(AgentSessions sessions, CancellationToken sto
     public async Task RunTerminalAsync(ResourceKey key, string container, ImmutableArray<string> command,
         WebSocket client, CancellationToken cancellationToken)
     {
-        var streams = new ProgramStreams(HasInput: true, HasOutput: true, HasErrors: false, HasTerminal: true);
+        var streams = new ProcessStreams(HasInput: true, HasOutput: true, HasErrors: false, HasTerminal: true);
         await using var session = await OpenAsync(key, container, command, streams, cancellationToken);
         await SocketRelay.RunAsync(new(client, InSocket[0]), session, streams, cancellationToken);
     }
@@ -44,7 +44,7 @@ internal sealed class ExecEndpoint(AgentSessions sessions, CancellationToken sto
     private async Task RelayAsync(HttpContext http, ResourceKey key, ImmutableArray<string> command)
     {
         var query = http.Request;
-        var streams = new ProgramStreams(
+        var streams = new ProcessStreams(
             query.Flag("stdin"), query.Flag("stdout"), query.Flag("stderr"), query.Flag("tty"));
         if (!streams.HasAny) throw ApiErrors.BadRequest("you must specify at least 1 of stdin, stdout, stderr");
         var upgrade = ClientUpgrade.Of(http, InSocket, InSpdy);
@@ -68,7 +68,7 @@ internal sealed class ExecEndpoint(AgentSessions sessions, CancellationToken sto
     }
 
     private Task<AgentSession> OpenAsync(ResourceKey key, string container, ImmutableArray<string> command,
-        ProgramStreams streams, CancellationToken cancellationToken) => sessions.OpenAsync(key, pod => new()
+        ProcessStreams streams, CancellationToken cancellationToken) => sessions.OpenAsync(key, pod => new()
         {
             Namespace = key.Namespace!,
             Pod = key.Name,
@@ -81,7 +81,7 @@ internal sealed class ExecEndpoint(AgentSessions sessions, CancellationToken sto
 }
 
 /// <summary>The standard streams that a client requested.</summary>
-internal readonly record struct ProgramStreams(bool HasInput, bool HasOutput, bool HasErrors, bool HasTerminal)
+internal readonly record struct ProcessStreams(bool HasInput, bool HasOutput, bool HasErrors, bool HasTerminal)
 {
     public bool HasAny => HasInput || HasOutput || HasErrors;
 

@@ -66,17 +66,17 @@ internal sealed class PortForwardEndpoint(AgentSessions sessions, PodDialer dial
             {
                 await using var pod = await dialer.DialLoopbackAsync(
                     key, PodDialer.ParsePort(data.Headers.GetValueOrDefault("port")), cancellationToken);
-                var taking = TakeAsync(data, pod, cancellationToken);
-                await GiveAsync(pod, data, cancellationToken);
+                var uploading = CopyToPodAsync(data, pod, cancellationToken);
+                await CopyToClientAsync(pod, data, cancellationToken);
                 await pod.DisposeAsync();
                 await data.CloseAsync(cancellationToken);
-                await taking;
+                await uploading;
             }
-            catch (ApiException refusal)
+            catch (ApiException rejection)
             {
                 await error.WriteAsync(Encoding.UTF8.GetBytes(
                     $"error forwarding port {data.Headers.GetValueOrDefault("port")} to pod {key.Name}: "
-                    + refusal.Status.Message), cancellationToken);
+                    + rejection.Status.Message), cancellationToken);
                 await data.CloseAsync(cancellationToken);
             }
 
@@ -89,7 +89,7 @@ internal sealed class PortForwardEndpoint(AgentSessions sessions, PodDialer dial
         }
     }
 
-    private static async Task TakeAsync(SpdyStream data, PodConnection pod, CancellationToken cancellationToken)
+    private static async Task CopyToPodAsync(SpdyStream data, PodConnection pod, CancellationToken cancellationToken)
     {
         try
         {
@@ -103,7 +103,7 @@ internal sealed class PortForwardEndpoint(AgentSessions sessions, PodDialer dial
         }
     }
 
-    private static async Task GiveAsync(PodConnection pod, SpdyStream data, CancellationToken cancellationToken)
+    private static async Task CopyToClientAsync(PodConnection pod, SpdyStream data, CancellationToken cancellationToken)
     {
         var buffer = new byte[PartSizeBytes];
         try

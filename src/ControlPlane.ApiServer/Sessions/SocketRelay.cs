@@ -12,19 +12,19 @@ internal static class SocketRelay
     private const int PartSizeBytes = 1 + ChannelSocket.BufferSizeBytes;
 
     /// <summary>The time a client has to read the remaining output and disconnect.</summary>
-    private static readonly TimeSpan LeavePatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>Completes when the process exits or the client disconnects.</summary>
     public static async Task RunAsync(
-        ChannelSocket client, AgentSession session, ProgramStreams wanted, CancellationToken cancellationToken)
+        ChannelSocket client, AgentSession session, ProcessStreams wanted, CancellationToken cancellationToken)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        var fromClient = TakeAsync(client, session, ending.Token);
-        var fromAgent = GiveAsync(session, client, wanted, ending.Token);
+        var fromClient = CopyToAgentAsync(client, session, ending.Token);
+        var fromAgent = CopyToClientAsync(session, client, wanted, ending.Token);
         if (await Task.WhenAny(fromClient, fromAgent) == fromAgent && await fromAgent)
         {
             // Closing with unread input would reset the connection and lose the last output.
-            ending.CancelAfter(LeavePatience);
+            ending.CancelAfter(CloseTimeout);
             await fromClient;
         }
 
@@ -34,10 +34,11 @@ internal static class SocketRelay
     }
 
     /// <summary>Reads from the client until it disconnects, even if the agent no longer accepts input.</summary>
-    private static async Task TakeAsync(ChannelSocket client, AgentSession session, CancellationToken cancellationToken)
+    private static async Task CopyToAgentAsync(
+        ChannelSocket client, AgentSession session, CancellationToken cancellationToken)
     {
         var buffer = new byte[PartSizeBytes];
-        var isTaken = true;
+        var isAgentOpen = true;
         try
         {
             while (true)
@@ -46,12 +47,12 @@ internal static class SocketRelay
                 if (part.MessageType == WebSocketMessageType.Close) return;
                 try
                 {
-                    if (isTaken) await session.SendAsync(buffer.AsMemory(0, part.Count), part.EndOfMessage,
+                    if (isAgentOpen) await session.SendAsync(buffer.AsMemory(0, part.Count), part.EndOfMessage,
                         cancellationToken);
                 }
                 catch (Exception exception) when (exception is WebSocketException or ObjectDisposedException)
                 {
-                    isTaken = false;
+                    isAgentOpen = false;
                 }
             }
         }
@@ -63,8 +64,8 @@ internal static class SocketRelay
     }
 
     /// <returns>True if all output and the close frame were sent.</returns>
-    private static async Task<bool> GiveAsync(
-        AgentSession session, ChannelSocket client, ProgramStreams wanted, CancellationToken cancellationToken)
+    private static async Task<bool> CopyToClientAsync(
+        AgentSession session, ChannelSocket client, ProcessStreams wanted, CancellationToken cancellationToken)
     {
         var buffer = new byte[PartSizeBytes];
         try

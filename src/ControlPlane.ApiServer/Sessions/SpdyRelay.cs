@@ -5,7 +5,7 @@ using ControlPlane.ApiServer.Spdy;
 namespace ControlPlane.ApiServer.Sessions;
 
 /// <summary>Relays a process's streams between a SPDY client and an agent session.</summary>
-internal sealed class SpdyRelay(SpdyConnection client, AgentSession session, ProgramStreams wanted)
+internal sealed class SpdyRelay(SpdyConnection client, AgentSession session, ProcessStreams wanted)
 {
     /// <summary>The header that identifies a stream's purpose.</summary>
     public const string StreamType = "streamtype";
@@ -13,17 +13,17 @@ internal sealed class SpdyRelay(SpdyConnection client, AgentSession session, Pro
     private const int PartSizeBytes = 32 * 1024;
 
     // The time a client has to open its streams, and later to disconnect.
-    private static readonly TimeSpan ClientPatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan ClientTimeout = TimeSpan.FromSeconds(30);
 
     /// <summary>Completes when the process exits or the client disconnects.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var reading = ReadAsync(ending.Token);
-        var passing = PassAsync(ending.Token);
+        var passing = RelayAsync(ending.Token);
         if (await Task.WhenAny(reading, passing) == passing)
         {
-            ending.CancelAfter(ClientPatience);
+            ending.CancelAfter(ClientTimeout);
             await reading;
         }
 
@@ -45,7 +45,7 @@ internal sealed class SpdyRelay(SpdyConnection client, AgentSession session, Pro
         }
     }
 
-    private async Task PassAsync(CancellationToken cancellationToken)
+    private async Task RelayAsync(CancellationToken cancellationToken)
     {
         try
         {
@@ -59,10 +59,13 @@ internal sealed class SpdyRelay(SpdyConnection client, AgentSession session, Pro
                 .ToDictionary(pair => pair.Key, pair => opened[pair.Value]);
             foreach (var channel in (ReadOnlySpan<byte>)[PodSession.Input, PodSession.Resize])
             {
-                if (streams.TryGetValue(channel, out var stream)) _ = TakeAsync(channel, stream, cancellationToken);
+                if (streams.TryGetValue(channel, out var stream))
+                {
+                    _ = CopyToAgentAsync(channel, stream, cancellationToken);
+                }
             }
 
-            await GiveAsync(streams, cancellationToken);
+            await CopyToClientAsync(streams, cancellationToken);
             foreach (var stream in opened.Values) await stream.CloseAsync(cancellationToken);
         }
         catch (Exception exception) when (SessionEnd.Is(exception))
@@ -74,19 +77,19 @@ internal sealed class SpdyRelay(SpdyConnection client, AgentSession session, Pro
 
     private async Task<Dictionary<string, SpdyStream>> OpenedAsync(int count, CancellationToken cancellationToken)
     {
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        patience.CancelAfter(ClientPatience);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        timeout.CancelAfter(ClientTimeout);
         var opened = new Dictionary<string, SpdyStream>();
         while (opened.Count < count)
         {
-            var stream = await client.Opened.ReadAsync(patience.Token);
+            var stream = await client.Opened.ReadAsync(timeout.Token);
             opened[stream.Headers.GetValueOrDefault(StreamType, "")] = stream;
         }
 
         return opened;
     }
 
-    private async Task TakeAsync(byte channel, SpdyStream stream, CancellationToken cancellationToken)
+    private async Task CopyToAgentAsync(byte channel, SpdyStream stream, CancellationToken cancellationToken)
     {
         try
         {
@@ -105,7 +108,7 @@ internal sealed class SpdyRelay(SpdyConnection client, AgentSession session, Pro
     }
 
     /// <summary>Forwards the agent's messages until it closes the session.</summary>
-    private async Task GiveAsync(Dictionary<byte, SpdyStream> streams, CancellationToken cancellationToken)
+    private async Task CopyToClientAsync(Dictionary<byte, SpdyStream> streams, CancellationToken cancellationToken)
     {
         var buffer = new byte[PartSizeBytes];
         SpdyStream? stream = null;

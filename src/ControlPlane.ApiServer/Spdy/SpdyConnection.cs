@@ -42,8 +42,8 @@ internal sealed class SpdyConnection(Stream transport) : IAsyncDisposable
             {
                 var frame = SpdyFrame.Read(head)
                     ?? throw new InvalidDataException($"a frame of SPDY/{head[1]}; this server speaks SPDY/3");
-                if (frame.Kind == SpdyFrameKind.Data) await TakeDataAsync(frame, cancellationToken);
-                else if (!await TakeControlAsync(frame, cancellationToken)) return;
+                if (frame.Kind == SpdyFrameKind.Data) await HandleDataAsync(frame, cancellationToken);
+                else if (!await HandleControlAsync(frame, cancellationToken)) return;
             }
         }
         finally
@@ -99,12 +99,12 @@ internal sealed class SpdyConnection(Stream transport) : IAsyncDisposable
         while (!data.IsEmpty);
     }
 
-    internal void Forget(int streamId)
+    internal void RemoveStream(int streamId)
     {
         lock (_gate) _streams.Remove(streamId);
     }
 
-    private async Task TakeDataAsync(SpdyFrame frame, CancellationToken cancellationToken)
+    private async Task HandleDataAsync(SpdyFrame frame, CancellationToken cancellationToken)
     {
         SpdyStream? stream;
         lock (_gate) stream = _streams.GetValueOrDefault(frame.StreamId);
@@ -121,7 +121,7 @@ internal sealed class SpdyConnection(Stream transport) : IAsyncDisposable
     }
 
     /// <returns>False if the client sent GOAWAY.</returns>
-    private async Task<bool> TakeControlAsync(SpdyFrame frame, CancellationToken cancellationToken)
+    private async Task<bool> HandleControlAsync(SpdyFrame frame, CancellationToken cancellationToken)
     {
         if (frame.Length > ControlSizeMaxBytes)
         {
@@ -168,9 +168,9 @@ internal sealed class SpdyConnection(Stream transport) : IAsyncDisposable
         int id, Dictionary<string, string> headers, bool isLast, CancellationToken cancellationToken)
     {
         var stream = new SpdyStream(this, id, headers);
-        bool isTaken;
-        lock (_gate) isTaken = _streams.Count < StreamsMax && _streams.TryAdd(id, stream);
-        if (!isTaken)
+        bool isAccepted;
+        lock (_gate) isAccepted = _streams.Count < StreamsMax && _streams.TryAdd(id, stream);
+        if (!isAccepted)
         {
             await SendAsync(SpdyFrame.Reset(id, SpdyFrame.Refused), cancellationToken);
             return;

@@ -10,12 +10,12 @@ internal sealed class SpdyStream(SpdyConnection connection, int id, IReadOnlyDic
     private const int PartsMax = 16;
 
     // Half of a stream's initial window.
-    private const int TellAfterBytes = 32 * 1024;
+    private const int WindowUpdateThresholdBytes = 32 * 1024;
 
     private readonly Channel<byte[]> _parts = Channel.CreateBounded<byte[]>(
         new BoundedChannelOptions(PartsMax) { SingleReader = true, SingleWriter = true });
     private readonly CancellationTokenSource _aborted = new();
-    private int _takenBytes;
+    private int _consumedBytes;
 
     public IReadOnlyDictionary<string, string> Headers => headers;
 
@@ -30,12 +30,12 @@ internal sealed class SpdyStream(SpdyConnection connection, int id, IReadOnlyDic
             return null;
         }
 
-        _takenBytes += part.Length;
-        if (_takenBytes >= TellAfterBytes)
+        _consumedBytes += part.Length;
+        if (_consumedBytes >= WindowUpdateThresholdBytes)
         {
-            await connection.SendAsync(SpdyFrame.WindowUpdate(id, _takenBytes), cancellationToken);
-            await connection.SendAsync(SpdyFrame.WindowUpdate(0, _takenBytes), cancellationToken);
-            _takenBytes = 0;
+            await connection.SendAsync(SpdyFrame.WindowUpdate(id, _consumedBytes), cancellationToken);
+            await connection.SendAsync(SpdyFrame.WindowUpdate(0, _consumedBytes), cancellationToken);
+            _consumedBytes = 0;
         }
 
         return part;
@@ -48,7 +48,7 @@ internal sealed class SpdyStream(SpdyConnection connection, int id, IReadOnlyDic
     public async Task CloseAsync(CancellationToken cancellationToken)
     {
         await connection.SendDataAsync(id, default, isLast: true, cancellationToken);
-        connection.Forget(id);
+        connection.RemoveStream(id);
         Abort();
     }
 

@@ -22,7 +22,7 @@ public static class ObjectKeys
     /// </summary>
     public static string FeedName(ResourceDescriptor resource)
     {
-        var stored = Spellings.StoredAs(resource);
+        var stored = VersionConversion.StoredAs(resource);
         return $"{GroupOf(stored)}/{stored.Plural}";
     }
 
@@ -32,7 +32,7 @@ public static class ObjectKeys
     /// <summary>The key of one object.</summary>
     public static byte[] Of(ResourceDescriptor resource, string? @namespace, string name)
     {
-        var stored = Spellings.StoredAs(resource);
+        var stored = VersionConversion.StoredAs(resource);
         return Encoding.UTF8.GetBytes(string.Concat(
             Root, GroupOf(stored), "/", stored.Plural, "/", @namespace, @namespace is null ? "" : "/", name));
     }
@@ -93,7 +93,7 @@ public static class ObjectKeys
     // Returns "name" or "namespace/name".
     private static ReadOnlySpan<byte> PathOf(ResourceDescriptor resource, ReadOnlySpan<byte> key)
     {
-        var stored = Spellings.StoredAs(resource);
+        var stored = VersionConversion.StoredAs(resource);
         return key[(Root.Length + GroupOf(stored).Length + 1 + stored.Plural.Length + 1)..];
     }
 

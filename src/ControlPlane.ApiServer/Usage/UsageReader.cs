@@ -31,7 +31,7 @@ internal sealed class UsageReader(ApiPipeline pipeline, AgentConnections agents)
         var page = await pipeline.ListAsync(
             new(request.Selection with { Resource = measured }, request.Freshness), cancellationToken);
         var objects = page.Records.Select(StoredObjects.ToDocument).ToList();
-        var figures = await UsageFigures.AskAsync(
+        var metrics = await UsageMetrics.CollectAsync(
             agents, objects.Select(NodeOf), pipeline.Context.Time, cancellationToken);
         var revision = new Revision(page.Revision);
         var records = new List<Record>();
@@ -39,8 +39,8 @@ internal sealed class UsageReader(ApiPipeline pipeline, AgentConnections agents)
         {
             var node = NodeOf(one);
             var usage = kind.IsNamespaced
-                ? figures.OfPod(node, one.Metadata().Text("uid"))
-                : figures.OfNode(node);
+                ? metrics.OfPod(node, one.Metadata().Text("uid"))
+                : metrics.OfNode(node);
             if (usage is null) continue;
             var key = ObjectKeys.Of(
                 kind, kind.IsNamespaced ? one.Metadata().Text("namespace") : null, one.Metadata().Text("name"));

@@ -27,7 +27,7 @@ internal sealed class ResourceFeed(ResourceDescriptor resource, long startRevisi
     private long _sizeBytes;
 
     // Changes below this sequence have released their encodings.
-    private long _forgotten;
+    private long _released;
     private ImmutableArray<WatchCursor> _cursors = [];
 
     public ResourceDescriptor Resource => resource;
@@ -69,7 +69,7 @@ internal sealed class ResourceFeed(ResourceDescriptor resource, long startRevisi
         {
             foreach (var change in changes)
             {
-                if (!cursor.Selection.MayConcern(change)) continue;
+                if (!cursor.Selection.MayMatch(change)) continue;
                 readByAll = Math.Min(readByAll, cursor.Passed);
                 cursor.Wake();
                 break;
@@ -77,9 +77,9 @@ internal sealed class ResourceFeed(ResourceDescriptor resource, long startRevisi
         }
 
         // Release encodings early. Otherwise they reach GC generation 2 and fragment it.
-        for (_forgotten = Math.Max(_forgotten, _first); _forgotten < readByAll; _forgotten++)
+        for (_released = Math.Max(_released, _first); _released < readByAll; _released++)
         {
-            At(_forgotten)!.ForgetForms();
+            At(_released)!.ReleaseEncodings();
         }
     }
 

@@ -18,11 +18,11 @@ internal readonly record struct SelectedChange(
         get
         {
             var stored = UsesPrevious ? Change.Previous : Change.Current;
-            return Other is null ? stored : Spellings.Respell(stored, Other);
+            return Other is null ? stored : VersionConversion.Convert(stored, Other);
         }
     }
 
-    public EncodedForms Forms => Other is null ? Change.Forms(UsesPrevious) : new EncodedForms(Object);
+    public EncodingCache Encodings => Other is null ? Change.Encodings(UsesPrevious) : new EncodingCache(Object);
 
     public long Revision => Change.Revision;
 }

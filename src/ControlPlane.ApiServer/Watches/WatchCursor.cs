@@ -150,7 +150,8 @@ internal sealed class WatchCursor : IDisposable
         if (Selection.TypeOf(change, out var usesPrevious) is { } type)
         {
             changes.Add(new SelectedChange(
-                type, change, usesPrevious, Spellings.IsOther(Selection.Resource) ? Selection.Resource : null));
+                type, change, usesPrevious, VersionConversion.NeedsConversion(Selection.Resource)
+                    ? Selection.Resource : null));
         }
     }
 }

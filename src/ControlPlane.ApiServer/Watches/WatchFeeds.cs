@@ -29,7 +29,7 @@ internal sealed class WatchFeeds : IAsyncDisposable
     private long _processed;
     private long _cursorCount;
 
-    public WatchFeeds(IReplicatedStore store, ValueCheck values)
+    public WatchFeeds(IReplicatedStore store, StoredValueValidator values)
     {
         Store = store;
         Values = values;
@@ -40,7 +40,7 @@ internal sealed class WatchFeeds : IAsyncDisposable
     public IReplicatedStore Store { get; }
 
     /// <summary>Validates stored values.</summary>
-    public ValueCheck Values { get; }
+    public StoredValueValidator Values { get; }
 
     /// <summary>Every change up to this revision is in its feed.</summary>
     public long Processed => Volatile.Read(ref _processed);
@@ -57,7 +57,7 @@ internal sealed class WatchFeeds : IAsyncDisposable
     /// </param>
     public WatchCursor Open(Selection selection, long afterRevision, bool isOfAnotherHistory = false)
     {
-        var stored = Spellings.StoredAs(selection.Resource);
+        var stored = VersionConversion.StoredAs(selection.Resource);
         var feed = FeedOf(ObjectKeys.FeedName(stored), stored);
         return new WatchCursor(this, feed, selection, afterRevision, isOfAnotherHistory);
     }
@@ -113,7 +113,7 @@ internal sealed class WatchFeeds : IAsyncDisposable
             switch (view.ReadChanges(new Revision(_processed), ChangesPerRead))
             {
                 case ChangesOutcome.Read read:
-                    Sort(read.Changes);
+                    Dispatch(read.Changes);
                     Volatile.Write(ref _processed, Math.Max(_processed, read.Through.Value));
                     break;
                 case ChangesOutcome.Compacted:
@@ -128,7 +128,7 @@ internal sealed class WatchFeeds : IAsyncDisposable
         return true;
     }
 
-    private void Sort(IReadOnlyList<Change> changes)
+    private void Dispatch(IReadOnlyList<Change> changes)
     {
         foreach (var change in changes)
         {
@@ -165,13 +165,13 @@ internal sealed class WatchFeeds : IAsyncDisposable
             return null;
         }
 
-        var former = StoredObjects.ToDocument(before);
+        var previous = StoredObjects.ToDocument(before);
         if (change.Current is { } after && Values.Check(CustomResourceDefinition.Resource, after) is { } current
-            && CustomDefinition.IsSame(former, StoredObjects.ToDocument(current)))
+            && CustomDefinition.IsSame(previous, StoredObjects.ToDocument(current)))
         {
             return null;
         }
 
-        return $"{former.Text("spec", "group")}/{former.Text("spec", "names", "plural")}";
+        return $"{previous.Text("spec", "group")}/{previous.Text("spec", "names", "plural")}";
     }
 }

@@ -49,10 +49,10 @@ public sealed class KubeConfig
             Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries)
             ?? [];
         if (listed.Length > 0) return listed;
-        for (var folder = new DirectoryInfo(
-            Directory.GetCurrentDirectory()); folder is not null; folder = folder.Parent)
+        for (var directory = new DirectoryInfo(
+            Directory.GetCurrentDirectory()); directory is not null; directory = directory.Parent)
         {
-            var near = Path.Combine(folder.FullName, ".controlplane", "kubeconfig");
+            var near = Path.Combine(directory.FullName, ".controlplane", "kubeconfig");
             if (File.Exists(near)) return [near];
         }
 
@@ -138,9 +138,9 @@ public sealed class KubeConfig
         {
             documents = YamlDocuments.Read(utf8, file);
         }
-        catch (ManifestException broken)
+        catch (ManifestException error)
         {
-            throw new KubeConfigException($"kubeconfig {broken.Message}", broken);
+            throw new KubeConfigException($"kubeconfig {error.Message}", error);
         }
 
         // kubectl writes an empty file for an empty configuration.
@@ -156,9 +156,9 @@ public sealed class KubeConfig
         {
             return File.ReadAllBytes(path);
         }
-        catch (Exception broken) when (broken is IOException or UnauthorizedAccessException)
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            throw new KubeConfigException($"{path}: cannot be read: {broken.Message}", broken);
+            throw new KubeConfigException($"{path}: cannot be read: {error.Message}", error);
         }
     }
 
@@ -199,15 +199,15 @@ public sealed class KubeConfig
     private static X509Certificate2Collection AuthoritiesOf(string file, string name, JsonObject cluster)
     {
         var authorities = new X509Certificate2Collection();
-        if (Material(file, cluster, "certificate-authority", $"cluster \"{name}\"") is not { } pem) return authorities;
+        if (ReadPem(file, cluster, "certificate-authority", $"cluster \"{name}\"") is not { } pem) return authorities;
         try
         {
             authorities.ImportFromPem(pem);
         }
-        catch (CryptographicException broken)
+        catch (CryptographicException error)
         {
             throw new KubeConfigException($"{file}: cluster \"{name}\": certificate-authority is not a PEM"
-                + $" certificate: {broken.Message}", broken);
+                + $" certificate: {error.Message}", error);
         }
 
         return authorities;
@@ -236,8 +236,8 @@ public sealed class KubeConfig
 
     private static X509Certificate2? CertificateOf(string file, string name, JsonObject user)
     {
-        var certificate = Material(file, user, "client-certificate", $"user \"{name}\"");
-        var key = Material(file, user, "client-key", $"user \"{name}\"");
+        var certificate = ReadPem(file, user, "client-certificate", $"user \"{name}\"");
+        var key = ReadPem(file, user, "client-key", $"user \"{name}\"");
         if (certificate is null && key is null) return null;
         if (certificate is null || key is null)
         {
@@ -250,10 +250,10 @@ public sealed class KubeConfig
         {
             return X509Certificate2.CreateFromPem(certificate, key);
         }
-        catch (CryptographicException broken)
+        catch (CryptographicException error)
         {
             throw new KubeConfigException($"{file}: user \"{name}\": client-certificate and client-key are not a valid"
-            + $" pair: {broken.Message}", broken);
+            + $" pair: {error.Message}", error);
         }
     }
 
@@ -261,7 +261,7 @@ public sealed class KubeConfig
     {
         if (user.Text("token") is { Length: > 0 } token) return () => token;
         if (user.Text("tokenFile") is not { Length: > 0 } tokenFile) return null;
-        var path = Beside(file, tokenFile);
+        var path = ResolveRelative(file, tokenFile);
         if (!File.Exists(path))
         {
             throw new KubeConfigException($"{file}: user \"{name}\": tokenFile {path} does not exist");
@@ -273,7 +273,7 @@ public sealed class KubeConfig
     /// <summary>
     /// Returns PEM text from <c>NAME-data</c> (base64) or from the file at <c>NAME</c>, or null if neither is set.
     /// </summary>
-    private static string? Material(string file, JsonObject owner, string field, string what)
+    private static string? ReadPem(string file, JsonObject owner, string field, string what)
     {
         if (owner.Text($"{field}-data") is { Length: > 0 } data)
         {
@@ -281,20 +281,20 @@ public sealed class KubeConfig
             {
                 return Encoding.UTF8.GetString(Convert.FromBase64String(data));
             }
-            catch (FormatException broken)
+            catch (FormatException error)
             {
                 throw new KubeConfigException($"{file}: {what}: {field}-data is not base64; encode the PEM file"
-                + " with base64", broken);
+                + " with base64", error);
             }
         }
 
         if (owner.Text(field) is not { Length: > 0 } path) return null;
-        var full = Beside(file, path);
+        var full = ResolveRelative(file, path);
         if (!File.Exists(full)) throw new KubeConfigException($"{file}: {what}: {field} {full} does not exist");
         return Encoding.UTF8.GetString(ReadFile(full));
     }
 
-    private static string Beside(string file, string path) =>
+    private static string ResolveRelative(string file, string path) =>
         Path.Combine(Path.GetDirectoryName(Path.GetFullPath(file)) ?? "", path);
 
     private static string Listed(IEnumerable<string> names) =>

@@ -85,11 +85,11 @@ public static class KubeConfigWriter
     {
         var full = Path.GetFullPath(path);
         Directory.CreateDirectory(Path.GetDirectoryName(full)!);
-        var beside = $"{full}.{Environment.ProcessId}.new";
+        var temporary = $"{full}.{Environment.ProcessId}.new";
         var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
         if (!OperatingSystem.IsWindows()) options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        using (var file = new FileStream(beside, options)) file.Write(Encoding.UTF8.GetBytes(yaml));
-        File.Move(beside, full, overwrite: true);
+        using (var file = new FileStream(temporary, options)) file.Write(Encoding.UTF8.GetBytes(yaml));
+        File.Move(temporary, full, overwrite: true);
     }
 
     private static string Base64(string pem) => Convert.ToBase64String(Encoding.UTF8.GetBytes(pem));

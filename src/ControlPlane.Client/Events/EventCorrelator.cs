@@ -21,55 +21,55 @@ internal sealed class EventCorrelator(string? host = null, string run = "")
     private static readonly TimeSpan RefillTime = TimeSpan.FromMinutes(5);
 
     private readonly Dictionary<string, Series> _series = [];
-    private readonly Dictionary<string, Family> _families = [];
-    private readonly Dictionary<string, Allowance> _allowances = [];
+    private readonly Dictionary<string, SimilarEvents> _similar = [];
+    private readonly Dictionary<string, TokenBucket> _buckets = [];
 
     /// <summary>
     /// Adds an occurrence to its series and returns the series, or null if the occurrence is rate-limited.
     /// </summary>
-    public Series? Correlate(string component, PlanStep.Event happened, DateTimeOffset now)
+    public Series? Correlate(string component, PlanStep.Event occurrence, DateTimeOffset now)
     {
-        ForgetWhenFull();
-        if (!IsAllowed($"{component}|{happened.Uid}|{happened.About}", now)) return null;
+        ClearWhenFull();
+        if (!IsAllowed($"{component}|{occurrence.Uid}|{occurrence.About}", now)) return null;
 
-        var familyKey =
-            $"{component}|{run}{happened.Uid}|{happened.About}|{happened.FieldPath}{happened.Type}|{happened.Reason}";
-        var isCombined = IsCombined(familyKey, happened.Message, now);
-        var key = isCombined ? familyKey : $"{familyKey}|{happened.Message}";
-        var message = isCombined ? $"(combined from similar events): {happened.Message}" : happened.Message;
+        var aggregateKey =
+            $"{component}|{run}{occurrence.Uid}|{occurrence.About}|{occurrence.FieldPath}{occurrence.Type}|{occurrence.Reason}";
+        var isCombined = IsCombined(aggregateKey, occurrence.Message, now);
+        var key = isCombined ? aggregateKey : $"{aggregateKey}|{occurrence.Message}";
+        var message = isCombined ? $"(combined from similar events): {occurrence.Message}" : occurrence.Message;
         if (_series.TryGetValue(key, out var series)) series.Repeat(message, now);
-        else _series[key] = series = new(component, host, happened, StableHash.Of(key), message, now);
+        else _series[key] = series = new(component, host, occurrence, StableHash.Of(key), message, now);
         return series;
     }
 
     private bool IsAllowed(string key, DateTimeOffset now)
     {
-        var allowance = _allowances.GetValueOrDefault(key, new(BurstMax, now));
-        var refilled = Math.Min(BurstMax, allowance.Left + (now - allowance.At) / RefillTime);
+        var bucket = _buckets.GetValueOrDefault(key, new(BurstMax, now));
+        var refilled = Math.Min(BurstMax, bucket.Left + (now - bucket.At) / RefillTime);
         var isAllowed = refilled >= 1;
-        _allowances[key] = new(isAllowed ? refilled - 1 : refilled, now);
+        _buckets[key] = new(isAllowed ? refilled - 1 : refilled, now);
         return isAllowed;
     }
 
     private bool IsCombined(string key, string message, DateTimeOffset now)
     {
-        if (!_families.TryGetValue(key, out var family) || now - family.Last > Window) _families[key] = family = new();
-        family.Last = now;
-        if (family.Messages.Count < DistinctMax) family.Messages.Add(message);
-        return !family.Messages.Contains(message);
+        if (!_similar.TryGetValue(key, out var similar) || now - similar.Last > Window) _similar[key] = similar = new();
+        similar.Last = now;
+        if (similar.Messages.Count < DistinctMax) similar.Messages.Add(message);
+        return !similar.Messages.Contains(message);
     }
 
     // Clearing is safe: a repeat is treated as new, but its deterministic name still finds the stored Event.
-    private void ForgetWhenFull()
+    private void ClearWhenFull()
     {
         if (_series.Count > SeriesMax) _series.Clear();
-        if (_families.Count > SeriesMax) _families.Clear();
-        if (_allowances.Count > SeriesMax) _allowances.Clear();
+        if (_similar.Count > SeriesMax) _similar.Clear();
+        if (_buckets.Count > SeriesMax) _buckets.Clear();
     }
 
-    private readonly record struct Allowance(double Left, DateTimeOffset At);
+    private readonly record struct TokenBucket(double Left, DateTimeOffset At);
 
-    private sealed class Family
+    private sealed class SimilarEvents
     {
         public HashSet<string> Messages { get; } = [];
 
@@ -77,18 +77,18 @@ internal sealed class EventCorrelator(string? host = null, string run = "")
     }
 
     /// <summary>The state of one Event object: its message, count, and first and last time.</summary>
-    internal sealed class Series(string component, string? host, PlanStep.Event happened, ulong hash, string message,
+    internal sealed class Series(string component, string? host, PlanStep.Event occurrence, ulong hash, string message,
         DateTimeOffset first)
     {
         public string Component => component;
 
-        public string Reason => happened.Reason;
+        public string Reason => occurrence.Reason;
 
         /// <summary>Events about cluster-scoped objects are stored in <c>default</c>.</summary>
-        public string Namespace => happened.About.Namespace ?? "default";
+        public string Namespace => occurrence.About.Namespace ?? "default";
 
         /// <summary>The object's name plus a hash of the event, which is stable across leader changes.</summary>
-        public string Name { get; } = $"{happened.About.Name}.{hash.ToString("x16", CultureInfo.InvariantCulture)}";
+        public string Name { get; } = $"{occurrence.About.Name}.{hash.ToString("x16", CultureInfo.InvariantCulture)}";
 
         public int Count { get; private set; } = 1;
 
@@ -114,7 +114,7 @@ internal sealed class EventCorrelator(string? host = null, string run = "")
             First = before.FirstTimestamp ?? First;
         }
 
-        public void StartAnew()
+        public void Reset()
         {
             IsWritten = false;
             Count = 1;
@@ -126,21 +126,21 @@ internal sealed class EventCorrelator(string? host = null, string run = "")
             Metadata = new() { Name = Name, Namespace = Namespace },
             InvolvedObject = new()
             {
-                Kind = happened.About.Resource.Kind.Kind,
-                Namespace = happened.About.Namespace,
-                Name = happened.About.Name,
-                Uid = happened.Uid,
-                ApiVersion = happened.About.Resource.Kind.ApiVersion,
-                ResourceVersion = happened.ResourceVersion,
-                FieldPath = happened.FieldPath,
+                Kind = occurrence.About.Resource.Kind.Kind,
+                Namespace = occurrence.About.Namespace,
+                Name = occurrence.About.Name,
+                Uid = occurrence.Uid,
+                ApiVersion = occurrence.About.Resource.Kind.ApiVersion,
+                ResourceVersion = occurrence.ResourceVersion,
+                FieldPath = occurrence.FieldPath,
             },
-            Reason = happened.Reason,
+            Reason = occurrence.Reason,
             Message = Message,
             Source = new() { Component = component, Host = host },
             FirstTimestamp = First,
             LastTimestamp = Last,
             Count = Count,
-            Type = happened.Type,
+            Type = occurrence.Type,
             ReportingComponent = component,
             ReportingInstance = host ?? "",
         };

@@ -87,10 +87,10 @@ public sealed partial class EventRecorder(
             if (series.IsWritten && await RepeatAsync(series, cancellationToken)) return;
             await CreateAsync(series, cancellationToken);
         }
-        catch (ApiException refusal)
+        catch (ApiException rejection)
         {
             // For example, the namespace is terminating, in which case its events are deleted anyway.
-            LogRefused(logger, series.Reason, series.Name, refusal.Status.Message);
+            LogEventRejected(logger, series.Reason, series.Name, rejection.Status.Message);
         }
         catch (Exception error) when (
             error is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
@@ -108,7 +108,7 @@ public sealed partial class EventRecorder(
                 Event.Resource, series.Namespace, Encode(document), new(FieldManager: series.Component),
                 cancellationToken);
         }
-        catch (ApiException refusal) when (refusal.IsAlreadyExists)
+        catch (ApiException rejection) when (rejection.IsAlreadyExists)
         {
             // A previous leader created this event, so continue its count.
             var before = await client.GetAsync(new(Event.Resource, series.Namespace, series.Name), cancellationToken);
@@ -134,10 +134,10 @@ public sealed partial class EventRecorder(
                 new(FieldManager: series.Component), cancellationToken);
             return true;
         }
-        catch (ApiException refusal) when (refusal.IsNotFound)
+        catch (ApiException rejection) when (rejection.IsNotFound)
         {
             // The event expired and was deleted, so create it again.
-            series.StartAnew();
+            series.Reset();
             return false;
         }
     }
@@ -147,8 +147,8 @@ public sealed partial class EventRecorder(
     [LoggerMessage(LogLevel.Warning, "dropped {Count} events because the write queue was full")]
     private static partial void LogDropped(ILogger logger, long count);
 
-    [LoggerMessage(LogLevel.Information, "event \"{Reason}\" for {Name} was rejected: {Refusal}")]
-    private static partial void LogRefused(ILogger logger, string reason, string name, string refusal);
+    [LoggerMessage(LogLevel.Information, "event \"{Reason}\" for {Name} was rejected: {Error}")]
+    private static partial void LogEventRejected(ILogger logger, string reason, string name, string error);
 
     [LoggerMessage(LogLevel.Warning, "failed to write event \"{Reason}\" for {Name}")]
     private static partial void LogNotWritten(ILogger logger, Exception error, string reason, string name);

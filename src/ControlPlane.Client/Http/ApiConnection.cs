@@ -103,20 +103,20 @@ public sealed class ApiConnection : IDisposable
             {
                 response = await SendOnceAsync(http, request, cancellationToken);
             }
-            catch (HttpRequestException broken)
+            catch (HttpRequestException error)
             {
-                var wasSent = !IsConnectionFailure(broken);
-                if (wasSent && !isRead) throw Unreachable(server, method, wasSent, broken);
-                hasTimedOut |= broken.InnerException is OperationCanceledException;
+                var wasSent = !IsConnectionFailure(error);
+                if (wasSent && !isRead) throw Unreachable(server, method, wasSent, error);
+                hasTimedOut |= error.InnerException is OperationCanceledException;
                 // Try each server once, and once more with the longer timeout if any timed out. Callers handle further
                 // retries.
                 if (++unreachable >= servers.Length)
                 {
-                    if (!hasTimedOut || http == _slowHttp) throw Unreachable(server, method, wasSent, broken);
+                    if (!hasTimedOut || http == _slowHttp) throw Unreachable(server, method, wasSent, error);
                     (http, unreachable) = (_slowHttp, 0);
                 }
 
-                MoveOn(at);
+                FailOver(at);
                 OnWaiting?.Invoke($"{server.Authority} is not responding, trying {CurrentServer.Authority}");
                 continue;
             }
@@ -126,22 +126,22 @@ public sealed class ApiConnection : IDisposable
             if (response.IsSuccessStatusCode) return response;
             using (response)
             {
-                var refusal = StatusBody.Parse(
+                var rejection = StatusBody.Parse(
                     response.StatusCode, response.ReasonPhrase,
                     await response.Content.ReadAsByteArrayAsync(cancellationToken));
                 var isBusy = response.StatusCode is HttpStatusCode.ServiceUnavailable or HttpStatusCode.TooManyRequests;
-                var retryAfter = RetryAfter(response, refusal);
+                var retryAfter = RetryAfter(response, rejection);
                 // A write is safe to retry only with Retry-After, which means that the server did not apply it.
                 if (!isBusy || (!isRead && retryAfter is null) || attempt >= RoundsMax * servers.Length)
                 {
-                    throw new ApiException(refusal);
+                    throw new ApiException(rejection);
                 }
 
-                var hasMoved = response.StatusCode == HttpStatusCode.ServiceUnavailable && MoveOn(at);
-                var isRoundOver = !hasMoved || attempt % servers.Length == 0;
+                var hasFailedOver = response.StatusCode == HttpStatusCode.ServiceUnavailable && FailOver(at);
+                var isRoundOver = !hasFailedOver || attempt % servers.Length == 0;
                 if (!isRoundOver) continue;
                 var pause = retryAfter ?? TimeSpan.FromSeconds(1);
-                OnWaiting?.Invoke($"{server.Authority}: {refusal.Message}; trying again in"
+                OnWaiting?.Invoke($"{server.Authority}: {rejection.Message}; trying again in"
                     + $" {Math.Ceiling(pause.TotalSeconds)} s");
                 await Task.Delay(pause, _time, cancellationToken);
             }
@@ -163,9 +163,9 @@ public sealed class ApiConnection : IDisposable
         {
             return await response.Content.ReadAsByteArrayAsync(cancellationToken);
         }
-        catch (Exception broken) when (broken is HttpRequestException or IOException)
+        catch (Exception error) when (error is HttpRequestException or IOException)
         {
-            throw Unreachable(CurrentServer, method, wasSent: true, broken);
+            throw Unreachable(CurrentServer, method, wasSent: true, error);
         }
     }
 
@@ -229,20 +229,20 @@ public sealed class ApiConnection : IDisposable
 
     /// <summary>Switches to the next server, unless another request already has.</summary>
     /// <returns>False if there is only one server.</returns>
-    private bool MoveOn(int from)
+    private bool FailOver(int from)
     {
         if (_servers.Length == 1) return false;
         Interlocked.CompareExchange(ref _current, (from + 1) % _servers.Length, from);
         return true;
     }
 
-    private ServerUnreachableException Unreachable(Uri server, HttpMethod method, bool wasSent, Exception broken)
+    private ServerUnreachableException Unreachable(Uri server, HttpMethod method, bool wasSent, Exception error)
     {
         var origin = _config.Source.Length == 0 ? "" : $" (from {_config.Source})";
-        if (broken is HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError })
+        if (error is HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError })
         {
             return new($"cannot make a secure connection to {server.GetLeftPart(UriPartial.Authority)}{origin}:"
-                + $" {Innermost(broken)}; is this the right kubeconfig for the cluster?", false, broken);
+                + $" {InnermostMessage(error)}; is this the right kubeconfig for the cluster?", false, error);
         }
 
         if (wasSent)
@@ -251,20 +251,20 @@ public sealed class ApiConnection : IDisposable
                 ? ""
                 : "; the change may or may not have been applied, check before you retry";
             return new($"the connection to {server.GetLeftPart(UriPartial.Authority)} was lost:"
-                + $" {Innermost(broken)}{unknown}", true, broken);
+                + $" {InnermostMessage(error)}{unknown}", true, error);
         }
 
         var servers = string.Join(", ", _servers.Select(one => one.GetLeftPart(UriPartial.Authority)));
-        var cause = broken.InnerException is OperationCanceledException
+        var cause = error.InnerException is OperationCanceledException
             ? "connecting timed out; is the server down, a firewall in the way, or this host overloaded?"
-            : $"{Innermost(broken)}; is the server running?";
-        return new($"cannot reach {servers}{origin}: {cause}", false, broken);
+            : $"{InnermostMessage(error)}; is the server running?";
+        return new($"cannot reach {servers}{origin}: {cause}", false, error);
     }
 
-    private static string Innermost(Exception broken)
+    private static string InnermostMessage(Exception error)
     {
-        while (broken.InnerException is not null) broken = broken.InnerException;
-        return broken.Message.TrimEnd('.');
+        while (error.InnerException is not null) error = error.InnerException;
+        return error.Message.TrimEnd('.');
     }
 
     // The handler reports a connect timeout as a cancellation. Treat it as a connection error.
@@ -275,21 +275,21 @@ public sealed class ApiConnection : IDisposable
         {
             return await http.SendAsync(request, cancellationToken);
         }
-        catch (OperationCanceledException late) when (!cancellationToken.IsCancellationRequested)
+        catch (OperationCanceledException timedOut) when (!cancellationToken.IsCancellationRequested)
         {
-            throw new HttpRequestException(HttpRequestError.ConnectionError, "the connection timed out", late);
+            throw new HttpRequestException(HttpRequestError.ConnectionError, "the connection timed out", timedOut);
         }
     }
 
-    private static bool IsConnectionFailure(HttpRequestException broken) =>
-        broken.HttpRequestError is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError
+    private static bool IsConnectionFailure(HttpRequestException error) =>
+        error.HttpRequestError is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError
             or HttpRequestError.SecureConnectionError
-        || broken.InnerException is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
+        || error.InnerException is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
 
-    private static TimeSpan? RetryAfter(HttpResponseMessage response, ApiStatus refusal)
+    private static TimeSpan? RetryAfter(HttpResponseMessage response, ApiStatus rejection)
     {
         var asked = response.Headers.RetryAfter?.Delta
-            ?? (refusal.Details?.RetryAfterSeconds is { } seconds ? Saturating.Seconds(seconds) : null);
+            ?? (rejection.Details?.RetryAfterSeconds is { } seconds ? Saturating.Seconds(seconds) : null);
         return asked > RetryAfterMax ? RetryAfterMax : asked;
     }
 

@@ -18,7 +18,7 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
     private const int PageSize = 5_000;
 
     // Each binding is one request. This many keep a connection busy while leaving streams for other requests.
-    private const int BindingsAtOnce = 32;
+    private const int BindingConcurrency = 32;
 
     private readonly ReportSender _reports = new(connection);
 
@@ -64,7 +64,7 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
                 ("labelSelector", query.LabelSelector), ("fieldSelector", query.FieldSelector));
         using var response = await connection.SendAsync(HttpMethod.Get, path, cancellationToken: cancellationToken);
         await using var body = await response.Content.ReadAsStreamAsync(cancellationToken);
-        using var watched = new WatchedStream(body, connection.Time, cancellationToken);
+        using var watched = new IdleTimeoutReader(body, connection.Time, cancellationToken);
         await foreach (var line in WatchReader.LinesAsync(watched.ReadAsync))
         {
             yield return WatchReader.Parse(resource, line.Span);
@@ -124,12 +124,12 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
     public async Task<ResourceObject> DeleteAsync(
         ResourceKey key, DeleteQuery query, CancellationToken cancellationToken)
     {
-        var answer = await connection.FetchAsync(
+        var response = await connection.FetchAsync(
             HttpMethod.Delete, PathOf(key, null), DeleteOptions(query), cancellationToken: cancellationToken);
         // On success the server returns either the object or a Status that identifies it.
-        return IsStatus(answer)
-            ? new(key.Resource, key.Namespace, key.Name, StatusBody.TryParse(answer)?.Details?.Uid ?? "", 0, answer)
-            : ObjectBytes.Parse(key.Resource, answer);
+        return IsStatus(response)
+            ? new(key.Resource, key.Namespace, key.Name, StatusBody.TryParse(response)?.Details?.Uid ?? "", 0, response)
+            : ObjectBytes.Parse(key.Resource, response);
     }
 
     public async Task<IReadOnlyList<ApiStatus?>> BindAsync(
@@ -138,7 +138,7 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
         var outcomes = new ApiStatus?[bindings.Count];
         await Parallel.ForEachAsync(
             Enumerable.Range(0, bindings.Count),
-            new ParallelOptions { MaxDegreeOfParallelism = BindingsAtOnce, CancellationToken = cancellationToken },
+            new ParallelOptions { MaxDegreeOfParallelism = BindingConcurrency, CancellationToken = cancellationToken },
             async (i, token) =>
             {
                 var binding = bindings[i];
@@ -147,9 +147,9 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
                 {
                     await connection.FetchAsync(HttpMethod.Post, path, BindingBody(binding), cancellationToken: token);
                 }
-                catch (ApiException refusal)
+                catch (ApiException rejection)
                 {
-                    outcomes[i] = refusal.Status;
+                    outcomes[i] = rejection.Status;
                 }
             });
         return outcomes;
@@ -231,9 +231,9 @@ public sealed class HttpResourceClient(ApiConnection connection) : IResourceClie
             ("fieldValidation", "Strict"),
             ("ownerVersion", query.OwnerVersion?.ToString(CultureInfo.InvariantCulture)));
 
-    private static bool IsStatus(byte[] answer)
+    private static bool IsStatus(byte[] response)
     {
-        var reader = new Utf8JsonReader(answer);
+        var reader = new Utf8JsonReader(response);
         reader.Read();
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {

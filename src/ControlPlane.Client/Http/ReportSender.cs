@@ -37,30 +37,30 @@ internal sealed class ReportSender(ApiConnection connection)
     // Never throws. Exceptions are passed to the waiting callers.
     private async Task SendWaitingAsync()
     {
-        while (Take() is { Count: > 0 } reports)
+        while (DequeueBatch() is { Count: > 0 } reports)
         {
             try
             {
-                var answer = await connection.FetchAsync(
+                var response = await connection.FetchAsync(
                     HttpMethod.Post, PodReports.Path, Encode(reports), cancellationToken: reports[0].Cancellation);
-                var stored = JsonElement.Parse(answer).GetProperty("stored");
+                var stored = JsonElement.Parse(response).GetProperty("stored");
                 foreach (var (index, report) in reports.Index()) report.IsStored.SetResult(stored[index].GetBoolean());
             }
-            catch (Exception trouble) when (reports[0].Cancellation.IsCancellationRequested
-                || trouble is ApiException { Status.Code: 400 or 403 or 404 or 405 or 413 })
+            catch (Exception error) when (reports[0].Cancellation.IsCancellationRequested
+                || error is ApiException { Status.Code: 400 or 403 or 404 or 405 or 413 })
             {
                 // An older server lacks the endpoint, or one report caused the whole batch to fail.
                 foreach (var report in reports) report.IsStored.TrySetResult(false);
             }
-            catch (Exception trouble)
+            catch (Exception error)
             {
-                foreach (var report in reports) report.IsStored.TrySetException(trouble);
+                foreach (var report in reports) report.IsStored.TrySetException(error);
             }
         }
     }
 
     // An empty result tells the calling sender to exit. The last sender runs until the queue is empty.
-    private List<Report> Take()
+    private List<Report> DequeueBatch()
     {
         var (reports, sizeBytes) = (new List<Report>(), 0);
         lock (_waiting)

@@ -41,9 +41,9 @@ public sealed class ResourceDiscovery(ApiConnection connection, ResourceRegistry
         var found = ImmutableArray.CreateBuilder<ResourceDescriptor>();
         foreach (var root in (string[])["/api", "/apis"])
         {
-            var answer = await connection.FetchAsync(
+            var response = await connection.FetchAsync(
                 HttpMethod.Get, root, accept: Aggregated, cancellationToken: cancellationToken);
-            if (JsonNode.Parse(answer) is JsonObject document) Collect(document, found);
+            if (JsonNode.Parse(response) is JsonObject document) Collect(document, found);
         }
 
         _served = found.ToImmutable();
@@ -86,15 +86,15 @@ public sealed class ResourceDiscovery(ApiConnection connection, ResourceRegistry
                         sub.Text("subresource"), new(
                             sub.Text("responseKind", "group"),
                             sub.Text("responseKind", "version"),
-                            sub.Text("responseKind", "kind")), Texts(sub, "verbs")));
+                            sub.Text("responseKind", "kind")), Strings(sub, "verbs")));
                     found.Add(new(
                         new(groupName, version.Text("version"), kind.Text("kind")),
                         resource.Text("resource"),
                         resource.Text("singularResource"),
                         resource.Text("scope") == "Namespaced",
-                        Texts(resource, "shortNames"),
-                        Texts(resource, "categories"),
-                        Texts(resource, "verbs"),
+                        Strings(resource, "shortNames"),
+                        Strings(resource, "categories"),
+                        Strings(resource, "verbs"),
                         [.. subresources]));
                 }
             }
@@ -104,6 +104,6 @@ public sealed class ResourceDiscovery(ApiConnection connection, ResourceRegistry
     private static IEnumerable<JsonObject> Objects(JsonObject owner, string field) =>
         (owner[field] as JsonArray ?? []).OfType<JsonObject>();
 
-    private static ImmutableArray<string> Texts(JsonObject owner, string field) =>
+    private static ImmutableArray<string> Strings(JsonObject owner, string field) =>
         [.. (owner[field] as JsonArray ?? []).Select(text => text?.ToString() ?? "")];
 }

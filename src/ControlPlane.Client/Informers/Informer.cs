@@ -14,14 +14,14 @@ public sealed class Informer
     // Large enough to publish a burst at once, and small enough not to delay handlers noticeably.
     private const int BatchMax = 512;
 
-    private static readonly TimeSpan FirstPatience = TimeSpan.FromMilliseconds(2);
-    private static readonly TimeSpan LongestPatience = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan BookmarkRetryDelayMin = TimeSpan.FromMilliseconds(2);
+    private static readonly TimeSpan BookmarkRetryDelayMax = TimeSpan.FromSeconds(1);
 
     private readonly IResourceClient _client;
     private readonly ListQuery _query;
     private readonly Backoff _backoff;
     private readonly TimeProvider _time;
-    private readonly Random _chance;
+    private readonly Random _random;
     private readonly Lock _delivery = new();
     private readonly TaskCompletionSource _synced = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ImmutableArray<Action<CacheChange>> _handlers = [];
@@ -30,7 +30,7 @@ public sealed class Informer
     private bool _hasProgressed;
 
     // Completed when the cache advances. Null if no caller is waiting.
-    private TaskCompletionSource? _move;
+    private TaskCompletionSource? _advanced;
 
     /// <summary>Creates an informer.</summary>
     /// <param name="query">The objects to cache. Defaults to all.</param>
@@ -53,7 +53,7 @@ public sealed class Informer
         _query = query ?? ListQuery.All;
         _backoff = backoff ?? Backoff.Connections;
         _time = time ?? TimeProvider.System;
-        _chance = chance ?? Random.Shared;
+        _random = chance ?? Random.Shared;
         _cache = ObjectCache.Empty(indexes ?? [ObjectIndex.ControllerOwner]);
     }
 
@@ -98,19 +98,19 @@ public sealed class Informer
     /// <returns>False, without waiting, if the client cannot request bookmarks, as over HTTP.</returns>
     public async Task<bool> CatchUpAsync(long revision, CancellationToken cancellationToken)
     {
-        var patience = FirstPatience;
+        var retryDelay = BookmarkRetryDelayMin;
         while (Revision < revision)
         {
             var move = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-            move = Interlocked.CompareExchange(ref _move, move, null) ?? move;
+            move = Interlocked.CompareExchange(ref _advanced, move, null) ?? move;
             if (Revision >= revision) break;
             if (!_client.AskForBookmark(Resource)) return false;
             // Request again after a delay, because the watch may be restarting or may itself be behind.
-            using var giveUp = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-            await Task.WhenAny(move.Task, Task.Delay(patience, _time, giveUp.Token));
-            giveUp.Cancel();
+            using var delayCancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+            await Task.WhenAny(move.Task, Task.Delay(retryDelay, _time, delayCancellation.Token));
+            delayCancellation.Cancel();
             cancellationToken.ThrowIfCancellationRequested();
-            patience = patience * 2 < LongestPatience ? patience * 2 : LongestPatience;
+            retryDelay = retryDelay * 2 < BookmarkRetryDelayMax ? retryDelay * 2 : BookmarkRetryDelayMax;
         }
 
         return true;
@@ -154,7 +154,7 @@ public sealed class Informer
                     _synced.TrySetResult();
                 }
 
-                await FollowAsync(cancellationToken);
+                await WatchAsync(cancellationToken);
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
             {
@@ -169,14 +169,14 @@ public sealed class Informer
             // Reset the backoff only after an event or a long-lived watch. Otherwise a successful list followed by an
             // immediately failing watch would become a busy loop.
             failures = _hasProgressed || _time.GetElapsedTime(started) >= _backoff.Cap ? 0 : failures + 1;
-            if (failures > 0 && !await WaitAsync(_backoff.After(failures, _chance.NextDouble()), cancellationToken))
+            if (failures > 0 && !await WaitAsync(_backoff.After(failures, _random.NextDouble()), cancellationToken))
             {
                 return;
             }
         }
     }
 
-    private async Task FollowAsync(CancellationToken cancellationToken)
+    private async Task WatchAsync(CancellationToken cancellationToken)
     {
         var batch = new List<WatchEvent>();
         await using var events = _client.WatchAsync(Resource, _query, _cache.Revision, cancellationToken)
@@ -215,7 +215,7 @@ public sealed class Informer
     private void Replace(ResourceList list)
     {
         var before = _cache;
-        var after = before.Replace([.. list.Items.Select(Kept)], list.Revision);
+        var after = before.Replace([.. list.Items.Select(ToCached)], list.Revision);
         var changes = new List<CacheChange>();
         foreach (var item in list.Items)
         {
@@ -248,14 +248,14 @@ public sealed class Informer
             var change = step.Type == WatchEventType.Deleted
                 ? new CacheChange(old, null)
                 : new CacheChange(old, old is null ? item : item.WithTextsOf(old));
-            cache.Apply(change.IsDeleted ? change : new(old, Kept(change.Latest)));
+            cache.Apply(change.IsDeleted ? change : new(old, ToCached(change.Latest)));
             changes.Add(change);
         }
 
         Publish(cache.Finish(batch.Count > 0 ? batch[^1].Revision : _cache.Revision), changes);
     }
 
-    private ResourceObject Kept(ResourceObject item) =>
+    private ResourceObject ToCached(ResourceObject item) =>
         KeepsNamesOnly ? new(Resource, item.Namespace, item.Name, item.Uid, item.ResourceVersion, default) : item;
 
     private void Publish(ObjectCache cache, List<CacheChange> changes)
@@ -273,7 +273,7 @@ public sealed class Informer
             _isDelivering = false;
         }
 
-        Interlocked.Exchange(ref _move, null)?.TrySetResult();
+        Interlocked.Exchange(ref _advanced, null)?.TrySetResult();
     }
 
     private void Deliver(Action<CacheChange> handler, CacheChange change)

@@ -4,7 +4,7 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Resources;
 using ObjectsByName =
     System.Collections.Immutable.ImmutableSortedDictionary<string, ControlPlane.Api.Resources.ResourceObject>;
-using Shelf = System.Collections.Immutable.ImmutableSortedDictionary<
+using IndexBucket = System.Collections.Immutable.ImmutableSortedDictionary<
     ControlPlane.Api.Control.ObjectName, ControlPlane.Api.Resources.ResourceObject>;
 
 namespace ControlPlane.Client.Informers;
@@ -19,18 +19,18 @@ public sealed class ObjectCache
     // Cluster-scoped objects are stored under "", which is not a valid namespace name.
     private readonly IImmutableDictionary<string, ObjectsByName> _namespaces;
     private readonly ImmutableArray<ObjectIndex> _indexes;
-    private readonly ImmutableArray<IImmutableDictionary<string, Shelf>> _shelves;
+    private readonly ImmutableArray<IImmutableDictionary<string, IndexBucket>> _buckets;
 
     private ObjectCache(
         IImmutableDictionary<string, ObjectsByName> namespaces,
         ImmutableArray<ObjectIndex> indexes,
-        ImmutableArray<IImmutableDictionary<string, Shelf>> shelves,
+        ImmutableArray<IImmutableDictionary<string, IndexBucket>> buckets,
         int count,
         long revision)
     {
         _namespaces = namespaces;
         _indexes = indexes;
-        _shelves = shelves;
+        _buckets = buckets;
         Count = count;
         Revision = revision;
     }
@@ -39,7 +39,7 @@ public sealed class ObjectCache
     public static ObjectCache Empty(params ImmutableArray<ObjectIndex> indexes) => new(
         ImmutableSortedDictionary.Create<string, ObjectsByName>(StringComparer.Ordinal),
         indexes,
-        [.. indexes.Select(_ => ImmutableDictionary.Create<string, Shelf>(StringComparer.Ordinal))],
+        [.. indexes.Select(_ => ImmutableDictionary.Create<string, IndexBucket>(StringComparer.Ordinal))],
         0,
         0);
 
@@ -78,7 +78,7 @@ public sealed class ObjectCache
     {
         for (var i = 0; i < _indexes.Length; i++)
         {
-            if (_indexes[i].Name == index) return _shelves[i].TryGetValue(key, out var shelf) ? shelf.Values : [];
+            if (_indexes[i].Name == index) return _buckets[i].TryGetValue(key, out var bucket) ? bucket.Values : [];
         }
 
         throw new ArgumentException($"this cache has no index \"{index}\"; it has:"
@@ -96,20 +96,20 @@ public sealed class ObjectCache
                 group => group.Key,
                 group => group.ToImmutableSortedDictionary(item => item.Name, item => item, StringComparer.Ordinal),
                 StringComparer.Ordinal);
-        var shelves = _indexes.Select(index => items
+        var buckets = _indexes.Select(index => items
             .SelectMany(item => index.KeysOf(item).Select(key => (key, item)))
             .GroupBy(pair => pair.key, pair => pair.item, StringComparer.Ordinal)
             .ToImmutableDictionary(
                 group => group.Key,
                 group => group.ToImmutableSortedDictionary(NameOf, item => item, NameOrder.Instance),
                 StringComparer.Ordinal));
-        return new(namespaces, _indexes, [.. shelves], items.Count, revision);
+        return new(namespaces, _indexes, [.. buckets], items.Count, revision);
     }
 
     private static readonly ObjectsByName EmptyObjects =
         ImmutableSortedDictionary.Create<string, ResourceObject>(StringComparer.Ordinal);
 
-    private static readonly Shelf EmptyShelf =
+    private static readonly IndexBucket EmptyBucket =
         ImmutableSortedDictionary.Create<ObjectName, ResourceObject>(NameOrder.Instance);
 
     private static ObjectName NameOf(ResourceObject item) => new(item.Namespace, item.Name);
@@ -117,9 +117,9 @@ public sealed class ObjectCache
     /// <summary>Builds the next snapshot from a batch of changes. Not thread-safe.</summary>
     internal sealed class Editor(ObjectCache before)
     {
-        private readonly ShelfEditor<string> _namespaces = new(before._namespaces, EmptyObjects);
-        private readonly ShelfEditor<ObjectName>[] _shelves =
-            [.. before._shelves.Select(shelves => new ShelfEditor<ObjectName>(shelves, EmptyShelf))];
+        private readonly IndexEditor<string> _namespaces = new(before._namespaces, EmptyObjects);
+        private readonly IndexEditor<ObjectName>[] _buckets =
+            [.. before._buckets.Select(buckets => new IndexEditor<ObjectName>(buckets, EmptyBucket))];
 
         private int _count = before.Count;
 
@@ -133,21 +133,21 @@ public sealed class ObjectCache
             if (change.New is null) objects.Remove(name.Name);
             else objects[name.Name] = change.New;
             _count += (change.IsAdded ? 1 : 0) - (change.IsDeleted ? 1 : 0);
-            for (var i = 0; i < _shelves.Length; i++)
+            for (var i = 0; i < _buckets.Length; i++)
             {
                 var keysOf = before._indexes[i].KeysOf;
                 var keys = change.New is null ? [] : keysOf(change.New);
                 foreach (var key in change.Old is null ? [] : keysOf(change.Old))
                 {
-                    if (!keys.Contains(key)) _shelves[i][key].Remove(name);
+                    if (!keys.Contains(key)) _buckets[i][key].Remove(name);
                 }
 
-                foreach (var key in keys) _shelves[i][key][name] = change.New!;
+                foreach (var key in keys) _buckets[i][key][name] = change.New!;
             }
         }
 
         public ObjectCache Finish(long revision) => new(
-            _namespaces.Finish(), before._indexes, [.. _shelves.Select(shelves => shelves.Finish())], _count, revision);
+            _namespaces.Finish(), before._indexes, [.. _buckets.Select(buckets => buckets.Finish())], _count, revision);
     }
 
     private sealed class NameOrder : IComparer<ObjectName>

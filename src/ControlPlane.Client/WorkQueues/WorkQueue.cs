@@ -17,13 +17,13 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
     private readonly Channel<TKey> _ready = Channel.CreateUnbounded<TKey>(
         new() { AllowSynchronousContinuations = false });
     private readonly HashSet<TKey> _waiting = [];
-    private readonly HashSet<TKey> _taken = [];
+    private readonly HashSet<TKey> _processing = [];
     private readonly Dictionary<TKey, int> _failures = [];
     private readonly Dictionary<TKey, long> _dueTimes = [];
     private readonly PriorityQueue<TKey, long> _delayed = new();
     private readonly Backoff _backoff;
     private readonly TimeProvider _time;
-    private readonly Random _chance;
+    private readonly Random _random;
     private readonly int _countMax;
     private readonly ITimer _timer;
     private bool _isCompleted;
@@ -40,7 +40,7 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
         _backoff = backoff ?? Backoff.Work;
         _countMax = countMax;
         _time = time ?? TimeProvider.System;
-        _chance = chance ?? Random.Shared;
+        _random = chance ?? Random.Shared;
         _timer = _time.CreateTimer(_ => ReleaseDue(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
@@ -67,7 +67,7 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
     {
         get
         {
-            lock (_lock) return _taken.Count;
+            lock (_lock) return _processing.Count;
         }
     }
 
@@ -114,7 +114,7 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
         lock (_lock)
         {
             var failures = _failures[key] = _failures.GetValueOrDefault(key) + 1;
-            delay = _backoff.After(failures, _chance.NextDouble());
+            delay = _backoff.After(failures, _random.NextDouble());
         }
 
         AddAfter(key, delay);
@@ -138,7 +138,7 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
     public async ValueTask<TKey> TakeAsync(CancellationToken cancellationToken)
     {
         var key = await _ready.Reader.ReadAsync(cancellationToken);
-        Take(key);
+        MarkProcessing(key);
         return key;
     }
 
@@ -146,7 +146,7 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
     public bool TryTake([System.Diagnostics.CodeAnalysis.MaybeNullWhen(false)] out TKey key)
     {
         if (!_ready.Reader.TryRead(out key)) return false;
-        Take(key);
+        MarkProcessing(key);
         return true;
     }
 
@@ -155,7 +155,7 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
     {
         lock (_lock)
         {
-            Invariant.That(_taken.Remove(key));
+            Invariant.That(_processing.Remove(key));
             if (_waiting.Contains(key)) _ready.Writer.TryWrite(key);
             if (_isCompleted) CompleteWhenDrained();
         }
@@ -187,18 +187,18 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
         if (_waiting.Contains(key)) return true;
         if (_waiting.Count + _dueTimes.Count >= _countMax) return false;
         _waiting.Add(key);
-        if (!_taken.Contains(key)) _ready.Writer.TryWrite(key);
+        if (!_processing.Contains(key)) _ready.Writer.TryWrite(key);
         return true;
     }
 
-    private void Take(TKey key)
+    private void MarkProcessing(TKey key)
     {
         lock (_lock)
         {
             // An Add between the channel read and this point is a no-op. That is safe, because processing has not
             // started yet.
             _waiting.Remove(key);
-            _taken.Add(key);
+            _processing.Add(key);
         }
     }
 
@@ -207,7 +207,7 @@ public sealed class WorkQueue<TKey> : IDisposable where TKey : notnull
         // A key that was added while being processed must be queued once more before the channel closes.
         foreach (var key in _waiting)
         {
-            if (_taken.Contains(key)) return;
+            if (_processing.Contains(key)) return;
         }
 
         _ready.Writer.TryComplete();

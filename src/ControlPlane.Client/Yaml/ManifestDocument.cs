@@ -11,7 +11,7 @@ public sealed record ManifestDocument(JsonNode Root, string File, long Line)
     /// <summary>
     /// Maps a field path to its position, to locate server errors. Set by <see cref="YamlDocuments"/>.
     /// </summary>
-    internal Func<string, (long Line, long Column)?>? Places { get; init; }
+    internal Func<string, (long Line, long Column)?>? Positions { get; init; }
 
     /// <summary>
     /// Returns the position of a field such as <c>spec.template.spec.containers[0].image</c>, or of its closest
@@ -21,7 +21,7 @@ public sealed record ManifestDocument(JsonNode Root, string File, long Line)
     {
         for (var path = field; path.Length > 0; path = path[..Math.Max(0, path.LastIndexOfAny(['.', '[']))])
         {
-            if (Places?.Invoke(path) is { } place) return place;
+            if (Positions?.Invoke(path) is { } place) return place;
         }
 
         return null;

@@ -28,27 +28,27 @@ internal sealed class YamlComposer
     private readonly string _file;
     private readonly IParser _parser;
     private readonly Dictionary<string, JsonNode?> _anchors = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, (long, long)>? _places;
+    private readonly Dictionary<string, (long, long)>? _positions;
     private Mark _last;
     private int _aliasedNodes;
     private long _aliasedLength;
     private int _valueCount;
 
     /// <param name="isLibYaml">Whether to parse with <see cref="LibYamlParser"/>.</param>
-    /// <param name="places">
-    /// If not null, receives the position of every field in the document selected by <see cref="PlacesOf"/>.
+    /// <param name="positions">
+    /// If not null, receives the position of every field in the document selected by <see cref="PositionsDocumentIndex"/>.
     /// </param>
     public YamlComposer(
-        string text, string file, bool isLibYaml, Dictionary<string, (long Line, long Column)>? places = null)
+        string text, string file, bool isLibYaml, Dictionary<string, (long Line, long Column)>? positions = null)
     {
         _text = text;
         _file = file;
-        _places = places;
+        _positions = positions;
         _parser = NewParser(text, isLibYaml);
     }
 
     /// <summary>The 0-based index of the document whose positions are recorded, not counting empty documents.</summary>
-    public int PlacesOf { get; init; }
+    public int PositionsDocumentIndex { get; init; }
 
     /// <summary>Returns all non-empty documents with their starting lines.</summary>
     public List<(JsonNode Root, long Line)> Compose()
@@ -60,12 +60,12 @@ internal sealed class YamlComposer
             _anchors.Clear();
             (_aliasedNodes, _aliasedLength, _valueCount) = (0, 0, 0);
             var first = Next();
-            var root = Node(first, 0, documents.Count == PlacesOf ? "" : null);
+            var root = Node(first, 0, documents.Count == PositionsDocumentIndex ? "" : null);
             if (root is not null) documents.Add((root, first.Start.Line));
         }
 
         // libyaml rejects tabs as indentation itself.
-        if (_parser is not LibYamlParser) RefuseTabs(long.MaxValue);
+        if (_parser is not LibYamlParser) RejectTabs(long.MaxValue);
         return documents;
     }
 
@@ -78,28 +78,28 @@ internal sealed class YamlComposer
         {
             if (!_parser.MoveNext())
             {
-                throw Refuse(
+                throw Reject(
                     _last, "the file ends in the middle of a document", "complete it or remove the unfinished part");
             }
         }
-        catch (YamlException broken)
+        catch (YamlException error)
         {
             // The parser may report the start of the mapping for a tab many lines below.
-            var isTab = broken.Message.Contains("tab", StringComparison.Ordinal);
-            RefuseTabs(isTab ? long.MaxValue : broken.Start.Line + 1, isTab);
-            RejectNoBreakSpace(broken.Start.Line - 1, broken.End.Line);
+            var isTab = error.Message.Contains("tab", StringComparison.Ordinal);
+            RejectTabs(isTab ? long.MaxValue : error.Start.Line + 1, isTab);
+            RejectNoBreakSpace(error.Start.Line - 1, error.End.Line);
             // Report a missing comma or bracket at the last value, which may be several lines above the next token.
-            var at = broken.Message.Contains("expected ','", StringComparison.Ordinal) ? _last : broken.Start;
+            var at = error.Message.Contains("expected ','", StringComparison.Ordinal) ? _last : error.Start;
             throw new ManifestException(
-                _file, at.Line, at.Column, $"not valid YAML: {Lower(broken.Message)}",
-                RemedyFor(broken.Message), broken);
+                _file, at.Line, at.Column, $"not valid YAML: {Lower(error.Message)}",
+                RemedyFor(error.Message), error);
         }
-        catch (InvalidOperationException broken)
+        catch (InvalidOperationException error)
         {
             // The parser throws this instead of a YamlException for some unterminated flow collections.
             throw new ManifestException(
                 _file, _last.Line, _last.Column, "not valid YAML near here",
-                "close every [ and { that was opened, and quote text that contains : [ ] { }", broken);
+                "close every [ and { that was opened, and quote text that contains : [ ] { }", error);
         }
 
         _last = _parser.Current!.Start;
@@ -111,19 +111,19 @@ internal sealed class YamlComposer
     {
         if (++_valueCount > DocumentReader.ValueCountMax)
         {
-            throw Refuse(first.Start, $"the document holds more than {DocumentReader.ValueCountMax} values, which is"
+            throw Reject(first.Start, $"the document holds more than {DocumentReader.ValueCountMax} values, which is"
                 + " more than the server accepts", "split it up");
         }
 
         if (path?.Length > PathLengthMax) path = null;
         if (first is SequenceStart or MappingStart) RequireDepth(first.Start, depth);
-        if (path is { Length: > 0 }) _places?.TryAdd(path, (first.Start.Line, first.Start.Column));
+        if (path is { Length: > 0 }) _positions?.TryAdd(path, (first.Start.Line, first.Start.Column));
         switch (first)
         {
             case AnchorAlias alias:
                 return Expand(alias, depth);
             case Scalar scalar:
-                return Remember(scalar.Anchor, Scalar(scalar));
+                return RegisterAnchor(scalar.Anchor, Scalar(scalar));
             case SequenceStart sequence:
                 var list = new JsonArray();
                 for (var next = Next(); next is not SequenceEnd; next = Next())
@@ -131,11 +131,11 @@ internal sealed class YamlComposer
                     list.Add(Node(next, depth + 1, path is null ? null : $"{path}[{list.Count}]"));
                 }
 
-                return Remember(sequence.Anchor, list);
+                return RegisterAnchor(sequence.Anchor, list);
             case MappingStart mapping:
-                return Remember(mapping.Anchor, Mapping(depth, path));
+                return RegisterAnchor(mapping.Anchor, Mapping(depth, path));
             default:
-                throw Refuse(first.Start, "unexpected content", "check the lines above");
+                throw Reject(first.Start, "unexpected content", "check the lines above");
         }
     }
 
@@ -155,11 +155,11 @@ internal sealed class YamlComposer
             var key = Key(next);
             lines.TryAdd(key, next.Start.Line);
             var inner = path is null ? null : path.Length == 0 ? key : $"{path}.{key}";
-            if (inner is not null) _places?.TryAdd(inner, (next.Start.Line, next.Start.Column));
+            if (inner is not null) _positions?.TryAdd(inner, (next.Start.Line, next.Start.Column));
             var value = Node(Next(), depth + 1, inner);
             // Templates often repeat a label with the same value.
             if (fields.TryAdd(key, value) || JsonNode.DeepEquals(fields[key], value)) continue;
-            throw Refuse(next.Start, $"key \"{key}\" is already set on line {lines[key]}", "keep one of the two");
+            throw Reject(next.Start, $"key \"{key}\" is already set on line {lines[key]}", "keep one of the two");
         }
 
         // The mapping's own keys take precedence, followed by the merged mappings in order.
@@ -185,7 +185,7 @@ internal sealed class YamlComposer
                 merged.AddRange(several.Select(item => (JsonObject)item!));
                 break;
             default:
-                throw Refuse(
+                throw Reject(
                     value.Start, "<< merges a mapping or a list of mappings, and this is neither",
                     "point it at an anchor on a mapping, as in \"<<: *defaults\"");
         }
@@ -200,16 +200,16 @@ internal sealed class YamlComposer
 
         var key = next switch
         {
-            Scalar scalar => Remember(scalar.Anchor, Scalar(scalar)),
+            Scalar scalar => RegisterAnchor(scalar.Anchor, Scalar(scalar)),
             AnchorAlias alias => Expand(alias, 0),
             _ => new JsonObject(),
         };
         return key switch
         {
-            JsonObject or JsonArray => throw Refuse(
+            JsonObject or JsonArray => throw Reject(
                 next.Start, "a key must be a single word or quoted text", "lists and mappings cannot be keys"),
             null =>
-                throw Refuse(
+                throw Reject(
                     next.Start, "a key is empty (null)", "write \"null\" or \"\" in quotes if that is the key"),
             JsonValue value when value.GetValueKind() == JsonValueKind.String => value.GetValue<string>(),
             var other => other.ToJsonString(),
@@ -230,7 +230,7 @@ internal sealed class YamlComposer
         var value = YamlScalars.Resolve(scalar.Value, out var isFinite);
         if (!isFinite)
         {
-            throw Refuse(
+            throw Reject(
                 scalar.Start, $"{scalar.Value} cannot be represented in JSON", "put it in quotes if it is a string");
         }
 
@@ -253,11 +253,11 @@ internal sealed class YamlComposer
         {
             return JsonValue.Create(Encoding.UTF8.GetString(Convert.FromBase64String(scalar.Value)));
         }
-        catch (FormatException broken)
+        catch (FormatException error)
         {
             throw new ManifestException(
                 _file, scalar.Start.Line, scalar.Start.Column, "!!binary is not base64", "encode the bytes with base64",
-                broken);
+                error);
         }
     }
 
@@ -265,7 +265,7 @@ internal sealed class YamlComposer
     {
         if (!_anchors.TryGetValue(alias.Value.Value, out var node))
         {
-            throw Refuse(
+            throw Reject(
                 alias.Start, $"alias *{alias.Value.Value} has no anchor &{alias.Value.Value} above it",
                 "define the anchor first, or put the text in quotes if it is not an alias");
         }
@@ -273,14 +273,14 @@ internal sealed class YamlComposer
         Count(node, alias.Start, depth);
         if (_aliasedNodes > AliasedNodesMax)
         {
-            throw Refuse(
+            throw Reject(
                 alias.Start, $"aliases repeat more than {AliasedNodesMax} values",
                 "write the document out instead of nesting aliases");
         }
 
         if (_aliasedLength > AliasedLengthMax)
         {
-            throw Refuse(
+            throw Reject(
                 alias.Start,
                 $"aliases repeat more than {AliasedLengthMax} characters, which is more than the server accepts",
                 "use fewer aliases, or keep the long text in one place");
@@ -289,7 +289,7 @@ internal sealed class YamlComposer
         return node?.DeepClone();
     }
 
-    private JsonNode? Remember(AnchorName anchor, JsonNode? node)
+    private JsonNode? RegisterAnchor(AnchorName anchor, JsonNode? node)
     {
         // Register the anchor only once the node is complete, so that a recursive alias is reported as unknown.
         if (!anchor.IsEmpty) _anchors[anchor.Value] = node;
@@ -301,7 +301,7 @@ internal sealed class YamlComposer
     {
         if (depth >= DocumentReader.DepthMax)
         {
-            throw Refuse(place, $"nested more than {DocumentReader.DepthMax} levels deep", "flatten the document");
+            throw Reject(place, $"nested more than {DocumentReader.DepthMax} levels deep", "flatten the document");
         }
     }
 
@@ -332,7 +332,7 @@ internal sealed class YamlComposer
     /// Rejects tabs used as indentation, which YAML forbids but the parser handles inconsistently. Tabs in multi-line
     /// scalars and flow collections are allowed.
     /// </summary>
-    private void RefuseTabs(long lastLine, bool alsoInComments = false)
+    private void RejectTabs(long lastLine, bool alsoInComments = false)
     {
         if (!_text.Contains('\t')) return;
         var free = LinesWhereTabsAreContent();
@@ -392,7 +392,7 @@ internal sealed class YamlComposer
                 }
             }
         }
-        catch (Exception broken) when (broken is YamlException or InvalidOperationException)
+        catch (Exception error) when (error is YamlException or InvalidOperationException)
         {
             // A partial result is enough, because the caller stops at the parse error.
             return free;
@@ -407,11 +407,11 @@ internal sealed class YamlComposer
     }
 
     private ManifestException Mistagged(Scalar scalar) =>
-        Refuse(scalar.Start, $"\"{scalar.Value}\" does not fit its tag"
+        Reject(scalar.Start, $"\"{scalar.Value}\" does not fit its tag"
             + $" {scalar.Tag.Value.Replace("tag:yaml.org,2002:", "!!", StringComparison.Ordinal)}",
             "correct the value or remove the tag");
 
-    private ManifestException Refuse(Mark at, string problem, string remedy) =>
+    private ManifestException Reject(Mark at, string problem, string remedy) =>
         new(_file, at.Line, at.Column, problem, remedy);
 
     private static string Lower(string message) =>

@@ -90,7 +90,7 @@ public static class YamlDocuments
         List<ManifestDocument> Compose(bool isLibYaml) => [.. new YamlComposer(text, file, isLibYaml).Compose().Select(
             (found, i) => new ManifestDocument(found.Root, file, found.Line)
             {
-                Places = PlacesIn(text, file, isLibYaml, i),
+                Positions = PositionsIn(text, file, isLibYaml, i),
             })];
     }
 
@@ -112,18 +112,18 @@ public static class YamlDocuments
     }
 
     // Positions are needed only for errors, so compute them lazily by parsing the file again.
-    private static Func<string, (long, long)?> PlacesIn(string text, string file, bool isLibYaml, int document)
+    private static Func<string, (long, long)?> PositionsIn(string text, string file, bool isLibYaml, int document)
     {
-        Dictionary<string, (long, long)>? places = null;
+        Dictionary<string, (long, long)>? positions = null;
         return path =>
         {
-            if (places is null)
+            if (positions is null)
             {
-                places = new(StringComparer.Ordinal);
-                new YamlComposer(text, file, isLibYaml, places) { PlacesOf = document }.Compose();
+                positions = new(StringComparer.Ordinal);
+                new YamlComposer(text, file, isLibYaml, positions) { PositionsDocumentIndex = document }.Compose();
             }
 
-            return places.TryGetValue(path, out var place) ? place : null;
+            return positions.TryGetValue(path, out var place) ? place : null;
         };
     }
 

@@ -41,7 +41,7 @@ internal static partial class YamlScalars
     /// Returns whether an unquoted scalar would be read as a non-string, either here or by parsers that support dates
     /// and base-60 numbers.
     /// </summary>
-    public static bool WouldNotStayString(string text) =>
+    public static bool NeedsQuotes(string text) =>
         Ambiguous().IsMatch(text) || Resolve(text, out var isFinite) is not JsonValue value || !isFinite
             || value.GetValueKind() != System.Text.Json.JsonValueKind.String;
 

@@ -141,7 +141,7 @@ internal sealed class YamlWriter
     {
         // Like kubectl, prefer single quotes, but use double quotes for strings that look like numbers, booleans or
         // null.
-        if (!YamlScalars.WouldNotStayString(text) && text.All(IsPrintable))
+        if (!YamlScalars.NeedsQuotes(text) && text.All(IsPrintable))
         {
             _out.Append('\'').Append(text.Replace("'", "''", StringComparison.Ordinal)).Append('\'');
             return;
@@ -180,7 +180,7 @@ internal sealed class YamlWriter
 
     private static bool CanBePlain(string text)
     {
-        if (text.Length == 0 || YamlScalars.WouldNotStayString(text) || text is "<<" or "=" or "---" or "...")
+        if (text.Length == 0 || YamlScalars.NeedsQuotes(text) || text is "<<" or "=" or "---" or "...")
         {
             return false;
         }

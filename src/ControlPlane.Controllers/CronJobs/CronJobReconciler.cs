@@ -20,22 +20,22 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
     private const string ScheduledAnnotation = "batch.kubernetes.io/cronjob-scheduled-timestamp";
 
     // An overnight outage can miss hundreds of runs. Limit the catch-up so that it does not swamp a recovering cluster.
-    private const int MadeUpAtOnceMax = 10;
+    private const int ConcurrentCatchUpRunsMax = 10;
 
-    public static Interest Interest => Interest.In<CronJob>().AndOwned<Job>();
+    public static Interest Interest => Interest.For<CronJob>().Owns<Job>();
 
     public Plan Reconcile(CronJob resource, World world)
     {
         var plan = new Plan();
         var jobs = world.OwnedBy<Job>(resource).ToList();
         var active = jobs.Where(job => !job.IsFinished && !job.Metadata.IsBeingDeleted).ToList();
-        ForgetOld(plan, resource, jobs);
+        PruneHistory(plan, resource, jobs);
         var clock = resource.Metadata.IsBeingDeleted ? null : ClockOf(plan, resource);
         var nextRuns = clock?.Preview(world.Now);
         // The annotation lists a slot until the first reconcile after it. Only that reconcile records events about the
         // slot.
-        var isTold = nextRuns == Annotation(resource, CronClock.NextRunsAnnotation);
-        var lastScheduled = clock is null ? null : Start(plan, resource, clock, active, world, isTold);
+        var isReported = nextRuns == Annotation(resource, CronClock.NextRunsAnnotation);
+        var lastScheduled = clock is null ? null : Start(plan, resource, clock, active, world, isReported);
         plan.SetStatus(resource, resource with
         {
             Status = new()
@@ -46,7 +46,7 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
             },
         }, new Dictionary<string, string?> { [CronClock.NextRunsAnnotation] = nextRuns });
         // Record after the status update that drops these Jobs, so that each completion is reported once.
-        TellEnded(plan, resource, jobs);
+        RecordFinishedJobs(plan, resource, jobs);
         return plan;
     }
 
@@ -76,29 +76,29 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
 
     // Returns the slot that was started, or null.
     private static DateTimeOffset? Start(
-        Plan plan, CronJob cronJob, CronClock clock, List<Job> active, World world, bool isTold)
+        Plan plan, CronJob cronJob, CronClock clock, List<Job> active, World world, bool isReported)
     {
-        void Tell(string type, string reason, string message)
+        void RecordEvent(string type, string reason, string message)
         {
-            if (!isTold) plan.Event(cronJob, type, reason, message);
+            if (!isReported) plan.Event(cronJob, type, reason, message);
         }
 
-        if (clock.Next(world.Now) is { } next) plan.ReconcileAgain(next - world.Now);
+        if (clock.Next(world.Now) is { } next) plan.RequeueAfter(next - world.Now);
         _ = Enum.TryParse(Annotation(cronJob, CronClock.MissedRunsAnnotation), out MissedRuns missed);
         // With Replace, each run would immediately delete the previous one, so start only the latest.
         if (missed == MissedRuns.All && cronJob.Spec.ConcurrencyPolicy == "Replace") missed = MissedRuns.Latest;
         var slots = DueSlots.Find(cronJob, clock, missed, world.Now);
         if (slots.Slot is not { } slot) return null;
         var name = NameOf(cronJob, slot);
-        if (world.Get<Job>(cronJob.Metadata.Namespace, name) is { } there)
+        if (world.Get<Job>(cronJob.Metadata.Namespace, name) is { } existing)
         {
             // The Job exists but the status update was lost. Record the slot now, regardless of the deadline.
-            return there.Metadata.ControllerRef?.Uid == cronJob.Metadata.Uid ? slot : null;
+            return existing.Metadata.ControllerRef?.Uid == cronJob.Metadata.Uid ? slot : null;
         }
 
         if (slots.HasManyMissed)
         {
-            Tell(
+            RecordEvent(
                 "Warning", "TooManyMissedTimes",
                 "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew");
         }
@@ -106,24 +106,24 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
         if (slots.IsTooLate)
         {
             var time = slot.ToString("ddd, dd MMM yyyy HH:mm:ss '+0000'", CultureInfo.InvariantCulture);
-            Tell("Warning", "MissSchedule", $"Missed scheduled time to start a job: {time}");
+            RecordEvent("Warning", "MissSchedule", $"Missed scheduled time to start a job: {time}");
             return null;
         }
 
         if (active.Count > 0 && cronJob.Spec.ConcurrencyPolicy == "Forbid")
         {
-            Tell(
+            RecordEvent(
                 "Normal", "JobAlreadyActive",
                 "Not starting job because prior execution is running and concurrency policy is Forbid");
             return null;
         }
 
-        if (active.Count >= MadeUpAtOnceMax && clock.Next(slot) <= world.Now) return null;
+        if (active.Count >= ConcurrentCatchUpRunsMax && clock.Next(slot) <= world.Now) return null;
         if (!world.MayCreate) return null;
         if (cronJob.Spec.ConcurrencyPolicy == "Replace") Replace(plan, cronJob, active);
         plan.CreateFor(
-            cronJob, Job.Resource, Make(cronJob, name, clock.Show(slot)),
-            Plan.Announcement(cronJob, "Normal", "SuccessfulCreate", $"Created job {name}"));
+            cronJob, Job.Resource, BuildJob(cronJob, name, clock.Show(slot)),
+            Plan.EventOnCreate(cronJob, "Normal", "SuccessfulCreate", $"Created job {name}"));
         return slot;
     }
 
@@ -143,7 +143,7 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
     internal static string NameOf(CronJob cronJob, DateTimeOffset slot) =>
         $"{cronJob.Metadata.Name}-{(slot.ToUnixTimeSeconds() / 60).ToString(CultureInfo.InvariantCulture)}";
 
-    private static JsonObject Make(CronJob cronJob, string name, string slot)
+    private static JsonObject BuildJob(CronJob cronJob, string name, string slot)
     {
         var owner = new OwnerReference
         {
@@ -161,7 +161,7 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
         return document;
     }
 
-    private static void ForgetOld(Plan plan, CronJob cronJob, List<Job> jobs)
+    private static void PruneHistory(Plan plan, CronJob cronJob, List<Job> jobs)
     {
         var finished = jobs.Where(job => job.IsFinished && !job.Metadata.IsBeingDeleted).OrderByDescending(StartOf)
             .ThenByDescending(job => job.Metadata.Name, StringComparer.Ordinal).ToList();
@@ -175,7 +175,7 @@ public sealed class CronJobReconciler : IReconciler<CronJob>
         }
     }
 
-    private static void TellEnded(Plan plan, CronJob cronJob, List<Job> jobs)
+    private static void RecordFinishedJobs(Plan plan, CronJob cronJob, List<Job> jobs)
     {
         foreach (var reference in cronJob.Status.Active)
         {

@@ -13,7 +13,7 @@ internal static class DaemonPods
     private const string GenerationLabel = "pod-template-generation";
 
     // Taints that every daemon pod tolerates, so that it runs where other pods are evicted or not scheduled.
-    private static readonly (string Taint, string Effect)[] Borne =
+    private static readonly (string Taint, string Effect)[] DefaultTolerations =
     [
         ("node.kubernetes.io/not-ready", "NoExecute"),
         ("node.kubernetes.io/unreachable", "NoExecute"),
@@ -23,7 +23,7 @@ internal static class DaemonPods
         ("node.kubernetes.io/unschedulable", "NoSchedule"),
     ];
 
-    private static readonly (string Taint, string Effect) BorneOnHostNetwork =
+    private static readonly (string Taint, string Effect) HostNetworkToleration =
         ("node.kubernetes.io/network-unavailable", "NoSchedule");
 
     public static string HashOf(Pod pod) => pod.Metadata.Labels?.GetValueOrDefault(TemplateHistory.HashLabel) ?? "";
@@ -42,11 +42,11 @@ internal static class DaemonPods
 
     /// <summary>Returns the template's tolerations plus the default daemon tolerations.</summary>
     public static IEnumerable<Toleration> TolerationsOf(PodSpec spec) =>
-        spec.Tolerations.Concat(BorneBy(spec).Select(borne => new Toleration
+        spec.Tolerations.Concat(DefaultTolerationsFor(spec).Select(tolerated => new Toleration
         {
-            Key = borne.Taint,
+            Key = tolerated.Taint,
             Operator = "Exists",
-            Effect = borne.Effect,
+            Effect = tolerated.Effect,
         }));
 
     /// <summary>Builds a pod that the scheduler will place on the given node.</summary>
@@ -75,7 +75,7 @@ internal static class DaemonPods
                 }),
             };
         if (spec["tolerations"] is not JsonArray tolerations) spec["tolerations"] = tolerations = [];
-        foreach (var (taint, effect) in BorneBy(set.Spec.Template.Spec))
+        foreach (var (taint, effect) in DefaultTolerationsFor(set.Spec.Template.Spec))
         {
             tolerations.Add(new JsonObject { ["key"] = taint, ["operator"] = "Exists", ["effect"] = effect });
         }
@@ -83,8 +83,8 @@ internal static class DaemonPods
         return document;
     }
 
-    private static IEnumerable<(string Taint, string Effect)> BorneBy(PodSpec spec) =>
-        spec.HostNetwork == true ? Borne.Append(BorneOnHostNetwork) : Borne;
+    private static IEnumerable<(string Taint, string Effect)> DefaultTolerationsFor(PodSpec spec) =>
+        spec.HostNetwork == true ? DefaultTolerations.Append(HostNetworkToleration) : DefaultTolerations;
 
     private static JsonObject Child(JsonObject parent, string name)
     {

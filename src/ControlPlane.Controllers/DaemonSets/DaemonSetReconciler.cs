@@ -14,23 +14,23 @@ namespace ControlPlane.Controllers.DaemonSets;
 public sealed class DaemonSetReconciler : IReconciler<DaemonSet>
 {
     // Node status updates are constant in a large cluster, and each sync scans all nodes, so debounce them.
-    private static readonly TimeSpan GatherTime = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan DebounceInterval = TimeSpan.FromMilliseconds(500);
 
-    public static Interest Interest => Interest.In<DaemonSet>()
-        .AndOwned<Pod>()
-        .AndOwned<ControllerRevision>()
-        .AndReads<Pod>(Adopters)
-        .AndReads<Node>((_, world) => world.All<DaemonSet>().Select(NameOf), GatherTime);
+    public static Interest Interest => Interest.For<DaemonSet>()
+        .Owns<Pod>()
+        .Owns<ControllerRevision>()
+        .Watches<Pod>(Adopters)
+        .Watches<Node>((_, world) => world.All<DaemonSet>().Select(NameOf), DebounceInterval);
 
     public Plan Reconcile(DaemonSet resource, World world)
     {
         var plan = new Plan();
-        var pods = Claims.Settle<DaemonSet, Pod>(
+        var pods = ControllerRefs.Claim<DaemonSet, Pod>(
             plan, world, resource, resource.Spec.Selector, !resource.Metadata.IsBeingDeleted, _ => true);
         var inUse = pods.Select(DaemonPods.HashOf).ToHashSet();
-        var hash = TemplateHistory.Settle(plan, world, resource, resource.Spec.Selector, resource.Spec.Template,
+        var hash = TemplateHistory.Sync(plan, world, resource, resource.Spec.Selector, resource.Spec.Template,
             revision => inUse.Contains(revision.Hash), resource.Spec.RevisionHistoryLimit).Hash;
-        new DaemonSetRound(plan, resource, world, hash, pods).Decide();
+        new DaemonSetSync(plan, resource, world, hash, pods).Decide();
         return plan;
     }
 

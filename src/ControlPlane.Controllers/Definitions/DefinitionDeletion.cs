@@ -21,7 +21,7 @@ namespace ControlPlane.Controllers.Definitions;
 internal sealed class DefinitionDeletion : KeyedController<string>
 {
     // The poll interval while waiting for other controllers to remove their finalizers.
-    private static readonly TimeSpan LookAgain = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
     private readonly Informer _definitions;
     private readonly PlanExecutor _executor;
@@ -31,7 +31,7 @@ internal sealed class DefinitionDeletion : KeyedController<string>
     {
         _executor = new(context.Client, context.Events, name);
         _definitions = context.Informers.For(CustomResourceDefinition.Resource);
-        _definitions.OnChange(Follow);
+        _definitions.OnChange(OnDefinitionChanged);
     }
 
     protected override Task WhenReadyAsync(CancellationToken cancellationToken) =>
@@ -39,30 +39,30 @@ internal sealed class DefinitionDeletion : KeyedController<string>
 
     protected override ResourceObject? ObjectOf(string key) => _definitions.Cache.Get(null, key);
 
-    protected override async Task<Verdict> WorkOnAsync(string key, CancellationToken cancellationToken)
+    protected override async Task<SyncResult> SyncAsync(string key, CancellationToken cancellationToken)
     {
-        if (_definitions.Cache.Get(null, key) is not { } item) return Verdict.Done();
+        if (_definitions.Cache.Get(null, key) is not { } item) return SyncResult.Done();
         var definition = item.As<CustomResourceDefinition>();
-        if (!definition.Metadata.IsBeingDeleted) return await ClaimAgainAsync(item, definition, cancellationToken);
+        if (!definition.Metadata.IsBeingDeleted) return await RetryNamesAsync(item, definition, cancellationToken);
         if (definition.Metadata.Finalizers?.Contains(CustomResourceDefinition.CleanupFinalizer) != true)
         {
-            return Verdict.Done();
+            return SyncResult.Done();
         }
 
         if (CustomDefinition.Read(item)?.Stored is { } kind
-            && !await EmptyAsync(kind, cancellationToken))
+            && !await DeleteAllAsync(kind, cancellationToken))
         {
-            return Verdict.Done(LookAgain);
+            return SyncResult.Done(PollInterval);
         }
 
         var kept = definition.Metadata.Finalizers.Value.Remove(CustomResourceDefinition.CleanupFinalizer)
             .Select(finalizer => (JsonNode)finalizer);
-        return await CarryOutAsync(new Plan().Patch(
+        return await ExecuteAsync(new Plan().Patch(
             item, new() { ["metadata"] = new JsonObject { ["finalizers"] = new JsonArray([.. kept]) } }),
             cancellationToken);
     }
 
-    private void Follow(CacheChange change)
+    private void OnDefinitionChanged(CacheChange change)
     {
         if (change.New?.As<CustomResourceDefinition>().Metadata.IsBeingDeleted == true) Queue.Add(change.Name.Name);
         if (!change.IsDeleted) return;
@@ -74,14 +74,14 @@ internal sealed class DefinitionDeletion : KeyedController<string>
     }
 
     // The server resolves name conflicts on every write of a CRD, even an empty patch.
-    private async Task<Verdict> ClaimAgainAsync(
+    private async Task<SyncResult> RetryNamesAsync(
         ResourceObject item, CustomResourceDefinition definition, CancellationToken cancellationToken) =>
         definition.Status.Conditions.IsTrue("NamesAccepted")
-            ? Verdict.Done()
-            : await CarryOutAsync(new Plan().Patch(item, []), cancellationToken);
+            ? SyncResult.Done()
+            : await ExecuteAsync(new Plan().Patch(item, []), cancellationToken);
 
     // Returns true if no objects remain.
-    private async Task<bool> EmptyAsync(ResourceDescriptor kind, CancellationToken cancellationToken)
+    private async Task<bool> DeleteAllAsync(ResourceDescriptor kind, CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -94,23 +94,23 @@ internal sealed class DefinitionDeletion : KeyedController<string>
             }
 
             if (plan.Steps.Count == 0) return false;
-            foreach (var refused in (await _executor.CarryOutByObjectAsync(plan, cancellationToken))
-                .OfType<PlanOutcome.Refused>())
+            foreach (var rejected in (await _executor.ExecutePerObjectAsync(plan, cancellationToken))
+                .OfType<PlanOutcome.Rejected>())
             {
-                Context.Logger.Refused(Name, refused.Subject, refused.Status.Message);
+                Context.Logger.Rejected(Name, rejected.Subject, rejected.Status.Message);
                 return false;
             }
         }
     }
 
-    private async Task<Verdict> CarryOutAsync(Plan plan, CancellationToken cancellationToken)
+    private async Task<SyncResult> ExecuteAsync(Plan plan, CancellationToken cancellationToken)
     {
-        var outcome = await _executor.CarryOutAsync(plan, cancellationToken);
-        if (outcome is PlanOutcome.Refused refused)
+        var outcome = await _executor.ExecuteAsync(plan, cancellationToken);
+        if (outcome is PlanOutcome.Rejected rejected)
         {
-            Context.Logger.Refused(Name, refused.Subject, refused.Status.Message);
+            Context.Logger.Rejected(Name, rejected.Subject, rejected.Status.Message);
         }
 
-        return outcome is PlanOutcome.Carried ? Verdict.Done() : Verdict.Failed();
+        return outcome is PlanOutcome.Succeeded ? SyncResult.Done() : SyncResult.Failed();
     }
 }

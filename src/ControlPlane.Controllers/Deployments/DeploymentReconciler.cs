@@ -12,18 +12,18 @@ namespace ControlPlane.Controllers.Deployments;
 /// </summary>
 public sealed class DeploymentReconciler : IReconciler<Deployment>
 {
-    public static Interest Interest => Interest.In<Deployment>()
-        .AndOwned<ReplicaSet>()
-        .AndReads<ReplicaSet>(Adopters)
+    public static Interest Interest => Interest.For<Deployment>()
+        .Owns<ReplicaSet>()
+        .Watches<ReplicaSet>(Adopters)
         // The Recreate strategy waits until the last old pod has been removed.
-        .WhenGone<Pod>(DeploymentOf);
+        .WatchesDeletions<Pod>(DeploymentOf);
 
     public Plan Reconcile(Deployment resource, World world)
     {
         var plan = new Plan();
-        var sets = Claims.Settle<Deployment, ReplicaSet>(
+        var sets = ControllerRefs.Claim<Deployment, ReplicaSet>(
             plan, world, resource, resource.Spec.Selector, !resource.Metadata.IsBeingDeleted, _ => true);
-        new RolloutRound(plan, resource, sets, world).Decide();
+        new DeploymentSync(plan, resource, sets, world).Decide();
         return plan;
     }
 

@@ -43,5 +43,5 @@ internal static class Revisions
         (deployment.Metadata.Annotations ?? Enumerable.Empty<KeyValuePair<string, string>>())
             .Where(pair => !NotCopied.Contains(pair.Key));
 
-    public static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
+    public static string Format(long number) => number.ToString(CultureInfo.InvariantCulture);
 }

@@ -20,8 +20,8 @@ internal sealed class RolloutStatus
 
     /// <param name="current">The set with the current template, or null.</param>
     /// <param name="sets">All sets, with their planned sizes.</param>
-    public RolloutStatus(Deployment deployment, RolloutLimits limits, PlannedSet? current,
-        IReadOnlyCollection<PlannedSet> sets, DateTimeOffset now)
+    public RolloutStatus(Deployment deployment, RolloutLimits limits, PlannedReplicaSet? current,
+        IReadOnlyCollection<PlannedReplicaSet> sets, DateTimeOffset now)
     {
         _deployment = deployment;
         _now = now;
@@ -64,7 +64,7 @@ internal sealed class RolloutStatus
     {
         var known = _conditions.Find(type);
         if (known is not null && known.Status == status && known.Reason == reason) return;
-        var turned = known is null || known.Status != status ? _now : known.LastTransitionTime;
+        var transitionTime = known is null || known.Status != status ? _now : known.LastTransitionTime;
         var others = known is null ? _conditions : _conditions.Remove(known);
         _conditions = others.Add(
             new()
@@ -72,7 +72,7 @@ internal sealed class RolloutStatus
                 Type = type,
                 Status = status,
                 LastUpdateTime = _now,
-                LastTransitionTime = turned,
+                LastTransitionTime = transitionTime,
                 Reason = reason,
                 Message = message,
             });
@@ -80,23 +80,23 @@ internal sealed class RolloutStatus
 
     /// <summary>Updates the Progressing condition, unless the Deployment has no progress deadline.</summary>
     /// <param name="current">The set with the current template, or null.</param>
-    public void Judge(ReplicaSet? current)
+    public void EvaluateProgress(ReplicaSet? current)
     {
         if (_deployment.Spec.ProgressDeadlineSeconds is not { } seconds || seconds == int.MaxValue) return;
         var known = _conditions.Find(Progressing);
-        var what = current is null
+        var subject = current is null
             ? $"Deployment \"{_deployment.Metadata.Name}\""
             : $"ReplicaSet \"{current.Metadata.Name}\"";
         // A completed rollout stays complete, even if pods fail later.
         if (_counted.Replicas == _counted.UpdatedReplicas && known?.Reason == "NewReplicaSetAvailable") return;
         if (IsComplete)
         {
-            Set(Progressing, "True", "NewReplicaSetAvailable", $"{what} has successfully progressed.");
+            Set(Progressing, "True", "NewReplicaSetAvailable", $"{subject} has successfully progressed.");
         }
         else if (HasProgressed)
         {
             if (known is not null) _conditions = _conditions.Remove(known);
-            Set(Progressing, "True", "ReplicaSetUpdated", $"{what} is progressing.");
+            Set(Progressing, "True", "ReplicaSetUpdated", $"{subject} is progressing.");
             if (known is { IsTrue: true })
             {
                 _conditions = _conditions.SetItem(
@@ -107,12 +107,12 @@ internal sealed class RolloutStatus
         }
         else if (known is not null)
         {
-            JudgeStillness(known, Saturating.Seconds(seconds), what);
+            CheckDeadline(known, Saturating.Seconds(seconds), subject);
         }
     }
 
     /// <summary>Copies the ReplicaFailure condition from the given sets.</summary>
-    public void PassOnFailure(IEnumerable<PlannedSet> sets)
+    public void PropagateReplicaFailure(IEnumerable<PlannedReplicaSet> sets)
     {
         var failure = sets.Select(set => set.Set.Status.Conditions.Find("ReplicaFailure"))
             .FirstOrDefault(condition => condition is { IsTrue: true });
@@ -132,7 +132,7 @@ internal sealed class RolloutStatus
         }
     }
 
-    private void JudgeStillness(Condition known, TimeSpan deadline, string what)
+    private void CheckDeadline(Condition known, TimeSpan deadline, string subject)
     {
         if (known.Reason == "NewReplicaSetAvailable") return;
         if (known.Reason != "ProgressDeadlineExceeded")
@@ -146,6 +146,6 @@ internal sealed class RolloutStatus
         }
 
         HasTimedOut = true;
-        Set(Progressing, "False", "ProgressDeadlineExceeded", $"{what} has timed out progressing.");
+        Set(Progressing, "False", "ProgressDeadlineExceeded", $"{subject} has timed out progressing.");
     }
 }

@@ -19,8 +19,8 @@ public sealed class EphemeralVolumeReconciler : IReconciler<Pod>
     public static string Name => "ephemeral-volume-controller";
 
     public static Interest Interest => Interest
-        .In<Pod>(pod => pod.Spec.Volumes.Any(volume => volume.Ephemeral is not null))
-        .AndOwned<PersistentVolumeClaim>();
+        .For<Pod>(pod => pod.Spec.Volumes.Any(volume => volume.Ephemeral is not null))
+        .Owns<PersistentVolumeClaim>();
 
     public Plan Reconcile(Pod resource, World world)
     {
@@ -37,7 +37,7 @@ public sealed class EphemeralVolumeReconciler : IReconciler<Pod>
             else if (EphemeralVolumeSource.OwnershipError(resource.Metadata, claim.Metadata) is { } error)
             {
                 plan.Event(resource, "Warning", "FailedBinding", $"ephemeral volume {volume.Name}: {error}");
-                plan.ReconcileAgain(ConflictRetryInterval);
+                plan.RequeueAfter(ConflictRetryInterval);
             }
         }
 

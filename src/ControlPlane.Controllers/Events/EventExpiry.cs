@@ -18,7 +18,7 @@ internal static class EventExpiry
         }
 
         // The limit was reached, so more may remain. Sweep again soon.
-        return plan.Steps.Count == DeletesMax ? plan.ReconcileAgain(TimeSpan.FromSeconds(1)) : plan;
+        return plan.Steps.Count == DeletesMax ? plan.RequeueAfter(TimeSpan.FromSeconds(1)) : plan;
     }
 
     private static DateTimeOffset LastOf(Event item) =>

@@ -22,7 +22,7 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
 
     // Ordered by kind. Hash order differs between processes, which would break the replay of a simulation seed.
     private readonly OrderedDictionary<GroupVersionKind, Informer> _informers = [];
-    private readonly CustomKinds _custom;
+    private readonly CustomKindInformers _custom;
     private readonly PlanExecutor _executor;
     private readonly ConcurrentDictionary<string, bool> _absent = [];
 
@@ -30,18 +30,18 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
     private readonly ConcurrentDictionary<ResourceKey, bool> _undecided = [];
 
     public GarbageCollector(ControllerContext context, string name, int workers,
-        IEnumerable<ResourceDescriptor> resources, CustomKinds custom)
+        IEnumerable<ResourceDescriptor> resources, CustomKindInformers custom)
         : base(context, name, workers)
     {
         _custom = custom;
-        _custom.OnChange(Follow);
-        _custom.OnJoined(LookAgain);
+        _custom.OnChange(OnObjectChanged);
+        _custom.OnKindSynced(RequeueUndecided);
         _executor = new(context.Client, context.Events, name);
         // Skip Events: they are numerous and are never owners or dependents.
-        var followed = resources.Where(resource => resource.Kind.Kind != "Event" && resource.Verbs.Contains("list")
+        var watched = resources.Where(resource => resource.Kind.Kind != "Event" && resource.Verbs.Contains("list")
             && resource.Verbs.Contains("watch") && resource.Verbs.Contains("delete")).ToList();
-        foreach (var resource in followed) _informers.Add(resource.Kind, context.Informers.For(resource));
-        foreach (var informer in _informers.Values) informer.OnChange(Follow);
+        foreach (var resource in watched) _informers.Add(resource.Kind, context.Informers.For(resource));
+        foreach (var informer in _informers.Values) informer.OnChange(OnObjectChanged);
     }
 
     protected override Task WhenReadyAsync(CancellationToken cancellationToken) =>
@@ -50,9 +50,9 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
     protected override ResourceObject? ObjectOf(ResourceKey key) =>
         InformerOf(key.Resource.Kind)?.Cache.Get(key.Namespace, key.Name);
 
-    protected override async Task<Verdict> WorkOnAsync(ResourceKey key, CancellationToken cancellationToken)
+    protected override async Task<SyncResult> SyncAsync(ResourceKey key, CancellationToken cancellationToken)
     {
-        if (InformerOf(key.Resource.Kind)?.Cache.Get(key.Namespace, key.Name) is not { } item) return Verdict.Done();
+        if (InformerOf(key.Resource.Kind)?.Cache.Get(key.Namespace, key.Name) is not { } item) return SyncResult.Done();
         var lineage = Lineage.Read(item.Content.Span);
         var owners = new List<OwnerState>();
         // The owners of a terminating object are irrelevant. Only its dependents matter.
@@ -62,8 +62,8 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
         }
 
         // In the common case all owners exist and the dependents are not needed.
-        var isQuiet = !lineage.IsBeingDeleted && owners.TrueForAll(state => state == OwnerState.Present);
-        var dependents = isQuiet ? [] : DependentsOf(item.Uid);
+        var hasAllOwners = !lineage.IsBeingDeleted && owners.TrueForAll(state => state == OwnerState.Present);
+        var dependents = hasAllOwners ? [] : DependentsOf(item.Uid);
         var cyclic = lineage.WaitsForDependents && !lineage.WaitsForOrphaning
             ? GarbageDecision.WaitingOwners(item, OwnerInCache)
             : [];
@@ -75,19 +75,19 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
             dependents.RemoveAll(dependent => cyclic.Contains(dependent.Uid));
         }
 
-        var outcome = await _executor.CarryOutAsync(
+        var outcome = await _executor.ExecuteAsync(
             GarbageDecision.For(item, lineage, owners, dependents), cancellationToken);
-        if (outcome is PlanOutcome.Refused refused)
+        if (outcome is PlanOutcome.Rejected rejected)
         {
-            Context.Logger.Refused(Name, refused.Subject, refused.Status.Message);
+            Context.Logger.Rejected(Name, rejected.Subject, rejected.Status.Message);
         }
 
-        return outcome is PlanOutcome.Carried ? Verdict.Done() : Verdict.Failed();
+        return outcome is PlanOutcome.Succeeded ? SyncResult.Done() : SyncResult.Failed();
     }
 
     private Informer? InformerOf(GroupVersionKind kind) => _informers.GetValueOrDefault(kind) ?? _custom.Find(kind);
 
-    private void LookAgain()
+    private void RequeueUndecided()
     {
         foreach (var key in _undecided.Keys.OrderBy(key => key.ToString(), StringComparer.Ordinal))
         {
@@ -96,12 +96,12 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
         }
     }
 
-    private void Follow(CacheChange change)
+    private void OnObjectChanged(CacheChange change)
     {
         var now = change.New is null ? Lineage.None : Lineage.Read(change.New.Content.Span);
         var before = change.Old is null ? Lineage.None : Lineage.Read(change.Old.Content.Span);
         var isReplaced = change.New is not null && change.Old is not null && change.New.Uid != change.Old.Uid;
-        var isSame = change.Old is not null && change.New is not null && !isReplaced && now.Says(before);
+        var isSame = change.Old is not null && change.New is not null && !isReplaced && now.ContentEquals(before);
         // Most changes affect only the status, which is irrelevant to garbage collection.
         if (isSame) return;
         if (change.New is not null && (now.Owners.Length > 0 || now.WaitsForDependents || now.WaitsForOrphaning))
@@ -114,7 +114,7 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
         if (change.IsDeleted || isReplaced)
         {
             // The CRD may be deleted too, and then a live read could not confirm the absence.
-            if (change.Old.Resource.Custom is not null) NoteAbsent(change.Old.Uid);
+            if (change.Old.Resource.Custom is not null) MarkAbsent(change.Old.Uid);
             foreach (var dependent in DependentsOf(change.Old.Uid)) Queue.Add(dependent.Key);
         }
 
@@ -150,7 +150,7 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
     {
         var dependents = new List<ResourceObject>();
         var builtIn = _informers.Values.Select(informer => informer.Resource);
-        foreach (var kind in builtIn.Concat(await CustomKinds.ReadAsync(Context.Client, cancellationToken)))
+        foreach (var kind in builtIn.Concat(await CustomKindInformers.ReadAsync(Context.Client, cancellationToken)))
         {
             // A namespaced object can only own objects in its own namespace.
             if (owner.Namespace is not null && !kind.IsNamespaced) continue;
@@ -189,16 +189,16 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
                 new(kind, kind.IsNamespaced ? dependent.Namespace : null, owner.Name), cancellationToken);
             if (found.Uid == owner.Uid) return StateOf(found);
         }
-        catch (ApiException refusal) when (refusal.IsNotFound)
+        catch (ApiException rejection) when (rejection.IsNotFound)
         {
             // Confirmed absent. Recorded below.
         }
 
-        NoteAbsent(owner.Uid);
+        MarkAbsent(owner.Uid);
         return OwnerState.Absent;
     }
 
-    private void NoteAbsent(string uid)
+    private void MarkAbsent(string uid)
     {
         if (_absent.Count >= AbsentMax) _absent.Clear();
         _absent[uid] = true;

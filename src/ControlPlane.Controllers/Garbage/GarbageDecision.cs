@@ -27,9 +27,9 @@ internal static class GarbageDecision
     public static Plan For(ResourceObject item, Lineage lineage,
         IReadOnlyList<OwnerState> owners, IReadOnlyList<ResourceObject> dependents)
     {
-        if (lineage.WaitsForOrphaning) return SetFree(item, lineage, dependents);
-        if (lineage.WaitsForDependents) return WaitFor(item, lineage, dependents);
-        return lineage.IsBeingDeleted || owners.Count == 0 ? new() : Keep(item, lineage, owners, dependents);
+        if (lineage.WaitsForOrphaning) return OrphanDependents(item, lineage, dependents);
+        if (lineage.WaitsForDependents) return WaitForDependents(item, lineage, dependents);
+        return lineage.IsBeingDeleted || owners.Count == 0 ? new() : CheckOwners(item, lineage, owners, dependents);
     }
 
     /// <summary>
@@ -54,18 +54,20 @@ internal static class GarbageDecision
         return waiting;
     }
 
-    private static Plan SetFree(ResourceObject item, Lineage lineage, IReadOnlyList<ResourceObject> dependents)
+    private static Plan OrphanDependents(ResourceObject item, Lineage lineage, IReadOnlyList<ResourceObject> dependents)
     {
         var plan = new Plan();
         foreach (var dependent in dependents)
         {
-            Untie(plan, dependent, Lineage.Read(dependent.Content.Span), owner => owner.Uid == item.Uid);
+            RemoveOwnerReferences(
+                plan, dependent, Lineage.Read(dependent.Content.Span), owner => owner.Uid == item.Uid);
         }
 
         return RemoveFinalizer(plan, item, lineage, Lineage.OrphanFinalizer);
     }
 
-    private static Plan WaitFor(ResourceObject item, Lineage lineage, IReadOnlyList<ResourceObject> dependents)
+    private static Plan WaitForDependents(
+        ResourceObject item, Lineage lineage, IReadOnlyList<ResourceObject> dependents)
     {
         var isBlocked = dependents.Any(dependent =>
             Lineage.Read(dependent.Content.Span).Owners.Any(owner => owner.Uid == item.Uid && owner.BlocksDeletion));
@@ -73,7 +75,7 @@ internal static class GarbageDecision
         return isBlocked ? new() : RemoveFinalizer(new(), item, lineage, Lineage.ForegroundFinalizer);
     }
 
-    private static Plan Keep(ResourceObject item, Lineage lineage,
+    private static Plan CheckOwners(ResourceObject item, Lineage lineage,
         IReadOnlyList<OwnerState> owners, IReadOnlyList<ResourceObject> dependents)
     {
         if (owners.All(state => state == OwnerState.Present)) return new();
@@ -82,7 +84,7 @@ internal static class GarbageDecision
             var leaving = lineage.Owners.Where((_, index) => owners[index] != OwnerState.Present)
                 .Select(owner => owner.Uid).ToHashSet();
             var plan = new Plan();
-            Untie(plan, item, lineage, owner => leaving.Contains(owner.Uid));
+            RemoveOwnerReferences(plan, item, lineage, owner => leaving.Contains(owner.Uid));
             return plan;
         }
 
@@ -103,14 +105,15 @@ internal static class GarbageDecision
             : DeletePropagation.Background;
     }
 
-    private static void Untie(Plan plan, ResourceObject item, Lineage lineage, Func<Lineage.Owner, bool> leaves)
+    private static void RemoveOwnerReferences(
+        Plan plan, ResourceObject item, Lineage lineage, Func<Lineage.Owner, bool> shouldRemove)
     {
-        if (!lineage.Owners.Any(leaves)) return;
+        if (!lineage.Owners.Any(shouldRemove)) return;
         var kept = new JsonArray();
         foreach (var reference in (item.ToDocument()["metadata"]?["ownerReferences"] as JsonArray) ?? [])
         {
             var uid = (string?)reference?["uid"];
-            if (!lineage.Owners.Any(owner => owner.Uid == uid && leaves(owner))) kept.Add(reference?.DeepClone());
+            if (!lineage.Owners.Any(owner => owner.Uid == uid && shouldRemove(owner))) kept.Add(reference?.DeepClone());
         }
 
         plan.Patch(item,

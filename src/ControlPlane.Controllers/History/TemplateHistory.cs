@@ -32,27 +32,28 @@ internal static class TemplateHistory
     /// <param name="isInUse">Returns whether a pod still uses the revision. Such revisions are never pruned.</param>
     /// <param name="keptCount">The number of old revisions to retain. Defaults to 10.</param>
     /// <returns>The revision of the current template.</returns>
-    public static RevisionId Settle<T>(Plan plan, World world, T owner, LabelSelectorSpec? selector,
+    public static RevisionId Sync<T>(Plan plan, World world, T owner, LabelSelectorSpec? selector,
         PodTemplate template, Func<RevisionId, bool> isInUse, int? keptCount)
         where T : class, IResource<T>
     {
-        var isLeaving = owner.Metadata.IsBeingDeleted;
-        var revisions = Claims.Settle<T, ControllerRevision>(plan, world, owner, selector, !isLeaving, _ => true)
+        var isTerminating = owner.Metadata.IsBeingDeleted;
+        var revisions = ControllerRefs.Claim<T, ControllerRevision>(
+            plan, world, owner, selector, !isTerminating, _ => true)
             .OrderBy(revision => revision.Revision).ToList();
-        var present = revisions.FindLast(revision => Templates.AreEqual(TemplateOf(revision), template));
-        var id = present is null ? UnusedId(world, owner, template) : IdOf(present);
-        if (isLeaving) return id;
+        var current = revisions.FindLast(revision => Templates.AreEqual(TemplateOf(revision), template));
+        var id = current is null ? UnusedId(world, owner, template) : IdOf(current);
+        if (isTerminating) return id;
         var newest = revisions.Count == 0 ? 0 : revisions[^1].Revision;
-        if (present is null)
+        if (current is null)
         {
             plan.Create(ControllerRevision.Resource, DocumentOf(owner, template, id.Hash, newest + 1));
         }
-        else if (present.Revision < newest)
+        else if (current.Revision < newest)
         {
-            plan.Patch(present, new() { ["revision"] = newest + 1 });
+            plan.Patch(current, new() { ["revision"] = newest + 1 });
         }
 
-        var old = revisions.Where(revision => revision != present && !isInUse(IdOf(revision))).ToList();
+        var old = revisions.Where(revision => revision != current && !isInUse(IdOf(revision))).ToList();
         foreach (var revision in old.Take(Math.Max(0, old.Count - (keptCount ?? KeptDefault)))) plan.Delete(revision);
         return id;
     }
@@ -110,7 +111,7 @@ internal static class TemplateHistory
                 ["name"] = $"{owner.Metadata.Name}-{hash}",
                 ["namespace"] = owner.Metadata.Namespace,
                 ["labels"] = labels,
-                ["annotations"] = Causes(owner),
+                ["annotations"] = CopyAnnotations(owner),
                 ["ownerReferences"] =
                     new JsonArray(JsonSerializer.SerializeToNode(OwnerReference.To(owner), KindJson.OwnerReference)),
             },
@@ -120,7 +121,7 @@ internal static class TemplateHistory
     }
 
     // Copies the owner's annotations, from which `kubectl rollout history` reads the change cause.
-    private static JsonObject Causes(IResource owner)
+    private static JsonObject CopyAnnotations(IResource owner)
     {
         var annotations = new JsonObject();
         foreach (var (name, value) in owner.Metadata.Annotations.ByName())

@@ -27,7 +27,7 @@ internal sealed class AutoscalerController : KeyedController<ObjectName>
     private readonly Informer _autoscalers;
     private readonly ImmutableArray<Informer> _informers;
     private readonly PlanExecutor _executor;
-    private readonly ConcurrentDictionary<ObjectName, (string Uid, ScaleMemory Memory)> _memories = [];
+    private readonly ConcurrentDictionary<ObjectName, (string Uid, ScaleHistory Memory)> _histories = [];
 
     public AutoscalerController(ControllerContext context, string name, int workers) : base(context, name, workers)
     {
@@ -59,54 +59,54 @@ internal sealed class AutoscalerController : KeyedController<ObjectName>
 
     protected override ResourceObject? ObjectOf(ObjectName key) => _autoscalers.Cache.Get(key.Namespace, key.Name);
 
-    protected override async Task<Verdict> WorkOnAsync(ObjectName key, CancellationToken cancellationToken)
+    protected override async Task<SyncResult> SyncAsync(ObjectName key, CancellationToken cancellationToken)
     {
         var world = new CacheWorld(_informers, Context.Time.GetUtcNow());
         if (world.Get<HorizontalPodAutoscaler>(key.Namespace, key.Name) is not { } autoscaler)
         {
-            _memories.TryRemove(key, out _);
-            return Verdict.Done();
+            _histories.TryRemove(key, out _);
+            return SyncResult.Done();
         }
 
         var uid = autoscaler.Metadata.Uid;
-        var (_, memory) = _memories.AddOrUpdate(
+        var (_, history) = _histories.AddOrUpdate(
             key, _ => (uid, new()), (_, known) => known.Uid == uid ? known : (uid, new()));
         var target = ScaledObject.Find(world, autoscaler, out var problem);
-        var figures = target is null
-            ? PodFigures.None(problem)
-            : await ReadFiguresAsync(key.Namespace!, target.Query, cancellationToken);
-        var round = new AutoscalerRound(autoscaler, world, target, problem, figures, memory);
-        var outcome = await _executor.CarryOutAsync(round.ToPlan(), cancellationToken);
-        if (outcome is PlanOutcome.Refused refused)
+        var metrics = target is null
+            ? PodMetricsSnapshot.None(problem)
+            : await ReadMetricsAsync(key.Namespace!, target.Query, cancellationToken);
+        var round = new AutoscalerSync(autoscaler, world, target, problem, metrics, history);
+        var outcome = await _executor.ExecuteAsync(round.ToPlan(), cancellationToken);
+        if (outcome is PlanOutcome.Rejected rejected)
         {
-            Context.Logger.Refused(Name, refused.Subject, refused.Status.Message);
-            if (round.Change is not null && refused.Subject.Resource != HorizontalPodAutoscaler.Resource)
+            Context.Logger.Rejected(Name, rejected.Subject, rejected.Status.Message);
+            if (round.Change is not null && rejected.Subject.Resource != HorizontalPodAutoscaler.Resource)
             {
-                await _executor.CarryOutAsync(round.AfterRefusal(refused.Status.Message), cancellationToken);
+                await _executor.ExecuteAsync(round.AfterRejection(rejected.Status.Message), cancellationToken);
             }
         }
 
         if (round.Change is var (from, to, _)
             && outcome.Writes.Keys.Any(kind => kind != HorizontalPodAutoscaler.Resource.Kind))
         {
-            memory.Note(world.Now, from, to);
+            history.RecordChange(world.Now, from, to);
         }
 
-        return outcome is PlanOutcome.Outdated ? Verdict.Failed() : Verdict.Done(Period);
+        return outcome is PlanOutcome.Outdated ? SyncResult.Failed() : SyncResult.Done(Period);
     }
 
-    private async Task<PodFigures> ReadFiguresAsync(
+    private async Task<PodMetricsSnapshot> ReadMetricsAsync(
         string @namespace, string selector, CancellationToken cancellationToken)
     {
         try
         {
             var list = await Context.Client.ListAsync(
-                PodFigures.Resource, new(@namespace, selector), cancellationToken);
-            return PodFigures.From(list.Items.Select(item => item.ToDocument()));
+                PodMetricsSnapshot.Resource, new(@namespace, selector), cancellationToken);
+            return PodMetricsSnapshot.From(list.Items.Select(item => item.ToDocument()));
         }
-        catch (ApiException refused)
+        catch (ApiException rejected)
         {
-            return PodFigures.None(refused.Status.Message);
+            return PodMetricsSnapshot.None(rejected.Status.Message);
         }
     }
 }

@@ -20,27 +20,27 @@ internal readonly record struct ReplicaProposal(int Replicas, long Current, long
         // Casts of a double saturate.
         ReplicaProposal With(int wanted) => new(wanted, (long)value, (long)average);
         var ratio = value / goal.Target;
-        var isMore = ratio > 1;
+        var isScaleUp = ratio > 1;
         // Be conservative about pods without metrics: assume no usage when scaling up and full usage when scaling down.
         var assumed = pods.Where(pod => pod is { IsReady: true, UsedMilli: null }).Select(pod => pod with
         {
-            UsedMilli = isMore ? 0 : MostOf(pod, goal),
+            UsedMilli = isScaleUp ? 0 : FullUsageOf(pod, goal),
         }).ToList();
-        if (isMore) assumed.AddRange(pods.Where(pod => !pod.IsReady).Select(pod => pod with { UsedMilli = 0 }));
+        if (isScaleUp) assumed.AddRange(pods.Where(pod => !pod.IsReady).Select(pod => pod with { UsedMilli = 0 }));
         if (assumed.Count > 0)
         {
             measured.AddRange(assumed);
             ratio = ValueOf(measured, goal) / goal.Target;
-            if (ratio > 1 != isMore) return With(replicas);
+            if (ratio > 1 != isScaleUp) return With(replicas);
         }
 
         if (Math.Abs(1 - ratio) <= Tolerance) return With(replicas);
         var sum = (int)Math.Min(Math.Ceiling(ratio * measured.Count), int.MaxValue);
         // Pods that have not been created yet are not counted, which could reverse the direction of scaling.
-        return With(isMore ? Math.Max(sum, replicas) : Math.Min(sum, replicas));
+        return With(isScaleUp ? Math.Max(sum, replicas) : Math.Min(sum, replicas));
     }
 
-    private static long MostOf(MeasuredPod pod, MetricGoal goal) => goal.IsPercentage
+    private static long FullUsageOf(MeasuredPod pod, MetricGoal goal) => goal.IsPercentage
         ? (long)(pod.RequestedMilli * (Math.Max(100.0, goal.Target) / 100))
         : goal.Target;
 

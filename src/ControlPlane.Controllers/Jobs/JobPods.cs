@@ -36,7 +36,7 @@ internal static class JobPods
     /// <param name="index">The completion index, or null if the Job is not indexed.</param>
     /// <param name="predecessor">The index's last failed pod if failures are counted per index, otherwise null.</param>
     /// <param name="isPredecessorIgnored">Whether the failure policy ignores the predecessor's failure.</param>
-    public static JsonObject Make(
+    public static JsonObject Build(
         Job job, string name, int? index, Pod? predecessor = null, bool isPredecessorIgnored = false)
     {
         var document = job.Spec.Template.ToPodDocument(job.Metadata.Namespace!, name, OwnerReference.To(job));
@@ -89,8 +89,8 @@ internal static class JobPods
     // The hostname must be a DNS label. Truncate the Job's name, never the index.
     private static string Hostname(string job, string index)
     {
-        var room = 63 - 1 - index.Length;
-        return $"{(job.Length > room ? job[..room] : job)}-{index}";
+        var maxLength = 63 - 1 - index.Length;
+        return $"{(job.Length > maxLength ? job[..maxLength] : job)}-{index}";
     }
 
     private static int? NumberIn(Pod pod, string annotation) =>

@@ -16,26 +16,30 @@ public sealed class JobReconciler : IReconciler<Job>
 {
     // Batches pods that become ready or finish together into one status write. The delay is too short for users to
     // notice.
-    private static readonly TimeSpan GatherTime = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan DebounceInterval = TimeSpan.FromMilliseconds(100);
 
-    private const string OwnName = "kubernetes.io/job-controller";
+    private const string ControllerName = "kubernetes.io/job-controller";
 
-    public static Interest Interest => Interest.In<Job>().AndOwned<Pod>(GatherTime).AndReads<Pod>(Adopters);
+    public static Interest Interest => Interest.For<Job>().Owns<Pod>(DebounceInterval).Watches<Pod>(Adopters);
 
     public Plan Reconcile(Job resource, World world)
     {
         // For a Job managed by an external controller, only the TTL after finishing applies, as in Kubernetes.
-        var isOurs = resource.Spec.ManagedBy is null or "" or OwnName;
+        var isOurs = resource.Spec.ManagedBy is null or "" or ControllerName;
         if (!isOurs && !resource.IsFinished) return new();
-        if (resource.IsFinished) return Finished(resource, isOurs ? [.. world.OwnedBy<Pod>(resource)] : [], world.Now);
-        if (resource.Metadata.IsBeingDeleted) return Leaving(resource, [.. world.OwnedBy<Pod>(resource)]);
+        if (resource.IsFinished)
+        {
+            return SyncFinished(resource, isOurs ? [.. world.OwnedBy<Pod>(resource)] : [], world.Now);
+        }
+
+        if (resource.Metadata.IsBeingDeleted) return SyncTerminating(resource, [.. world.OwnedBy<Pod>(resource)]);
 
         // OrphanRelease removes the finalizer of a released pod. The server gives every Job a selector.
         var plan = new Plan();
         var pods = resource.Spec.Selector is not { } selector
             ? [.. world.OwnedBy<Pod>(resource)]
-            : Claims.Settle<Job, Pod>(plan, world, resource, selector, mayAdopt: true, _ => true, Track);
-        return new JobRound(plan, resource, pods, world).Decide();
+            : ControllerRefs.Claim<Job, Pod>(plan, world, resource, selector, mayAdopt: true, _ => true, Track);
+        return new JobSync(plan, resource, pods, world).Decide();
     }
 
     // A finished pod without the finalizer may have been counted already.
@@ -54,7 +58,7 @@ public sealed class JobReconciler : IReconciler<Job>
             .Select(job => new ObjectName(job.Metadata.Namespace, job.Metadata.Name));
     }
 
-    private static Plan Finished(Job job, List<Pod> pods, DateTimeOffset now)
+    private static Plan SyncFinished(Job job, List<Pod> pods, DateTimeOffset now)
     {
         var plan = new Plan();
         foreach (var pod in pods.Where(JobPods.IsTracked)) Release(plan, pod);
@@ -62,11 +66,11 @@ public sealed class JobReconciler : IReconciler<Job>
 
         var end = job.Status.Conditions.First(condition => condition is { IsTrue: true, Type: "Complete" or "Failed" });
         var left = Saturating.Add(end.LastTransitionTime ?? now, Saturating.Seconds(seconds)) - now;
-        return left <= TimeSpan.Zero ? plan.Delete(job, DeletePropagation.Foreground) : plan.ReconcileAgain(left);
+        return left <= TimeSpan.Zero ? plan.Delete(job, DeletePropagation.Foreground) : plan.RequeueAfter(left);
     }
 
     // The Job is being deleted, so its counts no longer matter. Remove the finalizers so that the pods can be deleted.
-    private static Plan Leaving(Job job, List<Pod> pods)
+    private static Plan SyncTerminating(Job job, List<Pod> pods)
     {
         var plan = new Plan();
         foreach (var pod in pods.Where(JobPods.IsTracked)) Release(plan, pod);

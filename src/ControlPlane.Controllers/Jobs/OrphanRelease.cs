@@ -12,7 +12,7 @@ public sealed class OrphanRelease : IReconciler<Pod>
 {
     public static string Name => "job-tracking-release";
 
-    public static Interest Interest => Interest.In<Pod>(JobPods.IsTracked).WhenGone<Job>(PodsOf);
+    public static Interest Interest => Interest.For<Pod>(JobPods.IsTracked).WatchesDeletions<Job>(PodsOf);
 
     public Plan Reconcile(Pod resource, World world)
     {

@@ -11,7 +11,7 @@ namespace ControlPlane.Controllers.Jobs;
 internal static class PodFailureRules
 {
     /// <summary>Returns the action for a failed pod and the reason for it.</summary>
-    public static (string Action, string Reason) Judge(PodFailurePolicy? policy, Pod pod)
+    public static (string Action, string Reason) Evaluate(PodFailurePolicy? policy, Pod pod)
     {
         if (policy is null || pod.Status.Phase != "Failed") return ("Count", "");
         for (var index = 0; index < policy.Rules.Length; index++)

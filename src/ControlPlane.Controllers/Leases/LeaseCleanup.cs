@@ -10,13 +10,13 @@ namespace ControlPlane.Controllers.Leases;
 /// </summary>
 internal static class LeaseCleanup
 {
-    public static Plan Sweep(World world, TimeSpan silenceMax)
+    public static Plan Sweep(World world, TimeSpan maxAge)
     {
         var plan = new Plan();
         foreach (var lease in world.All<Lease>(NodeLeases.Namespace))
         {
             var renewed = lease.Spec.RenewTime ?? lease.Metadata.CreationTimestamp;
-            if (world.Now - renewed > silenceMax && world.Get<Node>(null, lease.Metadata.Name) is null)
+            if (world.Now - renewed > maxAge && world.Get<Node>(null, lease.Metadata.Name) is null)
             {
                 plan.Delete(lease);
             }

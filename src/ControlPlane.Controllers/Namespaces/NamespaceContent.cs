@@ -12,7 +12,7 @@ namespace ControlPlane.Controllers.Namespaces;
 internal static class NamespaceContent
 {
     /// <summary>Deletes every object that is not already terminating.</summary>
-    public static Plan Empty(IReadOnlyList<ResourceObject> content)
+    public static Plan DeleteAll(IReadOnlyList<ResourceObject> content)
     {
         var plan = new Plan();
         foreach (var item in content)
@@ -24,10 +24,10 @@ internal static class NamespaceContent
     }
 
     /// <summary>Reports in the namespace's conditions which objects remain, and why.</summary>
-    /// <param name="content">The objects as listed before <see cref="Empty"/> was executed.</param>
+    /// <param name="content">The objects as listed before <see cref="DeleteAll"/> was executed.</param>
     /// <param name="rejected">The deletions that failed.</param>
     public static Plan Report(Namespace @namespace, IReadOnlyList<ResourceObject> content,
-        IReadOnlyList<PlanOutcome.Refused> rejected, DateTimeOffset now)
+        IReadOnlyList<PlanOutcome.Rejected> rejected, DateTimeOffset now)
     {
         var remaining = content.Select(item => (Item: item, Lineage: Lineage.Read(item.Content.Span))).ToList();
         var failed = rejected.Select(outcome => outcome.Subject).ToHashSet();

@@ -20,7 +20,7 @@ internal sealed class NamespaceDeletion : KeyedController<string>
     private const string OwnFinalizer = "kubernetes";
 
     // Pods take seconds to terminate, so polling more often is pointless.
-    private static readonly TimeSpan LookAgain = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
     private readonly Informer _namespaces;
     private readonly ImmutableArray<ResourceDescriptor> _kinds;
@@ -44,15 +44,15 @@ internal sealed class NamespaceDeletion : KeyedController<string>
 
     protected override ResourceObject? ObjectOf(string key) => _namespaces.Cache.Get(null, key);
 
-    protected override async Task<Verdict> WorkOnAsync(string key, CancellationToken cancellationToken)
+    protected override async Task<SyncResult> SyncAsync(string key, CancellationToken cancellationToken)
     {
         if (_namespaces.Cache.Get(null, key)?.As<Namespace>() is not { IsTerminating: true } @namespace)
         {
-            return Verdict.Done();
+            return SyncResult.Done();
         }
 
         var content = new List<ResourceObject>();
-        var custom = await CustomKinds.ReadAsync(Context.Client, cancellationToken);
+        var custom = await CustomKindInformers.ReadAsync(Context.Client, cancellationToken);
         foreach (var kind in _kinds.Concat(custom.Where(kind => kind.IsNamespaced)))
         {
             content.AddRange(await ListAsync(kind, key, cancellationToken));
@@ -61,15 +61,15 @@ internal sealed class NamespaceDeletion : KeyedController<string>
         if (content.Count == 0)
         {
             await FinalizeAsync(key, cancellationToken);
-            return Verdict.Done();
+            return SyncResult.Done();
         }
 
-        var outcomes = await _executor.CarryOutByObjectAsync(NamespaceContent.Empty(content), cancellationToken);
-        var rejected = outcomes.OfType<PlanOutcome.Refused>().ToList();
-        foreach (var refused in rejected) Context.Logger.Refused(Name, refused.Subject, refused.Status.Message);
-        await _executor.CarryOutAsync(
+        var outcomes = await _executor.ExecutePerObjectAsync(NamespaceContent.DeleteAll(content), cancellationToken);
+        var rejected = outcomes.OfType<PlanOutcome.Rejected>().ToList();
+        foreach (var denial in rejected) Context.Logger.Rejected(Name, denial.Subject, denial.Status.Message);
+        await _executor.ExecuteAsync(
             NamespaceContent.Report(@namespace, content, rejected, Context.Time.GetUtcNow()), cancellationToken);
-        return rejected.Count > 0 ? Verdict.Failed() : Verdict.Done(LookAgain);
+        return rejected.Count > 0 ? SyncResult.Failed() : SyncResult.Done(PollInterval);
     }
 
     private async Task<IReadOnlyList<ResourceObject>> ListAsync(
@@ -79,7 +79,7 @@ internal sealed class NamespaceDeletion : KeyedController<string>
         {
             return (await Context.Client.ListAsync(kind, new(@namespace), cancellationToken)).Items;
         }
-        catch (ApiException refusal) when (refusal.Status.Code is 404 or 405)
+        catch (ApiException rejection) when (rejection.Status.Code is 404 or 405)
         {
             // The kind is not persisted, such as a review.
             return [];
@@ -99,7 +99,7 @@ internal sealed class NamespaceDeletion : KeyedController<string>
             await Context.Client.UpdateAsync(key, "finalize", PlanExecutor.Encode(document), new(FieldManager: Name),
                 cancellationToken);
         }
-        catch (ApiException refusal) when (refusal.IsNotFound)
+        catch (ApiException rejection) when (rejection.IsNotFound)
         {
             // Another client has already finalized it.
             Context.Logger.FinalizedElsewhere(Name, name);

@@ -14,57 +14,59 @@ namespace ControlPlane.Controllers.Nodes;
 /// </summary>
 internal static class NodeLifecycle
 {
-    private const string Silent = "NodeStatusUnknown";
+    private const string UnknownReason = "NodeStatusUnknown";
 
-    private static readonly ImmutableArray<string> ToldByAgents =
+    private static readonly ImmutableArray<string> AgentConditions =
         ["Ready", "MemoryPressure", "DiskPressure", "PIDPressure"];
 
     /// <summary>Plans updates for the nodes that may need one.</summary>
-    /// <param name="doubtful">
+    /// <param name="suspects">
     /// The names of those nodes, sorted. All other nodes are healthy and sent a recent heartbeat.
     /// </param>
     /// <param name="nodeCount">The number of nodes in the cluster.</param>
-    /// <param name="lastHeard">Returns the time of a node's last heartbeat, or null if there was none.</param>
-    public static Plan Sweep(World world, IEnumerable<string> doubtful, int nodeCount, NodeOptions options,
-        Func<string, DateTimeOffset?> lastHeard)
+    /// <param name="lastSeen">Returns the time of a node's last heartbeat, or null if there was none.</param>
+    public static Plan Sweep(World world, IEnumerable<string> suspects, int nodeCount, NodeOptions options,
+        Func<string, DateTimeOffset?> lastSeen)
     {
         var plan = new Plan();
-        var troubled = new List<(Node Node, ImmutableArray<Condition> Conditions)>();
-        foreach (var name in doubtful)
+        var unhealthy = new List<(Node Node, ImmutableArray<Condition> Conditions)>();
+        foreach (var name in suspects)
         {
-            if (Readable(world, name) is not { } node) continue;
+            if (TryGetNode(world, name) is not { } node) continue;
             plan.Consider(node, () =>
             {
-                var conditions = ConditionsNow(node, world.Now, options, lastHeard, plan);
-                if (conditions != node.Status.Conditions || !NodeTaints.IsUntroubled(node))
+                var conditions = ConditionsNow(node, world.Now, options, lastSeen, plan);
+                if (conditions != node.Status.Conditions || !NodeTaints.IsHealthy(node))
                 {
-                    troubled.Add((node, conditions));
+                    unhealthy.Add((node, conditions));
                 }
             });
         }
 
-        var silentCount = troubled.Count(node => NodeTaints.Trouble(node.Conditions) == NodeTaints.Unreachable);
-        var pool = PoolHealth.Of(nodeCount, silentCount, troubled.Select(node => node.Node), options, world.Now);
-        var allowance = pool.Allowance;
-        foreach (var (node, conditions) in troubled)
+        var unreachableCount = unhealthy.Count(
+            node => NodeTaints.ReadinessTaintOf(node.Conditions) == NodeTaints.Unreachable);
+        var cluster = ClusterHealth.Of(
+            nodeCount, unreachableCount, unhealthy.Select(node => node.Node), options, world.Now);
+        var allowance = cluster.Allowance;
+        foreach (var (node, conditions) in unhealthy)
         {
-            var isNew = NodeTaints.Trouble(conditions) is not null && !NodeTaints.IsGivenUp(node);
-            var mayGiveUp = isNew && allowance-- > 0;
+            var isNew = NodeTaints.ReadinessTaintOf(conditions) is not null && !NodeTaints.IsEvicting(node);
+            var mayEvict = isNew && allowance-- > 0;
             plan.Consider(node, () =>
             {
-                Tell(plan, world, node, conditions);
-                Taint(plan, node, NodeTaints.For(node, conditions, mayGiveUp, pool.IsCutOff, world.Now));
+                UpdateConditions(plan, world, node, conditions);
+                Taint(plan, node, NodeTaints.For(node, conditions, mayEvict, cluster.IsPartitioned, world.Now));
             });
-            if (!pool.IsCutOff || NodeTaints.Trouble(conditions) != NodeTaints.Unreachable)
+            if (!cluster.IsPartitioned || NodeTaints.ReadinessTaintOf(conditions) != NodeTaints.Unreachable)
             {
-                Evictions.From(plan, world, node, options);
+                TaintEviction.From(plan, world, node, options);
             }
         }
 
         return plan;
     }
 
-    private static Node? Readable(World world, string name)
+    private static Node? TryGetNode(World world, string name)
     {
         try
         {
@@ -78,19 +80,19 @@ internal static class NodeLifecycle
     }
 
     private static ImmutableArray<Condition> ConditionsNow(
-        Node node, DateTimeOffset now, NodeOptions options, Func<string, DateTimeOffset?> lastHeard, Plan plan)
+        Node node, DateTimeOffset now, NodeOptions options, Func<string, DateTimeOffset?> lastSeen, Plan plan)
     {
         var conditions = node.Status.Conditions;
         var ready = conditions.Find("Ready");
         var grace = ready is null ? options.StartupGracePeriod : options.GracePeriod;
-        var left = (lastHeard(node.Metadata.Name) ?? node.Metadata.CreationTimestamp) + grace - now;
+        var left = (lastSeen(node.Metadata.Name) ?? node.Metadata.CreationTimestamp) + grace - now;
         if (left > TimeSpan.Zero)
         {
-            if (left < options.SweepPeriod) plan.ReconcileAgain(left);
+            if (left < options.SweepPeriod) plan.RequeueAfter(left);
             return conditions;
         }
 
-        foreach (var type in ToldByAgents)
+        foreach (var type in AgentConditions)
         {
             var known = conditions.Find(type);
             if (known?.Status == "Unknown") continue;
@@ -100,7 +102,7 @@ internal static class NodeLifecycle
                 Status = "Unknown",
                 LastHeartbeatTime = known?.LastHeartbeatTime ?? node.Metadata.CreationTimestamp,
                 LastTransitionTime = now,
-                Reason = known is null ? "NodeStatusNeverUpdated" : Silent,
+                Reason = known is null ? "NodeStatusNeverUpdated" : UnknownReason,
                 Message = known is null ? "Kubelet never posted node status." : "Kubelet stopped posting node status.",
             });
         }
@@ -108,7 +110,7 @@ internal static class NodeLifecycle
         return conditions;
     }
 
-    private static void Tell(Plan plan, World world, Node node, ImmutableArray<Condition> conditions)
+    private static void UpdateConditions(Plan plan, World world, Node node, ImmutableArray<Condition> conditions)
     {
         if (conditions == node.Status.Conditions) return;
         plan.SetStatus(node, node with { Status = node.Status with { Conditions = conditions } });

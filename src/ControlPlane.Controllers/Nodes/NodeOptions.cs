@@ -21,7 +21,7 @@ public sealed record NodeOptions
     /// <summary>
     /// The source of agent heartbeats. If null, only Lease renewals and status updates prove liveness.
     /// </summary>
-    public BeatListener? Beats { get; init; }
+    public HeartbeatListener? Heartbeats { get; init; }
 
     /// <summary>
     /// The cluster-wide limit on Lease renewals per second. Heartbeats replace the rest. If it is too high, renewals
@@ -51,12 +51,12 @@ public sealed record NodeOptions
     /// <summary>
     /// The fraction of unreachable nodes at which a network partition is assumed and eviction from them stops.
     /// </summary>
-    public double CutOffShare { get; init; } = 0.55;
+    public double PartitionThreshold { get; init; } = 0.55;
 
     /// <summary>
     /// The time for which a Node must be absent before its pods are deleted, in case it registers again.
     /// </summary>
-    public TimeSpan GoneQuarantine { get; init; } = TimeSpan.FromSeconds(40);
+    public TimeSpan DeletedNodeQuarantine { get; init; } = TimeSpan.FromSeconds(40);
 
     /// <summary>The retention of a Lease that has no Node.</summary>
     public TimeSpan OrphanLeaseLifetime { get; init; } = TimeSpan.FromMinutes(5);

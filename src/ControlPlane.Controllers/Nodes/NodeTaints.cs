@@ -22,26 +22,26 @@ internal static class NodeTaints
         ("NetworkUnavailable", "node.kubernetes.io/network-unavailable"),
     ];
 
-    private static readonly ImmutableHashSet<string> Ours =
+    private static readonly ImmutableHashSet<string> ManagedKeys =
         [NotReady, Unreachable, Unschedulable, .. Pressures.Select(pressure => pressure.Key)];
 
     /// <summary>Returns the taints that a node should have.</summary>
-    /// <param name="mayGiveUp">
+    /// <param name="mayEvict">
     /// Whether a NoExecute taint may be added now. An existing one stays until the node recovers.
     /// </param>
-    /// <param name="isCutOff">
+    /// <param name="isPartitioned">
     /// Whether a network partition is assumed. If so, the NoExecute taint is removed from an unreachable node.
     /// </param>
     public static ImmutableArray<Taint> For(
-        Node node, ImmutableArray<Condition> conditions, bool mayGiveUp, bool isCutOff, DateTimeOffset now)
+        Node node, ImmutableArray<Condition> conditions, bool mayEvict, bool isPartitioned, DateTimeOffset now)
     {
         var wanted = new List<(string Key, string Effect)>();
-        if (Trouble(conditions) is { } trouble)
+        if (ReadinessTaintOf(conditions) is { } readinessTaint)
         {
-            wanted.Add((trouble, NoSchedule));
-            if (mayGiveUp || (IsGivenUp(node) && !(isCutOff && trouble == Unreachable)))
+            wanted.Add((readinessTaint, NoSchedule));
+            if (mayEvict || (IsEvicting(node) && !(isPartitioned && readinessTaint == Unreachable)))
             {
-                wanted.Add((trouble, NoExecute));
+                wanted.Add((readinessTaint, NoExecute));
             }
         }
 
@@ -53,7 +53,7 @@ internal static class NodeTaints
         if (node.Spec.Unschedulable) wanted.Add((Unschedulable, NoSchedule));
 
         var kept = node.Spec.Taints.Where(taint =>
-            !Ours.Contains(taint.Key) || wanted.Contains((taint.Key, taint.Effect)));
+            !ManagedKeys.Contains(taint.Key) || wanted.Contains((taint.Key, taint.Effect)));
         var added = wanted.Where(pair =>
             !node.Spec.Taints.Any(taint => taint.Key == pair.Key && taint.Effect == pair.Effect));
         return [.. kept, .. added.Select(pair => new Taint(pair.Key, null, pair.Effect, now))];
@@ -62,7 +62,8 @@ internal static class NodeTaints
     /// <summary>
     /// Returns the taint key for a node that is not ready, or null if it is ready or has not reported yet.
     /// </summary>
-    public static string? Trouble(ImmutableArray<Condition> conditions) => conditions.Find("Ready")?.Status switch
+    public static string? ReadinessTaintOf(ImmutableArray<Condition> conditions) =>
+        conditions.Find("Ready")?.Status switch
     {
         "True" or null => null,
         "Unknown" => Unreachable,
@@ -73,15 +74,15 @@ internal static class NodeTaints
     /// Returns whether the node has no NoExecute taint and neither has nor needs a derived taint. True for almost all
     /// nodes.
     /// </summary>
-    public static bool IsUntroubled(Node node) => !node.Spec.Unschedulable
+    public static bool IsHealthy(Node node) => !node.Spec.Unschedulable
         && node.Status.Conditions.All(condition => condition.IsTrue == (condition.Type == "Ready"))
-        && !node.Spec.Taints.Any(taint => taint.Effect == NoExecute || Ours.Contains(taint.Key));
+        && !node.Spec.Taints.Any(taint => taint.Effect == NoExecute || ManagedKeys.Contains(taint.Key));
 
     /// <summary>Returns whether the node has a not-ready or unreachable NoExecute taint.</summary>
-    public static bool IsGivenUp(Node node) => GivenUpAt(node) is not null;
+    public static bool IsEvicting(Node node) => EvictingSince(node) is not null;
 
     /// <summary>Returns the time at which that NoExecute taint was added, or null.</summary>
-    public static DateTimeOffset? GivenUpAt(Node node)
+    public static DateTimeOffset? EvictingSince(Node node)
     {
         foreach (var taint in node.Spec.Taints)
         {

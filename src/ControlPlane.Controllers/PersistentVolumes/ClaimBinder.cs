@@ -15,21 +15,21 @@ namespace ControlPlane.Controllers.PersistentVolumes;
 /// </summary>
 public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
 {
-    private static readonly TimeSpan NodeLookInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan NodePollInterval = TimeSpan.FromSeconds(5);
 
     public static string Name => "persistentvolume-binder";
 
-    public static Interest Interest => Interest.In<PersistentVolumeClaim>()
-        .AndReads<Pod>(ClaimsOf, isCurrent: true)
-        .AndReads<PersistentVolume>(Claimants)
-        .AndReads<StorageClass>(WaitingFor)
-        .AndReads<Node>();
+    public static Interest Interest => Interest.For<PersistentVolumeClaim>()
+        .Watches<Pod>(ClaimsOf, waitForCache: true)
+        .Watches<PersistentVolume>(Claimants)
+        .Watches<StorageClass>(WaitingFor)
+        .Watches<Node>();
 
     public Plan Reconcile(PersistentVolumeClaim resource, World world)
     {
         var plan = new Plan();
-        if (resource.Metadata.IsBeingDeleted) LetGo(plan, resource, world);
-        else if (!string.IsNullOrEmpty(resource.Spec.VolumeName)) Settle(plan, resource, world);
+        if (resource.Metadata.IsBeingDeleted) Release(plan, resource, world);
+        else if (!string.IsNullOrEmpty(resource.Spec.VolumeName)) CompleteBinding(plan, resource, world);
         else Bind(plan, resource, world);
         return plan;
     }
@@ -44,7 +44,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         if (volume.Spec.ClaimRef is { Name: { } name } claim) return [new(claim.Namespace, name)];
         return world.All<PersistentVolumeClaim>()
             .Where(one => one.Spec.VolumeName == volume.Metadata.Name
-                || (string.IsNullOrEmpty(one.Spec.VolumeName) && VolumeFit.Problem(volume, one) is null))
+                || (string.IsNullOrEmpty(one.Spec.VolumeName) && VolumeFit.MismatchOf(volume, one) is null))
             .Select(NameOf);
     }
 
@@ -58,7 +58,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
 
     // Delete data only after observing the claim's deletion, never because a claim is missing from a possibly stale
     // cache. The pod cache is current up to the deletion, and no pod is bound after it.
-    private static void LetGo(Plan plan, PersistentVolumeClaim claim, World world)
+    private static void Release(Plan plan, PersistentVolumeClaim claim, World world)
     {
         var finalizers = claim.Metadata.Finalizers ?? [];
         if (!finalizers.Contains(PersistentVolumeClaim.ProtectionFinalizer)) return;
@@ -71,13 +71,14 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
             if (isDeleted && !volume.Metadata.IsBeingDeleted) plan.Delete(volume);
         }
 
-        plan.Patch(claim, Metadata("finalizers", Texts(finalizers.Remove(PersistentVolumeClaim.ProtectionFinalizer))));
+        plan.Patch(
+            claim, Metadata("finalizers", ToJsonArray(finalizers.Remove(PersistentVolumeClaim.ProtectionFinalizer))));
     }
 
     /// <summary>
     /// Completes the binding of a claim that names its volume, by setting the volume's <c>claimRef</c>.
     /// </summary>
-    private static void Settle(Plan plan, PersistentVolumeClaim claim, World world)
+    private static void CompleteBinding(Plan plan, PersistentVolumeClaim claim, World world)
     {
         var name = claim.Spec.VolumeName!;
         if (world.Get<PersistentVolume>(null, name) is not { } volume)
@@ -99,19 +100,19 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         var owner = volume.Spec.ClaimRef;
         if (owner?.Uid != claim.Metadata.Uid)
         {
-            if (VolumeFit.Problem(volume, claim) is { } problem)
+            if (VolumeFit.MismatchOf(volume, claim) is { } problem)
             {
                 plan.Event(claim, "Warning", "FailedBinding", $"volume \"{name}\" {problem}");
                 return;
             }
 
-            plan.Patch(volume, VolumeDocument.Claiming(claim));
+            plan.Patch(volume, VolumeDocument.BindPatch(claim));
         }
 
         if (volume.FolderNode is not null && VolumeFit.SizeOf(claim) > VolumeFit.SizeOf(volume))
         {
             // A directory has no size limit, so expansion only updates the recorded capacity.
-            plan.Patch(volume, VolumeDocument.Growing(claim));
+            plan.Patch(volume, VolumeDocument.ExpandPatch(claim));
             return;
         }
 
@@ -130,14 +131,14 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
     {
         // Once a node has been selected for the pod, an existing volume elsewhere is of no use.
         var free = claim.SelectedNode is not null ? null : world.All<PersistentVolume>()
-            .Where(volume => VolumeFit.Problem(volume, claim) is null)
+            .Where(volume => VolumeFit.MismatchOf(volume, claim) is null)
             .OrderBy(volume => volume.Spec.ClaimRef is null)
             .ThenBy(VolumeFit.SizeOf)
             .FirstOrDefault();
         if (free is not null)
         {
-            plan.Patch(free, VolumeDocument.Claiming(claim));
-            plan.Patch(claim, Naming(free.Metadata.Name));
+            plan.Patch(free, VolumeDocument.BindPatch(claim));
+            plan.Patch(claim, VolumeNamePatch(free.Metadata.Name));
             return;
         }
 
@@ -155,16 +156,16 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
             return;
         }
 
-        if (WhyNoFolder(claim, storageClass) is { } reason)
+        if (ProvisioningErrorOf(claim, storageClass) is { } reason)
         {
             plan.Event(claim, "Warning", "ProvisioningFailed", reason);
             return;
         }
 
-        MakeFolder(plan, claim, storageClass, world);
+        ProvisionDirectory(plan, claim, storageClass, world);
     }
 
-    private static string? WhyNoFolder(PersistentVolumeClaim claim, StorageClass storageClass)
+    private static string? ProvisioningErrorOf(PersistentVolumeClaim claim, StorageClass storageClass)
     {
         if (storageClass.Provisioner != StorageClass.Local)
         {
@@ -183,7 +184,8 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
             ? "local volumes do not support access mode ReadWriteOncePod; use ReadWriteOnce" : null;
     }
 
-    private static void MakeFolder(Plan plan, PersistentVolumeClaim claim, StorageClass storageClass, World world)
+    private static void ProvisionDirectory(
+        Plan plan, PersistentVolumeClaim claim, StorageClass storageClass, World world)
     {
         // A pod created with a nodeName bypasses the scheduler, so use its node.
         var pods = PodsOf(claim, world).ToList();
@@ -200,7 +202,7 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         {
             // The node was deleted before any data was written. Clear the selection so that the next pod can choose
             // again.
-            plan.ReconcileAgain(NodeLookInterval);
+            plan.RequeueAfter(NodePollInterval);
             if (claim.SelectedNode is null || pods.Any(pod => pod.Spec.NodeName == node)) return;
             plan.Patch(claim, Metadata(
                 "annotations", new JsonObject { [PersistentVolumeClaim.SelectedNodeAnnotation] = null }));
@@ -208,12 +210,12 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
         }
 
         if (!world.MayCreate) return;
-        var document = VolumeDocument.OfFolder(claim, storageClass, node);
+        var document = VolumeDocument.OfDirectory(claim, storageClass, node);
         var name = document.Text("metadata", "name");
-        plan.Create(PersistentVolume.Resource, document, Plan.Announcement(
+        plan.Create(PersistentVolume.Resource, document, Plan.EventOnCreate(
             claim, "Normal", "ProvisioningSucceeded", $"Successfully provisioned volume {name} on node {node}:"
                 + " a directory with no size limit"));
-        plan.Patch(claim, Naming(name));
+        plan.Patch(claim, VolumeNamePatch(name));
     }
 
     private static IEnumerable<Pod> PodsOf(PersistentVolumeClaim claim, World world) =>
@@ -223,10 +225,11 @@ public sealed class ClaimBinder : IReconciler<PersistentVolumeClaim>
     private static void SetPhase(Plan plan, PersistentVolumeClaim claim, string phase) =>
         plan.SetStatus(claim, claim with { Status = claim.Status with { Phase = phase } });
 
-    private static JsonObject Naming(string volume) => new() { ["spec"] = new JsonObject { ["volumeName"] = volume } };
+    private static JsonObject VolumeNamePatch(string volume) =>
+        new() { ["spec"] = new JsonObject { ["volumeName"] = volume } };
 
     private static JsonObject Metadata(string field, JsonNode value) =>
         new() { ["metadata"] = new JsonObject { [field] = value } };
 
-    private static JsonArray Texts(IEnumerable<string> texts) => new([.. texts.Select(text => (JsonNode)text)]);
+    private static JsonArray ToJsonArray(IEnumerable<string> values) => new([.. values.Select(text => (JsonNode)text)]);
 }

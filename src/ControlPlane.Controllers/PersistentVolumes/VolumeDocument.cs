@@ -9,7 +9,7 @@ namespace ControlPlane.Controllers.PersistentVolumes;
 internal static class VolumeDocument
 {
     /// <summary>Builds a volume backed by a directory on a node, pre-bound to the claim.</summary>
-    public static JsonObject OfFolder(PersistentVolumeClaim claim, StorageClass storageClass, string node)
+    public static JsonObject OfDirectory(PersistentVolumeClaim claim, StorageClass storageClass, string node)
     {
         // Named after the claim's UID, so that provisioning is idempotent.
         var name = $"pvc-{claim.Metadata.Uid}";
@@ -46,11 +46,11 @@ internal static class VolumeDocument
     }
 
     /// <summary>Returns a patch that binds a volume to a claim.</summary>
-    public static JsonObject Claiming(PersistentVolumeClaim claim) =>
+    public static JsonObject BindPatch(PersistentVolumeClaim claim) =>
         new() { ["spec"] = new JsonObject { ["claimRef"] = Reference(claim) } };
 
     /// <summary>Returns a patch that sets a volume's capacity to its claim's request.</summary>
-    public static JsonObject Growing(PersistentVolumeClaim claim) =>
+    public static JsonObject ExpandPatch(PersistentVolumeClaim claim) =>
         new() { ["spec"] = new JsonObject { ["capacity"] = SizeOf(claim) } };
 
     private static JsonObject SizeOf(PersistentVolumeClaim claim) =>

@@ -10,7 +10,7 @@ internal static class VolumeFit
     /// <summary>
     /// Returns the reason for a mismatch, worded to follow "volume X", or null if the volume matches.
     /// </summary>
-    public static string? Problem(PersistentVolume volume, PersistentVolumeClaim claim)
+    public static string? MismatchOf(PersistentVolume volume, PersistentVolumeClaim claim)
     {
         if (volume.Metadata.IsBeingDeleted) return "is being deleted";
         if (volume.Spec.ClaimRef is { } other)

@@ -14,9 +14,9 @@ public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
 {
     public static string Name => "persistentvolume-reclaimer";
 
-    public static Interest Interest => Interest.In<PersistentVolume>()
-        .AndReads<PersistentVolumeClaim>(VolumesOf)
-        .WhenGone<Node>(LeavingFrom);
+    public static Interest Interest => Interest.For<PersistentVolume>()
+        .Watches<PersistentVolumeClaim>(VolumesOf)
+        .WatchesDeletions<Node>(TerminatingVolumesOn);
 
     public Plan Reconcile(PersistentVolume resource, World world)
     {
@@ -27,14 +27,14 @@ public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
             plan.SetStatus(resource, resource with { Status = resource.Status with { Phase = phase } });
         }
 
-        if (resource.Metadata.IsBeingDeleted) LetGo(plan, resource, phase, world);
+        if (resource.Metadata.IsBeingDeleted) RemoveFinalizers(plan, resource, phase, world);
         return plan;
     }
 
     private static IEnumerable<ObjectName> VolumesOf(PersistentVolumeClaim claim) =>
         claim.Spec.VolumeName is { Length: > 0 } name ? [new(null, name)] : [];
 
-    private static IEnumerable<ObjectName> LeavingFrom(Node node, World world) => world.All<PersistentVolume>()
+    private static IEnumerable<ObjectName> TerminatingVolumesOn(Node node, World world) => world.All<PersistentVolume>()
         .Where(volume => volume.Metadata.IsBeingDeleted && volume.FolderNode == node.Metadata.Name)
         .Select(volume => new ObjectName(null, volume.Metadata.Name));
 
@@ -50,7 +50,7 @@ public sealed class VolumeReclaimer : IReconciler<PersistentVolume>
             : volume.Status.Phase ?? "Pending";
     }
 
-    private static void LetGo(Plan plan, PersistentVolume volume, string phase, World world)
+    private static void RemoveFinalizers(Plan plan, PersistentVolume volume, string phase, World world)
     {
         if (phase == "Bound") return;
         var before = volume.Metadata.Finalizers ?? [];

@@ -25,8 +25,9 @@ public static class DrainPlanner
         var (staying, moved) = (new List<ResourceObject>(), new List<ResourceObject>());
         foreach (var item in await PlacementPlanner.ReadAsync(client, cancellationToken))
         {
-            if (item.Resource.Kind == Node.Resource.Kind && item.Name == node) staying.Add(Closed(item));
-            else if (item.Resource.Kind == Pod.Resource.Kind && IsOn(item.As<Pod>(), node)) moved.Add(Unplaced(item));
+            if (item.Resource.Kind == Node.Resource.Kind && item.Name == node) staying.Add(Cordoned(item));
+            else if (item.Resource.Kind == Pod.Resource.Kind
+                && IsOn(item.As<Pod>(), node)) moved.Add(ReplacementFor(item));
             else staying.Add(item);
         }
 
@@ -35,7 +36,7 @@ public static class DrainPlanner
 
     private static bool IsOn(Pod pod, string node) => pod.Spec.NodeName == node && IsMoved(pod);
 
-    private static ResourceObject Closed(ResourceObject node)
+    private static ResourceObject Cordoned(ResourceObject node)
     {
         var document = node.ToDocument();
         document.ObjectOrNew("spec")["unschedulable"] = true;
@@ -43,7 +44,7 @@ public static class DrainPlanner
     }
 
     // Returns the replacement that the pod's controller would create.
-    private static ResourceObject Unplaced(ResourceObject pod)
+    private static ResourceObject ReplacementFor(ResourceObject pod)
     {
         var document = pod.ToDocument();
         document.Remove("status");

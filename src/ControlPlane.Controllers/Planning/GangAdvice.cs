@@ -22,11 +22,11 @@ public static class GangAdvice
         var total = gang.SelectMany(pod => PodTotals.Requests(pod.Spec))
             .GroupBy(request => request.Key, request => request.Value)
             .Select(amounts => $"{amounts.Key} {amounts.Aggregate((sum, amount) => sum + amount)}").ToList();
-        var asked = total.Count > 0 ? $"Together they request {string.Join(" and ", total)}. " : "";
+        var requested = total.Count > 0 ? $"Together they request {string.Join(" and ", total)}. " : "";
         return plan.FirstOrDefault(pod => pod.NodeName is null) is { } left
-            ? $"{asked}{plan.Count(pod => pod.NodeName is not null)} of {plan.Count} would fit now. "
+            ? $"{requested}{plan.Count(pod => pod.NodeName is not null)} of {plan.Count} would fit now. "
                 + $"For the next: {left.Reason}"
-            : $"{asked}They would fit without the group's constraints and without other pending pods.";
+            : $"{requested}They would fit without the group's constraints and without other pending pods.";
     }
 
     private static ResourceObject Ungrouped(ResourceObject pod)

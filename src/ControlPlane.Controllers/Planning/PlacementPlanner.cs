@@ -28,7 +28,7 @@ public static class PlacementPlanner
     /// <summary>The kinds that the scheduler reads, in the order in which they must be applied.</summary>
     public static ImmutableArray<ResourceDescriptor> Kinds =>
     [
-        Queue.Resource, Namespace.Resource, Node.Resource, .. ClaimPlaces.Kinds, PodDisruptionBudget.Resource,
+        Queue.Resource, Namespace.Resource, Node.Resource, .. VolumeConstraints.Kinds, PodDisruptionBudget.Resource,
         CompositePodGroup.Resource, PodGroup.Resource, Pod.Resource,
     ];
 
@@ -64,7 +64,7 @@ public static class PlacementPlanner
             foreach (var pod in placed) places[pod.Pod.Uid] = new(pod.Pod, pod.NodeName, [], "");
         }
 
-        var chooser = new EvictionChooser(new StillTime());
+        var chooser = new VictimSelector(new FrozenTime());
         do
         {
             foreach (var (pod, _, victims) in chooser.Choose(state))
@@ -74,17 +74,17 @@ public static class PlacementPlanner
         }
         while (chooser.HasMore);
 
-        var explanations = new Dictionary<PodClass, Explanation>();
+        var explanations = new Dictionary<PodClass, FitDiagnosis>();
         foreach (var pod in state.Waiting)
         {
             places[pod.Pod.Uid] = new(pod.Pod, null, [], PendingReason.Of(state, pod, explanations).ToString());
         }
 
         // The scheduler ignores pods that are gated, use another scheduler or already have a node.
-        return [.. wanted.Select(pod => places.GetValueOrDefault(pod.Uid) ?? NotOurs(pod))];
+        return [.. wanted.Select(pod => places.GetValueOrDefault(pod.Uid) ?? Unmanaged(pod))];
     }
 
-    private static PlannedPod NotOurs(ResourceObject item)
+    private static PlannedPod Unmanaged(ResourceObject item)
     {
         var pod = item.As<Pod>();
         return pod.IsBound ? new(item, pod.Spec.NodeName, [], "")
@@ -94,7 +94,7 @@ public static class PlacementPlanner
     }
 
     // A plan covers a single instant, so failed searches are never retried.
-    private sealed class StillTime : TimeProvider
+    private sealed class FrozenTime : TimeProvider
     {
         public override long GetTimestamp() => 0;
     }

@@ -56,7 +56,7 @@ public static class WorkloadPods
         var constraints = PodConstraints.Of(template with { Tolerations = [.. DaemonPods.TolerationsOf(template)] });
         return
         [
-            .. nodes.Select(node => NodeMirror.FactsOf(node.As<Node>()))
+            .. nodes.Select(node => NodeConverter.FactsOf(node.As<Node>()))
                 .Where(node => constraints.IsSelected(node) && constraints.ToleratesAll(node))
                 .Select(node => DaemonPods.DocumentOf(
                     set, DaemonName(set.Metadata.Name, node.Name), node.Name, hash: "")),

@@ -18,19 +18,19 @@ namespace ControlPlane.Controllers.PodDisruptionBudgets;
 public sealed class DisruptionBudgetReconciler : IReconciler<PodDisruptionBudget>
 {
     // As in Kubernetes, an eviction is considered to have failed if the pod still exists after this time.
-    private static readonly TimeSpan EvictionPatience = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan EvictionTimeout = TimeSpan.FromMinutes(2);
 
     public static string Name => "disruption-controller";
 
-    public static Interest Interest => Interest.In<PodDisruptionBudget>()
-        .AndReads<Pod>((pod, world) => Covering(world, pod.Metadata.Namespace, pod.Metadata.Labels))
-        .AndReads<ReplicaSet>((set, world) => Covering(
+    public static Interest Interest => Interest.For<PodDisruptionBudget>()
+        .Watches<Pod>((pod, world) => Covering(world, pod.Metadata.Namespace, pod.Metadata.Labels))
+        .Watches<ReplicaSet>((set, world) => Covering(
             world, set.Metadata.Namespace, set.Spec.Template.Metadata.Labels))
-        .AndReads<Deployment>((deployment, world) =>
+        .Watches<Deployment>((deployment, world) =>
             Covering(world, deployment.Metadata.Namespace, deployment.Spec.Template.Metadata.Labels))
-        .AndReads<StatefulSet>((set, world) => Covering(
+        .Watches<StatefulSet>((set, world) => Covering(
             world, set.Metadata.Namespace, set.Spec.Template.Metadata.Labels))
-        .AndReads<ReplicationController>((controller, world) => Covering(
+        .Watches<ReplicationController>((controller, world) => Covering(
             world, controller.Metadata.Namespace, controller.Spec.Template.Metadata.Labels));
 
     public Plan Reconcile(PodDisruptionBudget resource, World world)
@@ -39,7 +39,7 @@ public sealed class DisruptionBudgetReconciler : IReconciler<PodDisruptionBudget
         var pods = world.All<Pod>(resource.Metadata.Namespace).Where(pod => resource.Covers(pod.Metadata.Labels))
             .ToList();
         if (pods.Count == 0) plan.Event(resource, "Normal", "NoPods", "No matching pods found");
-        var (expected, desired) = Wanted(plan, resource, world, pods);
+        var (expected, desired) = ExpectedCounts(plan, resource, world, pods);
         var disrupted = Unconfirmed(plan, resource, world.Now, pods);
         var healthy = pods.Count(
             pod => pod.IsReady && !pod.Metadata.IsBeingDeleted && !disrupted.ContainsKey(pod.Metadata.Name));
@@ -74,23 +74,23 @@ public sealed class DisruptionBudgetReconciler : IReconciler<PodDisruptionBudget
             .Select(budget => new ObjectName(budget.Metadata.Namespace, budget.Metadata.Name));
 
     // Returns the expected pod count and the number that must be healthy.
-    private static (int Expected, int Desired) Wanted(
+    private static (int Expected, int Desired) ExpectedCounts(
         Plan plan, PodDisruptionBudget budget, World world, List<Pod> pods)
     {
         if (budget.Spec.MaxUnavailable is { } missing)
         {
-            var expected = WantedByOwners(plan, budget, world, pods);
+            var expected = ExpectedScale(plan, budget, world, pods);
             return (expected, Math.Max(0, expected - missing.CountOf(expected, roundsUp: true)));
         }
 
         if (budget.Spec.MinAvailable is not { } least) return (pods.Count, 0);
         if (least.Text is null) return (pods.Count, least.Number);
-        var wanted = WantedByOwners(plan, budget, world, pods);
+        var wanted = ExpectedScale(plan, budget, world, pods);
         return (wanted, least.CountOf(wanted, roundsUp: true));
     }
 
     // The expected count comes from the owners' replica counts, not from the pods that exist.
-    private static int WantedByOwners(Plan plan, PodDisruptionBudget budget, World world, List<Pod> pods)
+    private static int ExpectedScale(Plan plan, PodDisruptionBudget budget, World world, List<Pod> pods)
     {
         var owners = new Dictionary<string, int>(StringComparer.Ordinal);
         var hasOthers = false;
@@ -143,19 +143,19 @@ public sealed class DisruptionBudgetReconciler : IReconciler<PodDisruptionBudget
         foreach (var (name, evicted) in budget.Status.DisruptedPods ?? new Dictionary<string, DateTimeOffset>())
         {
             // A replacement may have the same name, as in a StatefulSet.
-            if (pods.Find(pod => pod.Metadata.Name == name)?.Metadata is not { IsBeingDeleted: false } there
-                || there.CreationTimestamp >= evicted) continue;
-            var until = Saturating.Add(evicted, EvictionPatience);
+            if (pods.Find(pod => pod.Metadata.Name == name)?.Metadata is not { IsBeingDeleted: false } existing
+                || existing.CreationTimestamp >= evicted) continue;
+            var until = Saturating.Add(evicted, EvictionTimeout);
             if (until <= now)
             {
                 plan.Event(
                     budget, "Warning", "NotDeleted",
-                    $"pod {name} was evicted {EvictionPatience.TotalMinutes} minutes ago but has not been deleted");
+                    $"pod {name} was evicted {EvictionTimeout.TotalMinutes} minutes ago but has not been deleted");
                 continue;
             }
 
             unconfirmed[name] = evicted;
-            plan.ReconcileAgain(until - now);
+            plan.RequeueAfter(until - now);
         }
 
         return unconfirmed;

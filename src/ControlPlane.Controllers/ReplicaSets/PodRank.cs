@@ -28,16 +28,16 @@ internal sealed class PodRank : IComparer<Pod>
         var order = left.IsBound.CompareTo(right.IsBound);
         if (order == 0) order = PhaseOf(left).CompareTo(PhaseOf(right));
         if (order == 0) order = left.IsReady.CompareTo(right.IsReady);
-        if (order == 0) order = IsToLeave(right).CompareTo(IsToLeave(left));
+        if (order == 0) order = IsAwaitingEviction(right).CompareTo(IsAwaitingEviction(left));
         if (order == 0) order = CostOf(left).CompareTo(CostOf(right));
-        if (order == 0) order = CrowdAt(right).CompareTo(CrowdAt(left));
+        if (order == 0) order = ColocatedCount(right).CompareTo(ColocatedCount(left));
         if (order == 0 && left.IsReady) order = ReadyMagnitude(left).CompareTo(ReadyMagnitude(right));
         if (order == 0) order = RestartsOf(right).CompareTo(RestartsOf(left));
         if (order == 0) order = right.Metadata.CreationTimestamp.CompareTo(left.Metadata.CreationTimestamp);
         return order != 0 ? order : string.CompareOrdinal(right.Metadata.Name, left.Metadata.Name);
     }
 
-    private bool IsToLeave(Pod pod) => PostponedEviction.TimeLeft(pod, _now) is not null;
+    private bool IsAwaitingEviction(Pod pod) => PostponedEviction.TimeLeft(pod, _now) is not null;
 
     private static int PhaseOf(Pod pod) => pod.Status.Phase switch { "Running" => 2, "Unknown" => 1, _ => 0 };
 
@@ -45,7 +45,7 @@ internal sealed class PodRank : IComparer<Pod>
         pod.Metadata.Annotations?.GetValueOrDefault(DeletionCostAnnotation) is { } text
             && int.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var cost) ? cost : 0;
 
-    private int CrowdAt(Pod pod) => pod.IsBound ? _podsOfNode.GetValueOrDefault(pod.Spec.NodeName!) : 0;
+    private int ColocatedCount(Pod pod) => pod.IsBound ? _podsOfNode.GetValueOrDefault(pod.Spec.NodeName!) : 0;
 
     // Compare on a log scale: a few seconds are irrelevant between pods that have been ready for weeks.
     private int ReadyMagnitude(Pod pod) => Readiness.Since(pod) is { } since && _now > since

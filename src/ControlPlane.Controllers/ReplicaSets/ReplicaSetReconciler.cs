@@ -7,12 +7,12 @@ namespace ControlPlane.Controllers.ReplicaSets;
 /// <summary>Maintains <c>spec.replicas</c> pods for each ReplicaSet.</summary>
 public sealed class ReplicaSetReconciler : IReconciler<ReplicaSet>
 {
-    public static Interest Interest => Interest.In<ReplicaSet>().AndOwned<Pod>().AndReads<Pod>(Adopters);
+    public static Interest Interest => Interest.For<ReplicaSet>().Owns<Pod>().Watches<Pod>(Adopters);
 
     public Plan Reconcile(ReplicaSet resource, World world)
     {
         var plan = new Plan();
-        var status = new ReplicaCount(plan, world).Keep(resource, resource.Spec, resource.Status);
+        var status = new ReplicaManager(plan, world).Sync(resource, resource.Spec, resource.Status);
         return plan.SetStatus(resource, resource with { Status = status });
     }
 

@@ -11,12 +11,12 @@ public sealed class ReplicationControllerReconciler : IReconciler<ReplicationCon
 {
     public static string Name => "replication-controller";
 
-    public static Interest Interest => Interest.In<ReplicationController>().AndOwned<Pod>().AndReads<Pod>(Adopters);
+    public static Interest Interest => Interest.For<ReplicationController>().Owns<Pod>().Watches<Pod>(Adopters);
 
     public Plan Reconcile(ReplicationController resource, World world)
     {
         var plan = new Plan();
-        var status = new ReplicaCount(plan, world).Keep(resource, resource.Spec.ToReplicaSet(), resource.Status);
+        var status = new ReplicaManager(plan, world).Sync(resource, resource.Spec.ToReplicaSet(), resource.Status);
         return plan.SetStatus(resource, resource with { Status = status });
     }
 

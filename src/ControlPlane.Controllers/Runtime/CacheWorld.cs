@@ -14,18 +14,18 @@ internal sealed class CacheWorld : World, IKnownObjects
 {
     private readonly (GroupVersionKind Kind, ObjectCache Cache)[] _caches;
 
-    public CacheWorld(IReadOnlyList<Informer> informers, DateTimeOffset now, string? createRefusal = null)
+    public CacheWorld(IReadOnlyList<Informer> informers, DateTimeOffset now, string? createRejection = null)
     {
         _caches = new (GroupVersionKind, ObjectCache)[informers.Count];
         for (var i = 0; i < _caches.Length; i++) _caches[i] = (informers[i].Resource.Kind, informers[i].Cache);
         Now = now;
-        CreateRefusal = createRefusal;
+        CreateError = createRejection;
     }
 
     public override DateTimeOffset Now { get; }
 
     /// <summary>The results of the reconciled object's external calls, by call key.</summary>
-    public ImmutableDictionary<string, (string Input, string Text)> Answers { get; init; } =
+    public ImmutableDictionary<string, (string Input, string Text)> Results { get; init; } =
         ImmutableDictionary<string, (string, string)>.Empty;
 
     /// <summary>The kinds of the objects that the reconciler owns.</summary>
@@ -38,7 +38,7 @@ internal sealed class CacheWorld : World, IKnownObjects
     public long VersionOf(ResourceDescriptor resource, ObjectName name) =>
         CacheOf(resource).Get(name.Namespace, name.Name)?.ResourceVersion ?? 0;
 
-    public override string? CreateRefusal { get; }
+    public override string? CreateError { get; }
 
     public override T? Get<T>(string? @namespace, string name) where T : class =>
         CacheOf(T.Resource).Get(@namespace, name)?.As<T>();
@@ -46,14 +46,14 @@ internal sealed class CacheWorld : World, IKnownObjects
     public override IEnumerable<T> All<T>(string? @namespace = null)
     {
         var cache = CacheOf(T.Resource);
-        return Readable<T>(@namespace is null ? cache.All() : cache.InNamespace(@namespace));
+        return SkipMalformed<T>(@namespace is null ? cache.All() : cache.InNamespace(@namespace));
     }
 
     public override IEnumerable<T> OwnedBy<T>(IResource owner) =>
         CacheOf(T.Resource).OwnedBy(owner.Metadata.Uid).Select(item => item.As<T>());
 
     public override IEnumerable<T> Orphans<T>(string @namespace) =>
-        Readable<T>(CacheOf(T.Resource).Indexed(ObjectIndex.Orphans.Name, @namespace));
+        SkipMalformed<T>(CacheOf(T.Resource).Indexed(ObjectIndex.Orphans.Name, @namespace));
 
     public override IEnumerable<Pod> PodsOnNode(string nodeName) =>
         CacheOf(Pod.Resource).Indexed(InformerSet.ByNode.Name, nodeName).Select(item => item.As<Pod>());
@@ -65,12 +65,12 @@ internal sealed class CacheWorld : World, IKnownObjects
     public IEnumerable<ResourceObject> ControlledBy(OwnerReference controller) =>
         OwnedKinds.SelectMany(resource => CacheOf(resource).OwnedBy(controller.Uid));
 
-    public override string? Answer(string key, string input) =>
-        Answers.TryGetValue(key, out var answer) && answer.Input == input ? answer.Text : null;
+    public override string? CallResult(string key, string input) =>
+        Results.TryGetValue(key, out var response) && response.Input == input ? response.Text : null;
 
     // An object that cannot be deserialized must not fail every reconciler that lists its kind. Get and OwnedBy still
     // throw, because reconcilers use them to conclude that an object is absent.
-    private static IEnumerable<T> Readable<T>(IEnumerable<ResourceObject> items) where T : class, IResource<T>
+    private static IEnumerable<T> SkipMalformed<T>(IEnumerable<ResourceObject> items) where T : class, IResource<T>
     {
         foreach (var item in items)
         {

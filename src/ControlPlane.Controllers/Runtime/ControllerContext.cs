@@ -18,5 +18,5 @@ public sealed record ControllerContext(
     ILogger Logger)
 {
     /// <summary>The source of retry jitter.</summary>
-    public Random Chance { get; init; } = Random.Shared;
+    public Random Random { get; init; } = Random.Shared;
 }

@@ -7,11 +7,11 @@ internal static partial class ControllerLog
 {
     [LoggerMessage(
         LogLevel.Information, "{Controller}: {Subject} was rejected, retrying in {Seconds:0.###} s: {Reason}")]
-    public static partial void RefusedUntil(
+    public static partial void RejectedUntil(
         this ILogger logger, string controller, object subject, double seconds, string? reason);
 
     [LoggerMessage(LogLevel.Information, "{Controller}: {Subject} was rejected, will retry: {Reason}")]
-    public static partial void Refused(this ILogger logger, string controller, object subject, string? reason);
+    public static partial void Rejected(this ILogger logger, string controller, object subject, string? reason);
 
     [LoggerMessage(LogLevel.Warning, "{Controller}: {Subject}: failed, retrying in {Seconds:0.###} s")]
     public static partial void Failed(
@@ -21,7 +21,7 @@ internal static partial class ControllerLog
     public static partial void SweepFailed(this ILogger logger, Exception error, string controller);
 
     [LoggerMessage(LogLevel.Error, "{Controller}: {Subject}: failed to process {Part}, will retry")]
-    public static partial void Undecided(
+    public static partial void PartFailed(
         this ILogger logger, Exception error, string controller, object subject, object part);
 
     [LoggerMessage(LogLevel.Error, "{Controller}: failed to handle a change of {Subject}")]
@@ -37,5 +37,5 @@ internal static partial class ControllerLog
     public static partial void WatchInterrupted(this ILogger logger, Exception error, string resource);
 
     [LoggerMessage(LogLevel.Error, "a controller crashed; restarting all controllers in {Seconds:0} s")]
-    public static partial void ControllerFell(this ILogger logger, Exception fault, double seconds);
+    public static partial void ControllerCrashed(this ILogger logger, Exception fault, double seconds);
 }

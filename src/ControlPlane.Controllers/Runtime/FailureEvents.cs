@@ -25,7 +25,7 @@ internal static class FailureEvents
     {
         foreach (var failure in plan.Failures)
         {
-            context.Logger.Undecided(failure.Error, controller, subject, failure.Subject);
+            context.Logger.PartFailed(failure.Error, controller, subject, failure.Subject);
             if (failure.Uid is { } uid) context.Events.RecordFailure(controller, failure.Subject, uid, failure.Error);
         }
     }

@@ -22,7 +22,7 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
 
     protected ControllerContext Context => context;
 
-    protected WorkQueue<TKey> Queue { get; } = new(FailureBackoff, time: context.Time, chance: context.Chance);
+    protected WorkQueue<TKey> Queue { get; } = new(FailureBackoff, time: context.Time, chance: context.Random);
 
     public async Task RunAsync(CancellationToken cancellationToken)
     {
@@ -45,7 +45,7 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
     protected abstract Task WhenReadyAsync(CancellationToken cancellationToken);
 
     /// <summary>Processes one key.</summary>
-    protected abstract Task<Verdict> WorkOnAsync(TKey key, CancellationToken cancellationToken);
+    protected abstract Task<SyncResult> SyncAsync(TKey key, CancellationToken cancellationToken);
 
     /// <summary>Returns the object on which to record a key's failure, or null if it no longer exists.</summary>
     protected virtual ResourceObject? ObjectOf(TKey key) => null;
@@ -66,7 +66,7 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
 
             try
             {
-                Settle(key, await WorkOnAsync(key, cancellationToken));
+                HandleResult(key, await SyncAsync(key, cancellationToken));
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
             {
@@ -90,33 +90,34 @@ internal abstract class KeyedController<TKey>(ControllerContext context, string 
         }
     }
 
-    private void Settle(TKey key, Verdict verdict)
+    private void HandleResult(TKey key, SyncResult result)
     {
-        if (verdict.HasFailed)
+        if (result.HasFailed)
         {
             // Keep this outside `?.Invoke(…)`, which would skip evaluating its argument and never requeue the key.
             var delay = Queue.AddAfterFailure(key);
-            verdict.OnDelay?.Invoke(delay);
+            result.OnDelay?.Invoke(delay);
             return;
         }
 
-        if (!verdict.KeepsFailures) Queue.Forget(key);
-        if (verdict.After is { } after) Queue.AddAfter(key, after);
+        if (!result.KeepsBackoff) Queue.Forget(key);
+        if (result.After is { } after) Queue.AddAfter(key, after);
     }
 
     /// <summary>The result of processing a key.</summary>
     /// <param name="HasFailed">Whether to retry with backoff.</param>
     /// <param name="After">The requeue delay after a success, or null to wait for a change.</param>
     /// <param name="OnDelay">Called with the chosen backoff.</param>
-    /// <param name="KeepsFailures">
+    /// <param name="KeepsBackoff">
     /// Whether to keep the key's backoff despite success, because an earlier failure is unresolved.
     /// </param>
-    protected readonly record struct Verdict(bool HasFailed, TimeSpan? After = null, Action<TimeSpan>? OnDelay = null,
-        bool KeepsFailures = false)
+    protected readonly record struct SyncResult(
+        bool HasFailed, TimeSpan? After = null, Action<TimeSpan>? OnDelay = null,
+        bool KeepsBackoff = false)
     {
-        public static Verdict Done(TimeSpan? after = null, bool keepsFailures = false) =>
-            new(false, after, null, keepsFailures);
+        public static SyncResult Done(TimeSpan? after = null, bool keepsBackoff = false) =>
+            new(false, after, null, keepsBackoff);
 
-        public static Verdict Failed(Action<TimeSpan>? onDelay = null) => new(true, null, onDelay);
+        public static SyncResult Failed(Action<TimeSpan>? onDelay = null) => new(true, null, onDelay);
     }
 }

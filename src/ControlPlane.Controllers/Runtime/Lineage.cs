@@ -37,7 +37,7 @@ internal sealed record Lineage(ImmutableArray<Lineage.Owner> Owners, ImmutableAr
     public bool WaitsForOrphaning => IsBeingDeleted && Finalizers.Contains(OrphanFinalizer);
 
     /// <summary>Compares by value. The record's own equality compares the arrays by reference.</summary>
-    public bool Says(Lineage other) =>
+    public bool ContentEquals(Lineage other) =>
         IsBeingDeleted == other.IsBeingDeleted && Owners.AsSpan().SequenceEqual(other.Owners.AsSpan())
             && Finalizers.AsSpan().SequenceEqual(other.Finalizers.AsSpan());
 

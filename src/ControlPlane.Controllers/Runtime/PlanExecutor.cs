@@ -28,15 +28,15 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
     private readonly WriteQuery _query = new(FieldManager: component);
 
     /// <summary>Executes a plan for a single object. Stops at the first step that fails.</summary>
-    public async Task<PlanOutcome> CarryOutAsync(Plan plan, CancellationToken cancellationToken)
+    public async Task<PlanOutcome> ExecuteAsync(Plan plan, CancellationToken cancellationToken)
     {
         var attempt = new Attempt();
         var steps = plan.Steps;
         for (var start = 0; start < steps.Count && !attempt.HasFailed;)
         {
             var end = start + 1;
-            while (end < steps.Count && AreAlike(steps[start], steps[end])) end++;
-            await CarryOutAlikeAsync(steps, start, end, attempt, cancellationToken);
+            while (end < steps.Count && CanBatch(steps[start], steps[end])) end++;
+            await ExecuteBatchesAsync(steps, start, end, attempt, cancellationToken);
             start = end;
         }
 
@@ -48,7 +48,7 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
     /// order until one fails.
     /// </summary>
     /// <returns>One outcome per object.</returns>
-    public async Task<IReadOnlyCollection<PlanOutcome>> CarryOutByObjectAsync(
+    public async Task<IReadOnlyCollection<PlanOutcome>> ExecutePerObjectAsync(
         Plan plan, CancellationToken cancellationToken)
     {
         var outcomes = new ConcurrentBag<PlanOutcome>();
@@ -57,18 +57,18 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
             MaxDegreeOfParallelism = BatchSizeMax,
             CancellationToken = cancellationToken,
         };
-        await Parallel.ForEachAsync(plan.Steps.GroupBy(SubjectOf), bound, async (steps, cancelled) =>
+        await Parallel.ForEachAsync(plan.Steps.GroupBy(SubjectOf), bound, async (steps, token) =>
         {
             var attempt = new Attempt();
             foreach (var step in steps)
             {
                 try
                 {
-                    await CarryOutAsync(step, attempt, cancelled);
+                    await ExecuteAsync(step, attempt, token);
                 }
-                catch (Exception error) when (!cancelled.IsCancellationRequested)
+                catch (Exception error) when (!token.IsCancellationRequested)
                 {
-                    attempt.WasRefused(steps.Key, ApiErrors.Internal(error.Message).Status, isCreate: false);
+                    attempt.RecordRejection(steps.Key, ApiErrors.Internal(error.Message).Status, isCreate: false);
                 }
 
                 if (attempt.HasFailed) break;
@@ -85,11 +85,11 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
             NameOf(create) is var (@namespace, name) ? new(create.Resource, @namespace, name) : default,
         PlanStep.Delete delete => delete.Key,
         PlanStep.Patch patch => patch.Key,
-        PlanStep.Event happened => happened.About,
+        PlanStep.Event eventStep => eventStep.About,
         _ => throw new InvalidOperationException($"unknown step {step}"),
     };
 
-    private static bool AreAlike(PlanStep first, PlanStep second) => (first, second) switch
+    private static bool CanBatch(PlanStep first, PlanStep second) => (first, second) switch
     {
         (PlanStep.Create a, PlanStep.Create b) => a.Resource.Kind == b.Resource.Kind,
         (PlanStep.Delete a, PlanStep.Delete b) => a.Key.Resource.Kind == b.Key.Resource.Kind,
@@ -99,18 +99,18 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
         _ => false,
     };
 
-    private async Task CarryOutAlikeAsync(
+    private async Task ExecuteBatchesAsync(
         IReadOnlyList<PlanStep> steps, int start, int end, Attempt attempt, CancellationToken cancellationToken)
     {
         var size = steps[start] is PlanStep.Create ? FirstBatchSize : BatchSizeMax;
         while (start < end && !attempt.HasFailed)
         {
             var count = Math.Min(size, end - start);
-            if (count == 1) await CarryOutAsync(steps[start], attempt, cancellationToken);
+            if (count == 1) await ExecuteAsync(steps[start], attempt, cancellationToken);
             else
             {
                 await Task.WhenAll(
-                    Enumerable.Range(start, count).Select(i => CarryOutAsync(steps[i], attempt, cancellationToken)));
+                    Enumerable.Range(start, count).Select(i => ExecuteAsync(steps[i], attempt, cancellationToken)));
             }
 
             start += count;
@@ -118,7 +118,7 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
         }
     }
 
-    private async Task CarryOutAsync(PlanStep step, Attempt attempt, CancellationToken cancellationToken)
+    private async Task ExecuteAsync(PlanStep step, Attempt attempt, CancellationToken cancellationToken)
     {
         try
         {
@@ -128,16 +128,16 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
                     await CreateAsync(create, attempt, cancellationToken);
                     break;
                 case PlanStep.Patch patch:
-                    attempt.Wrote(await client.PatchAsync(patch.Key, patch.Subresource, patch.Kind,
+                    attempt.RecordWrite(await client.PatchAsync(patch.Key, patch.Subresource, patch.Kind,
                         Encode(WithPrecondition(patch, attempt)), _query, cancellationToken), patch.ResourceVersion);
                     break;
                 case PlanStep.Delete delete:
-                    attempt.Wrote(await client.DeleteAsync(delete.Key,
+                    attempt.RecordWrite(await client.DeleteAsync(delete.Key,
                         new(delete.Propagation, delete.GracePeriodSeconds, delete.Uid, delete.ResourceVersion),
                         cancellationToken));
                     break;
-                case PlanStep.Event happened:
-                    events.Record(component, happened);
+                case PlanStep.Event eventStep:
+                    events.Record(component, eventStep);
                     break;
                 case PlanStep.Call:
                     // The controller executes calls after all other steps.
@@ -146,17 +146,17 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
                     throw new InvalidOperationException($"{step} must be resolved before it can be executed");
             }
         }
-        catch (ApiException refusal) when (
-            refusal.Status.IsAboutFixedFields && step is PlanStep.Patch { ReplacedUid: not null })
+        catch (ApiException rejection) when (
+            rejection.Status.IsAboutFixedFields && step is PlanStep.Patch { ReplacedUid: not null })
         {
             var patch = (PlanStep.Patch)step;
             var deletion = new PlanStep.Delete(patch.Key, patch.ReplacedUid!, null, null);
-            await CarryOutAsync(deletion, attempt, cancellationToken);
-            attempt.FoundOutdated();
+            await ExecuteAsync(deletion, attempt, cancellationToken);
+            attempt.MarkOutdated();
         }
-        catch (ApiException refusal)
+        catch (ApiException rejection)
         {
-            Judge(step, refusal, attempt);
+            HandleError(step, rejection, attempt);
         }
     }
 
@@ -165,17 +165,17 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
         var (@namespace, name) = NameOf(create);
         try
         {
-            attempt.Wrote(await client.CreateAsync(
+            attempt.RecordWrite(await client.CreateAsync(
                 create.Resource, @namespace, Encode(create.Document), QueryOf(create), cancellationToken));
             if (create.Announcement is { } announcement) events.Record(component, announcement);
         }
-        catch (ApiException refusal) when (refusal.IsAlreadyExists)
+        catch (ApiException rejection) when (rejection.IsAlreadyExists)
         {
             // Names are deterministic, so the object may be ours and not yet in the cache. If it has another
             // controller, fail.
             var found = await client.GetAsync(new(create.Resource, @namespace, name), cancellationToken);
             if (Lineage.Read(found.Content.Span).ControllerUid != ControllerUidOf(create.Document)) throw;
-            attempt.Wrote(found);
+            attempt.RecordWrite(found);
         }
     }
 
@@ -184,36 +184,36 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
             ? _query with { OwnerVersion = version }
             : _query;
 
-    private void Judge(PlanStep step, ApiException refusal, Attempt attempt)
+    private void HandleError(PlanStep step, ApiException rejection, Attempt attempt)
     {
         switch (step)
         {
-            case PlanStep.Delete { ResourceVersion: not null } when refusal.IsConflict:
-                attempt.FoundOutdated();
+            case PlanStep.Delete { ResourceVersion: not null } when rejection.IsConflict:
+                attempt.MarkOutdated();
                 break;
-            case PlanStep.Delete when refusal.IsNotFound || refusal.IsConflict:
+            case PlanStep.Delete when rejection.IsNotFound || rejection.IsConflict:
                 // Already deleted, or recreated with another UID. Either way the target no longer exists.
                 break;
-            case PlanStep.Create { OwnerVersion: not null } when refusal.IsConflict:
-            case PlanStep.Patch when refusal.IsNotFound || refusal.IsConflict:
-                attempt.FoundOutdated();
+            case PlanStep.Create { OwnerVersion: not null } when rejection.IsConflict:
+            case PlanStep.Patch when rejection.IsNotFound || rejection.IsConflict:
+                attempt.MarkOutdated();
                 break;
             case PlanStep.Patch patch:
-                attempt.WasRefused(patch.Key, refusal.Status, isCreate: false);
+                attempt.RecordRejection(patch.Key, rejection.Status, isCreate: false);
                 break;
             case PlanStep.Delete delete:
-                attempt.WasRefused(delete.Key, refusal.Status, isCreate: false);
+                attempt.RecordRejection(delete.Key, rejection.Status, isCreate: false);
                 break;
             case PlanStep.Create create:
                 var (@namespace, name) = NameOf(create);
-                attempt.WasRefused(new(create.Resource, @namespace, name), refusal.Status, isCreate: true);
+                attempt.RecordRejection(new(create.Resource, @namespace, name), rejection.Status, isCreate: true);
                 if (create.Announcement is { } announcement)
                 {
                     events.Record(component, announcement with
                     {
                         Type = "Warning",
                         Reason = "FailedCreate",
-                        Message = $"Error creating: {refusal.Status.Message}",
+                        Message = $"Error creating: {rejection.Status.Message}",
                     });
                 }
 
@@ -254,16 +254,16 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
         private readonly ConcurrentDictionary<GroupVersionKind, long> _writes = [];
         private readonly ConcurrentDictionary<(ResourceKey Key, string Before), string> _versions = [];
         private volatile bool _isOutdated;
-        private PlanOutcome.Refused? _refusal;
+        private PlanOutcome.Rejected? _rejection;
 
-        public bool HasFailed => _isOutdated || Volatile.Read(ref _refusal) is not null;
+        public bool HasFailed => _isOutdated || Volatile.Read(ref _rejection) is not null;
 
         public PlanOutcome Outcome =>
-            _refusal is not null ? _refusal
+            _rejection is not null ? _rejection
             : _isOutdated ? new PlanOutcome.Outdated(_writes)
-            : new PlanOutcome.Carried(_writes);
+            : new PlanOutcome.Succeeded(_writes);
 
-        public void Wrote(ResourceObject written, string? before = null)
+        public void RecordWrite(ResourceObject written, string? before = null)
         {
             _writes.AddOrUpdate(written.Resource.Kind, written.ResourceVersion,
                 (_, highest) => Math.Max(highest, written.ResourceVersion));
@@ -278,10 +278,10 @@ internal sealed class PlanExecutor(IResourceClient client, EventRecorder events,
         public string VersionAfter(ResourceKey key, string before) =>
             _versions.GetValueOrDefault((key, before), before);
 
-        public void FoundOutdated() => _isOutdated = true;
+        public void MarkOutdated() => _isOutdated = true;
 
         // Report only the first rejection. The others in its batch have the same cause.
-        public void WasRefused(ResourceKey subject, ApiStatus status, bool isCreate) =>
-            Interlocked.CompareExchange(ref _refusal, new(_writes, subject, status, isCreate), null);
+        public void RecordRejection(ResourceKey subject, ApiStatus status, bool isCreate) =>
+            Interlocked.CompareExchange(ref _rejection, new(_writes, subject, status, isCreate), null);
     }
 }

@@ -11,13 +11,13 @@ namespace ControlPlane.Controllers.Runtime;
 internal abstract record PlanOutcome(IReadOnlyDictionary<GroupVersionKind, long> Writes)
 {
     /// <summary>Every step succeeded.</summary>
-    public sealed record Carried(IReadOnlyDictionary<GroupVersionKind, long> Writes) : PlanOutcome(Writes);
+    public sealed record Succeeded(IReadOnlyDictionary<GroupVersionKind, long> Writes) : PlanOutcome(Writes);
 
     /// <summary>The plan was based on stale state. Reconcile again.</summary>
     public sealed record Outdated(IReadOnlyDictionary<GroupVersionKind, long> Writes) : PlanOutcome(Writes);
 
     /// <summary>The server rejected a step.</summary>
     /// <param name="IsCreate">Whether the rejected step was a create.</param>
-    public sealed record Refused(IReadOnlyDictionary<GroupVersionKind, long> Writes, ResourceKey Subject,
+    public sealed record Rejected(IReadOnlyDictionary<GroupVersionKind, long> Writes, ResourceKey Subject,
         ApiStatus Status, bool IsCreate) : PlanOutcome(Writes);
 }

@@ -18,18 +18,18 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
     // The controller's own writes reach the cache within milliseconds, or within 15 s if a watch restarts. Reconciling
     // earlier would repeat writes that the store then rejects. If a write is never observed, continue after this
     // timeout.
-    private static readonly TimeSpan OwnWritesPatience = TimeSpan.FromMinutes(1);
+    private static readonly TimeSpan OwnWritesTimeout = TimeSpan.FromMinutes(1);
 
     private static readonly byte[] KindName = Encoding.UTF8.GetBytes(T.Resource.Kind.Kind);
 
     private readonly TReconciler _reconciler;
     private readonly Informer _primary;
     private readonly ImmutableArray<Informer> _informers;
-    private readonly ImmutableArray<Informer> _waking;
+    private readonly ImmutableArray<Informer> _triggers;
     private readonly ImmutableArray<Informer> _current;
     private readonly ImmutableArray<ResourceDescriptor> _owned;
     private readonly PlanExecutor _executor;
-    private readonly Answers _answers;
+    private readonly CallResults _callResults;
     private readonly ConcurrentDictionary<ObjectName, OwnWrites> _ownWrites = [];
     private readonly ConcurrentDictionary<ObjectName, HeldCreates> _heldCreates = [];
 
@@ -38,71 +38,73 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
     {
         _reconciler = reconciler;
         _executor = new(context.Client, context.Events, Name);
-        _answers = new(context.Time);
+        _callResults = new(context.Time);
         var interest = TReconciler.Interest;
         _primary = context.Informers.For(interest.Primary);
         _informers = [_primary, .. interest.Sources.Select(source => context.Informers.For(source.Resource))
             .Where(informer => informer != _primary).Distinct()];
-        _waking = [_primary, .. interest.Sources.Where(source => source.IsOwned)
+        _triggers = [_primary, .. interest.Sources.Where(source => source.IsOwned)
             .Select(source => context.Informers.For(source.Resource))];
         _current = [.. interest.Sources.Where(source => source.IsCurrent)
             .Select(source => context.Informers.For(source.Resource))];
         _owned = [.. interest.Sources.Where(source => source.IsOwned).Select(source => source.Resource).Distinct()];
         _primary.OnChange(interest.Concerns is { } concerns
-            ? change => Wake(change.Latest, (change, concerns), static state => Concerned(state.change, state.concerns))
+            ? change =>
+                Enqueue(change.Latest, (change, concerns), static state => AffectedKeys(state.change, state.concerns))
             : change => Queue.Add(change.Name));
-        foreach (var source in interest.Sources) Follow(source);
+        foreach (var source in interest.Sources) Subscribe(source);
     }
 
     protected override Task WhenReadyAsync(CancellationToken cancellationToken) =>
         Task.WhenAll(_informers.Select(informer => informer.WhenSynced(cancellationToken)));
 
-    protected override async Task<Verdict> WorkOnAsync(ObjectName key, CancellationToken cancellationToken)
+    protected override async Task<SyncResult> SyncAsync(ObjectName key, CancellationToken cancellationToken)
     {
-        if (AwaitsOwnWrites(key) is { } patience) return Verdict.Done(patience, keepsFailures: true);
+        if (AwaitsOwnWrites(key) is { } remaining) return SyncResult.Done(remaining, keepsBackoff: true);
 
-        var world = await SeeAsync(key, cancellationToken);
+        var world = await SnapshotAsync(key, cancellationToken);
         var now = world.Now;
         if (world.Get<T>(key.Namespace, key.Name) is not { } resource)
         {
             Forget(key);
-            return Verdict.Done();
+            return SyncResult.Done();
         }
 
         var plan = _reconciler.Reconcile(resource, world).Settle(world);
-        var outcome = await _executor.CarryOutAsync(plan, cancellationToken);
-        Remember(key, outcome.Writes, now);
+        var outcome = await _executor.ExecuteAsync(plan, cancellationToken);
+        TrackWrites(key, outcome.Writes, now);
         Context.ReportFailures(Name, key, plan);
 
         // Run external calls last, so that a slow one does not delay the rest of the plan.
-        var questions = plan.Steps.OfType<PlanStep.Call>();
-        if (outcome is PlanOutcome.Carried && await _answers.AskAsync(key, questions, cancellationToken))
+        var calls = plan.Steps.OfType<PlanStep.Call>();
+        if (outcome is PlanOutcome.Succeeded && await _callResults.InvokeAsync(key, calls, cancellationToken))
         {
             Queue.Add(key);
         }
 
         return outcome switch
         {
-            PlanOutcome.Carried when plan.Failures.Count > 0 => Verdict.Failed(),
-            PlanOutcome.Carried =>
-                Verdict.Done(Soonest(plan.ReconcileAfter, HeldFor(key, now)), keepsFailures: !world.MayCreate),
-            PlanOutcome.Outdated => Verdict.Failed(),
-            PlanOutcome.Refused refused => Verdict.Failed(delay => OnRefused(key, refused, delay, world.MayCreate)),
+            PlanOutcome.Succeeded when plan.Failures.Count > 0 => SyncResult.Failed(),
+            PlanOutcome.Succeeded =>
+                SyncResult.Done(Soonest(plan.ReconcileAfter, HeldFor(key, now)), keepsBackoff: !world.MayCreate),
+            PlanOutcome.Outdated => SyncResult.Failed(),
+            PlanOutcome.Rejected rejected =>
+                SyncResult.Failed(delay => OnRejected(key, rejected, delay, world.MayCreate)),
             _ => throw new InvalidOperationException($"unknown outcome {outcome}"),
         };
     }
 
     protected override ResourceObject? ObjectOf(ObjectName key) => _primary.Cache.Get(key.Namespace, key.Name);
 
-    private void Follow(Interest.Source source)
+    private void Subscribe(Interest.Source source)
     {
         var informer = Context.Informers.For(source.Resource);
         if (source.IsOwned)
         {
             informer.OnChange(change =>
             {
-                WakeOwner(change.New, source.GatherTime);
-                WakeOwner(change.Old, source.GatherTime);
+                EnqueueOwner(change.New, source.GatherTime);
+                EnqueueOwner(change.Old, source.GatherTime);
             });
         }
 
@@ -112,7 +114,7 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         {
             informer.OnChange(change =>
             {
-                if (_primary.Cache.Count > 0) Wake(change.Latest, change.Latest, wakes);
+                if (_primary.Cache.Count > 0) Enqueue(change.Latest, change.Latest, wakes);
             });
         }
 
@@ -122,9 +124,9 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
             {
                 if (_primary.Cache.Count == 0) return;
                 var world = new CacheWorld(_informers, Context.Time.GetUtcNow());
-                Wake(change.Latest, world, wakesInWorld, source.GatherTime);
+                Enqueue(change.Latest, world, wakesInWorld, source.GatherTime);
                 // Check the old state too: a pod whose labels change also affects the Service that it leaves.
-                if (change is { Old: { } old, New: not null }) Wake(old, world, wakesInWorld, source.GatherTime);
+                if (change is { Old: { } old, New: not null }) Enqueue(old, world, wakesInWorld, source.GatherTime);
             });
         }
 
@@ -132,15 +134,15 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         {
             informer.OnChange(change =>
             {
-                if (change.IsDeleted) Wake(change.Latest, new(_informers, Context.Time.GetUtcNow()), wakesWhenGone);
+                if (change.IsDeleted) Enqueue(change.Latest, new(_informers, Context.Time.GetUtcNow()), wakesWhenGone);
             });
         }
     }
 
-    private static ObjectName[] Concerned(CacheChange change, Func<ResourceObject, bool> concerns) =>
+    private static ObjectName[] AffectedKeys(CacheChange change, Func<ResourceObject, bool> concerns) =>
         concerns(change.Latest) || concerns(change.Old ?? change.Latest) ? [change.Name] : [];
 
-    private void WakeOwner(ResourceObject? owned, TimeSpan delay)
+    private void EnqueueOwner(ResourceObject? owned, TimeSpan delay)
     {
         // Five controllers own pods, and at most one of them owns this pod. Filter before parsing.
         if (owned is not { MayHaveOwners: true } || owned.Content.Span.IndexOf(KindName) < 0) return;
@@ -156,12 +158,12 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         }
     }
 
-    private void Wake(ResourceObject changed, CacheWorld world,
+    private void Enqueue(ResourceObject changed, CacheWorld world,
         Func<ResourceObject, World, IEnumerable<ObjectName>> names, TimeSpan delay = default) =>
-        Wake(changed, (changed, world, names), static state => state.names(state.changed, state.world), delay);
+        Enqueue(changed, (changed, world, names), static state => state.names(state.changed, state.world), delay);
 
     // Runs on the informer's task, which must survive a bug in a plug-in.
-    private void Wake<TState>(
+    private void Enqueue<TState>(
         ResourceObject changed, TState state, Func<TState, IEnumerable<ObjectName>> names, TimeSpan delay = default)
     {
         try
@@ -177,15 +179,15 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
 
     // An object's status summarizes its children. A new leader's cache may have the status but not yet those children,
     // and would count the same success twice. So wait for the child caches to catch up.
-    private async Task<CacheWorld> SeeAsync(ObjectName key, CancellationToken cancellationToken)
+    private async Task<CacheWorld> SnapshotAsync(ObjectName key, CancellationToken cancellationToken)
     {
         while (true)
         {
             var now = Context.Time.GetUtcNow();
-            var world = new CacheWorld(_informers, now, CreateRefusal(key, now))
+            var world = new CacheWorld(_informers, now, CreateRejection(key, now))
             {
                 OwnedKinds = _owned,
-                Answers = _answers.Of(key),
+                Results = _callResults.Of(key),
             };
             var revision = world.VersionOf(T.Resource, key);
             var behind = _current.FirstOrDefault(informer => world.RevisionOf(informer.Resource) < revision);
@@ -196,14 +198,14 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
     private TimeSpan? AwaitsOwnWrites(ObjectName key)
     {
         if (!_ownWrites.TryGetValue(key, out var writes)) return null;
-        foreach (var informer in _waking)
+        foreach (var informer in _triggers)
         {
             // The watch event for the write requeues the key. The delay is only a fallback.
-            var patience = writes.Until - Context.Time.GetUtcNow();
+            var remaining = writes.Until - Context.Time.GetUtcNow();
             if (writes.Revisions.TryGetValue(informer.Resource.Kind, out var revision)
-                && informer.Revision < revision && patience > TimeSpan.Zero)
+                && informer.Revision < revision && remaining > TimeSpan.Zero)
             {
-                return patience;
+                return remaining;
             }
         }
 
@@ -211,15 +213,15 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         return null;
     }
 
-    private void Remember(ObjectName key, IReadOnlyDictionary<GroupVersionKind, long> writes, DateTimeOffset now)
+    private void TrackWrites(ObjectName key, IReadOnlyDictionary<GroupVersionKind, long> writes, DateTimeOffset now)
     {
-        if (writes.Count > 0) _ownWrites[key] = new(writes, now + OwnWritesPatience);
+        if (writes.Count > 0) _ownWrites[key] = new(writes, now + OwnWritesTimeout);
     }
 
-    private string? CreateRefusal(ObjectName key, DateTimeOffset now)
+    private string? CreateRejection(ObjectName key, DateTimeOffset now)
     {
         if (!_heldCreates.TryGetValue(key, out var held)) return null;
-        if (held.Until > now) return held.Refusal;
+        if (held.Until > now) return held.Rejection;
         _heldCreates.TryRemove(key, out _);
         return null;
     }
@@ -229,11 +231,11 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
 
     private static TimeSpan? Soonest(TimeSpan? one, TimeSpan? other) => one is null || other < one ? other ?? one : one;
 
-    private void OnRefused(ObjectName key, PlanOutcome.Refused refused, TimeSpan delay, bool couldCreate)
+    private void OnRejected(ObjectName key, PlanOutcome.Rejected rejected, TimeSpan delay, bool couldCreate)
     {
-        Context.Logger.RefusedUntil(Name, refused.Subject, delay.TotalSeconds, refused.Status.Message);
-        if (!refused.IsCreate) return;
-        _heldCreates[key] = new(Context.Time.GetUtcNow() + delay, refused.Status.Message);
+        Context.Logger.RejectedUntil(Name, rejected.Subject, delay.TotalSeconds, rejected.Status.Message);
+        if (!rejected.IsCreate) return;
+        _heldCreates[key] = new(Context.Time.GetUtcNow() + delay, rejected.Status.Message);
         // Requeue immediately so that the rest of the plan runs without creates. Do so only once: a reconciler that
         // ignores MayCreate would otherwise spin.
         if (couldCreate) Queue.Add(key);
@@ -243,10 +245,10 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
     {
         _ownWrites.TryRemove(key, out _);
         _heldCreates.TryRemove(key, out _);
-        _answers.Forget(key);
+        _callResults.Forget(key);
     }
 
-    private sealed record HeldCreates(DateTimeOffset Until, string Refusal);
+    private sealed record HeldCreates(DateTimeOffset Until, string Rejection);
 
     private sealed record OwnWrites(IReadOnlyDictionary<GroupVersionKind, long> Revisions, DateTimeOffset Until);
 }

@@ -52,7 +52,7 @@ internal sealed class SweepController : IController
             foreach (var informer in _informers) await informer.WhenSynced(cancellationToken);
             while (true)
             {
-                var woken = Woken();
+                var woken = NextTrigger();
                 var again = await SweepAsync(cancellationToken);
                 var pause = PausePerObject * _informers[0].Cache.Count;
                 await Task.Delay(pause > PauseMin ? pause : PauseMin, _context.Time, cancellationToken);
@@ -73,10 +73,10 @@ internal sealed class SweepController : IController
         {
             var plan = _sweep(new CacheWorld(_informers, _context.Time.GetUtcNow()));
             _context.ReportFailures(Name, "sweep", plan);
-            var outcomes = await _executor.CarryOutByObjectAsync(plan, cancellationToken);
-            foreach (var refused in outcomes.OfType<PlanOutcome.Refused>())
+            var outcomes = await _executor.ExecutePerObjectAsync(plan, cancellationToken);
+            foreach (var rejected in outcomes.OfType<PlanOutcome.Rejected>())
             {
-                _context.Logger.Refused(Name, refused.Subject, refused.Status.Message);
+                _context.Logger.Rejected(Name, rejected.Subject, rejected.Status.Message);
             }
 
             return plan.ReconcileAfter;
@@ -98,7 +98,7 @@ internal sealed class SweepController : IController
     }
 
     // Call before a sweep, so that changes during the sweep trigger the next one.
-    private Task Woken()
+    private Task NextTrigger()
     {
         lock (_lock)
         {

@@ -18,29 +18,29 @@ internal sealed class BudgetMap
     public void Apply(CacheChange change)
     {
         Version++;
-        if (change.Old?.As<PodDisruptionBudget>() is { } old && _budgets.TryGetValue(PlaceOf(old), out var alike))
+        if (change.Old?.As<PodDisruptionBudget>() is { } old && _budgets.TryGetValue(KeyOf(old), out var bucket))
         {
-            alike.RemoveAll(budget => budget.Metadata.Name == old.Metadata.Name);
-            if (alike.Count == 0) _budgets.Remove(PlaceOf(old));
+            bucket.RemoveAll(budget => budget.Metadata.Name == old.Metadata.Name);
+            if (bucket.Count == 0) _budgets.Remove(KeyOf(old));
         }
 
         if (change.New?.As<PodDisruptionBudget>() is not { } current) return;
-        if (!_budgets.TryGetValue(PlaceOf(current), out alike)) _budgets.Add(PlaceOf(current), alike = []);
-        alike.Add(current);
+        if (!_budgets.TryGetValue(KeyOf(current), out bucket)) _budgets.Add(KeyOf(current), bucket = []);
+        bucket.Add(current);
     }
 
     /// <summary>Returns the budgets that cover a pod.</summary>
     public IEnumerable<PodDisruptionBudget> Of(Pod pod)
     {
         if (_budgets.Count == 0) return [];
-        var home = pod.Metadata.Namespace ?? "";
+        var podNamespace = pod.Metadata.Namespace ?? "";
         var labels = pod.Metadata.Labels ?? ImmutableDictionary<string, string>.Empty;
-        return labels.Select(label => (home, label.Key, label.Value)).Append((home, "", ""))
+        return labels.Select(label => (podNamespace, label.Key, label.Value)).Append((podNamespace, "", ""))
             .SelectMany(place => _budgets.GetValueOrDefault(place) ?? [])
             .Where(budget => budget.Covers(pod.Metadata.Labels));
     }
 
-    private static (string Namespace, string Key, string Value) PlaceOf(PodDisruptionBudget budget)
+    private static (string Namespace, string Key, string Value) KeyOf(PodDisruptionBudget budget)
     {
         var label = budget.Spec.Selector?.MatchLabels?.OrderBy(label => label.Key, StringComparer.Ordinal)
             .FirstOrDefault() ?? default;

@@ -33,15 +33,15 @@ internal sealed class ClusterState
     // whose binding is in flight. Pending pods are held by their queues.
     private readonly Dictionary<string, ScheduledPod> _pods = [];
     private readonly Dictionary<string, HashSet<ScheduledPod>> _podsOn = [];
-    private readonly HashSet<ScheduledPod> _unsettled = [];
-    private readonly HashSet<ScheduledPod> _leaving = [];
+    private readonly HashSet<ScheduledPod> _inFlight = [];
+    private readonly HashSet<ScheduledPod> _terminating = [];
     private long _lastArrival;
 
     // Whether a claim, volume or storage class has changed since the pods' volume constraints were last updated.
     private bool _haveClaimsChanged;
 
     /// <param name="claims">The source of volume constraints, or null if no pod has claims.</param>
-    public ClusterState(ClaimPlaces? claims = null)
+    public ClusterState(VolumeConstraints? claims = null)
     {
         _classes = new(Nodes, claims);
         Gangs = new(Nodes);
@@ -64,16 +64,16 @@ internal sealed class ClusterState
     public GangMap Gangs { get; }
 
     /// <summary>The terminating pods that still hold resources on a node.</summary>
-    public IReadOnlyCollection<ScheduledPod> Leaving => _leaving;
+    public IReadOnlyCollection<ScheduledPod> Terminating => _terminating;
 
     /// <summary>The pending pods, queue by queue, in scheduling order.</summary>
     public IEnumerable<ScheduledPod> Waiting => Queues.All.SelectMany(queue => queue.Waiting);
 
     /// <summary>Returns the pods in the given phase whose binding is in flight.</summary>
-    public List<ScheduledPod> Unsettled(SchedulingPhase phase) => [.. _unsettled.Where(pod => pod.Phase == phase)];
+    public List<ScheduledPod> InFlight(SchedulingPhase phase) => [.. _inFlight.Where(pod => pod.Phase == phase)];
 
     /// <summary>
-    /// Applies a change to a Pod, Node, Queue, Namespace or one of the kinds of <see cref="ClaimPlaces"/>.
+    /// Applies a change to a Pod, Node, Queue, Namespace or one of the kinds of <see cref="VolumeConstraints"/>.
     /// </summary>
     public void Apply(CacheChange change)
     {
@@ -87,7 +87,7 @@ internal sealed class ClusterState
         else if (kind == Namespace.Resource.Kind)
         {
             Queues.Apply(change);
-            _classes.Neighbours.Apply(change);
+            _classes.AffinityTerms.Apply(change);
         }
         else
         {
@@ -102,21 +102,21 @@ internal sealed class ClusterState
     public void Refresh()
     {
         Queues.Refresh(_pods.Values);
-        RefreshNeighbours();
+        RefreshAffinity();
         if (!_haveClaimsChanged) return;
         _haveClaimsChanged = false;
-        foreach (var waiting in Waiting) FollowClaims(waiting);
+        foreach (var waiting in Waiting) UpdateVolumeConstraints(waiting);
     }
 
     /// <summary>
-    /// Chooses nodes for pending pods and assumes the placements until <see cref="Settle"/> or the watch reports the
+    /// Chooses nodes for pending pods and assumes the placements until <see cref="FinishBinding"/> or the watch reports the
     /// result.
     /// </summary>
     /// <returns>The pods that were placed, or null if no pending pod could be tried.</returns>
     public List<ScheduledPod>? Place(int placementsMax)
     {
         var candidates = new List<List<ScheduledPod>>();
-        var lines = new List<QueueLine>();
+        var lines = new List<QueueBacklog>();
         var reordered = new List<(PodQueue Queue, Overtaking Overtaking)>();
         foreach (var queue in Queues.All)
         {
@@ -144,7 +144,7 @@ internal sealed class ClusterState
     }
 
     /// <param name="candidates">The pods of each line.</param>
-    private List<ScheduledPod> Place(List<QueueLine> lines, List<List<ScheduledPod>> candidates, int placementsMax)
+    private List<ScheduledPod> Place(List<QueueBacklog> lines, List<List<ScheduledPod>> candidates, int placementsMax)
     {
         Round.Place(Nodes, Queues.Tree, lines, placementsMax, _packing);
         var placed = new List<ScheduledPod>();
@@ -154,14 +154,14 @@ internal sealed class ClusterState
             {
                 var pod = candidates[line][index];
                 pod.Gpus = gpus;
-                Move(pod, SchedulingPhase.Assumed, Nodes.FactsOf(row)!.Name, isRoomTaken: true);
+                Move(pod, SchedulingPhase.Assumed, Nodes.AttributesOf(row)!.Name, isAllocated: true);
                 placed.Add(pod);
             }
         }
 
         for (var line = 0; line < lines.Count; line++)
         {
-            foreach (var index in lines[line].RefusedGangs) candidates[line][index].Gang!.StartsWith!.Refuse(this);
+            foreach (var index in lines[line].RejectedGangs) candidates[line][index].Gang!.StartsWith!.MarkUnschedulable(this);
         }
 
         return placed;
@@ -170,7 +170,7 @@ internal sealed class ClusterState
     /// <summary>
     /// Returns the first pods of a queue to try in a round. A gang takes the position of its first pod.
     /// </summary>
-    /// <param name="gangs">Receives the gangs. See <see cref="QueueLine.Gangs"/>.</param>
+    /// <param name="gangs">Receives the gangs. See <see cref="QueueBacklog.Gangs"/>.</param>
     private List<ScheduledPod> CandidatesOf(
         IEnumerable<ScheduledPod> waiting, int countMax, Dictionary<int, GangShape> gangs)
     {
@@ -184,8 +184,8 @@ internal sealed class ClusterState
                 continue;
             }
 
-            if (gang.First != pod || gang.IsRefused(this) || !gang.IsReady) continue;
-            if (gang.Starters(CanTry) is not var (together, shape)) continue;
+            if (gang.First != pod || gang.IsUnschedulable(this) || !gang.IsReady) continue;
+            if (gang.InitialPods(CanTry) is not var (together, shape)) continue;
             gangs.Add(pods.Count, shape);
             pods.AddRange(together);
         }
@@ -194,7 +194,8 @@ internal sealed class ClusterState
     }
 
     private bool CanTry(ScheduledPod pod) =>
-        !pod.Class.IsHopeless(Nodes) && Queues.Tree.LimitAgainst(pod.Queue.Node!, pod.Class.Requests) is null;
+        !pod.Class.IsKnownUnschedulable(Nodes)
+            && Queues.Tree.FindExceededLimit(pod.Queue.Node!, pod.Class.Requests) is null;
 
     /// <summary>Returns the pods that hold resources on a node.</summary>
     public IReadOnlyCollection<ScheduledPod> PodsOn(string nodeName) => _podsOn.GetValueOrDefault(nodeName) ?? [];
@@ -203,51 +204,51 @@ internal sealed class ClusterState
     public void SetVictim(ScheduledPod pod, bool isVictim)
     {
         pod.IsVictim = isVictim;
-        FollowLeaving(pod);
+        UpdateTerminating(pod);
     }
 
     /// <summary>Reserves resources for a pending pod on a node that other pods must leave first.</summary>
     public void Nominate(ScheduledPod pod, int row) =>
-        Move(pod, SchedulingPhase.Nominated, Nodes.FactsOf(row)!.Name);
+        Move(pod, SchedulingPhase.Nominated, Nodes.AttributesOf(row)!.Name);
 
     /// <summary>Reserves resources for a pod until its whole gang fits.</summary>
-    public void Keep(ScheduledPod pod, int row)
+    public void Reserve(ScheduledPod pod, int row)
     {
         Nominate(pod, row);
-        pod.Gang!.StartsWith!.Kept.Add(pod);
+        pod.Gang!.StartsWith!.Reserved.Add(pod);
     }
 
     /// <summary>Releases a gang's reservation and returns its pods to pending.</summary>
     public void Release(Gang gang)
     {
-        foreach (var pod in gang.Kept.ToList()) Release(pod);
+        foreach (var pod in gang.Reserved.ToList()) Release(pod);
     }
 
     /// <summary>Releases a pod's reservation and returns it to pending.</summary>
     public void Release(ScheduledPod pod) => Move(pod, SchedulingPhase.Waiting, null);
 
     /// <summary>Places the gangs with a reservation that now fit, and returns their pods for binding.</summary>
-    public List<ScheduledPod> TakeKept()
+    public List<ScheduledPod> PromoteReserved()
     {
         var ready = new List<ScheduledPod>();
         foreach (var gang in Gangs.All)
         {
-            if (gang.Kept.Count == 0 || gang.IsRefused(this)) continue;
+            if (gang.Reserved.Count == 0 || gang.IsUnschedulable(this)) continue;
             // Retry the whole gang, because capacity may have been freed elsewhere.
-            var before = Nodes.RoomVersion;
-            var places = gang.Kept.ConvertAll(pod => (Pod: pod, Row: Nodes.RowOf(pod.NodeName!)));
+            var before = Nodes.AvailabilityVersion;
+            var places = gang.Reserved.ConvertAll(pod => (Pod: pod, Row: Nodes.RowOf(pod.NodeName!)));
             Release(gang);
             if (!gang.IsReady || gang.First!.Queue.Node is not { } queue) continue;
-            if (gang.Starters(pod => pod.Class.IsPossible(Nodes)) is not var (pods, shape)) continue;
-            var line = new QueueLine(queue, [.. pods.Select(pod => pod.Class)])
+            if (gang.InitialPods(pod => pod.Class.FitsEmptyNode(Nodes)) is not var (pods, shape)) continue;
+            var line = new QueueBacklog(queue, [.. pods.Select(pod => pod.Class)])
             {
                 Gangs = new Dictionary<int, GangShape> { [0] = shape },
             };
             ready.AddRange(Place([line], [pods], pods.Count));
             if (gang.HasStarted || places.Exists(place => place.Row == BestFit.None)) continue;
-            foreach (var (pod, row) in places) Keep(pod, row);
-            Nodes.RoomVersion = before;
-            gang.Refuse(this);
+            foreach (var (pod, row) in places) Reserve(pod, row);
+            Nodes.AvailabilityVersion = before;
+            gang.MarkUnschedulable(this);
         }
 
         return ready;
@@ -257,23 +258,23 @@ internal sealed class ClusterState
     /// Returns the nominated pods whose victims have terminated, for binding. Pods whose nomination can no longer
     /// succeed return to pending.
     /// </summary>
-    public List<ScheduledPod> TakeNominated()
+    public List<ScheduledPod> PromoteNominated()
     {
         var ready = new List<ScheduledPod>();
-        foreach (var pod in Unsettled(SchedulingPhase.Nominated))
+        foreach (var pod in InFlight(SchedulingPhase.Nominated))
         {
-            if (pod.Gang?.Upwards.Any(gang => gang.Kept.Count > 0) == true) continue;
+            if (pod.Gang?.SelfAndAncestors.Any(gang => gang.Reserved.Count > 0) == true) continue;
             var row = Nodes.RowOf(pod.NodeName!);
             var isPossible = row != BestFit.None && pod.Class.IsAdmittedBy(Nodes, row);
             // The victims may have freed different GPUs than expected.
-            if (isPossible) pod.Gpus = Nodes.ChooseGpus(row, pod.Class.Requests, pod.Gpus);
+            if (isPossible) pod.Gpus = Nodes.ReassignGpus(row, pod.Class.Requests, pod.Gpus);
             if (isPossible && !pod.Class.IsOvercommitted(Nodes, row)
                 && !(pod.Queue.Node is { } queue && Queues.Tree.IsOverLimit(queue, pod.Class.Requests)))
             {
                 Move(pod, SchedulingPhase.Assumed, pod.NodeName);
                 ready.Add(pod);
             }
-            else if (!isPossible || !PodsOn(pod.NodeName!).Any(other => other.IsLeaving))
+            else if (!isPossible || !PodsOn(pod.NodeName!).Any(other => other.IsTerminating))
             {
                 Move(pod, SchedulingPhase.Waiting, null);
             }
@@ -287,21 +288,21 @@ internal sealed class ClusterState
     /// <see cref="SchedulingPhase.Waiting"/> if the binding was rejected, which frees its resources. In other phases
     /// the resources stay allocated, because the binding may have been stored.
     /// </param>
-    public void Settle(ScheduledPod pod, SchedulingPhase next)
+    public void FinishBinding(ScheduledPod pod, SchedulingPhase next)
     {
-        if (!_unsettled.Contains(pod)) return;
+        if (!_inFlight.Contains(pod)) return;
         Move(pod, next, next == SchedulingPhase.Waiting ? null : pod.NodeName);
         // Its claims may have been assigned a node while the binding was in flight.
-        if (next == SchedulingPhase.Waiting) FollowClaims(pod);
+        if (next == SchedulingPhase.Waiting) UpdateVolumeConstraints(pod);
     }
 
     /// <summary>Resolves a conflicting binding from the pod's current state on the server.</summary>
     /// <param name="current">The pod as read after the binding was rejected, or null if it was deleted.</param>
-    public void SettleDoubt(ScheduledPod pod, ResourceObject? current)
+    public void ResolveConflict(ScheduledPod pod, ResourceObject? current)
     {
-        if (pod.Phase != SchedulingPhase.Doubted) return;
-        if (current is null || current.Uid != pod.Pod.Uid) Move(pod, SchedulingPhase.Uncounted, null);
-        else Take(current, isProof: true);
+        if (pod.Phase != SchedulingPhase.Conflicted) return;
+        if (current is null || current.Uid != pod.Pod.Uid) Move(pod, SchedulingPhase.Untracked, null);
+        else UpsertPod(current, isLiveRead: true);
     }
 
     private PodClass ClassOf(Pod pod) => _classes.Of(pod, Gangs.Of(pod));
@@ -316,30 +317,30 @@ internal sealed class ClusterState
 
         // The group tree changes. Pods can be created before their group or outlive it.
         var gang = Gangs.Of(change.Latest.Key);
-        var top = gang.Upwards.Last();
-        foreach (var pod in Unsettled(SchedulingPhase.Nominated))
+        var top = gang.SelfAndAncestors.Last();
+        foreach (var pod in InFlight(SchedulingPhase.Nominated))
         {
-            if (pod.Gang?.Upwards.Last() == top) Release(pod);
+            if (pod.Gang?.SelfAndAncestors.Last() == top) Release(pod);
         }
 
-        var concerned = (top.IsInCircle ? top : gang).Pods.ToList();
+        var affected = (top.IsInCycle ? top : gang).Pods.ToList();
         Gangs.Apply(change);
-        foreach (var pod in concerned) Reclassify(pod);
+        foreach (var pod in affected) Reclassify(pod);
     }
 
-    private void RefreshNeighbours()
+    private void RefreshAffinity()
     {
-        var neighbours = _classes.Neighbours;
-        if (neighbours.Count > _selectionsMax)
+        var neighbors = _classes.AffinityTerms;
+        if (neighbors.Count > _selectionsMax)
         {
             _classes.Clear();
             foreach (var pod in _pods.Values) Reclassify(pod);
-            _selectionsMax = (2 * neighbours.Count) + SpareSelectionsMax;
+            _selectionsMax = (2 * neighbors.Count) + SpareSelectionsMax;
         }
 
-        while (neighbours.HasChanged)
+        while (neighbors.HasChanged)
         {
-            foreach (var pod in neighbours.TakeChanged(_pods.Values)) Reclassify(pod);
+            foreach (var pod in neighbors.DrainAffected(_pods.Values)) Reclassify(pod);
         }
     }
 
@@ -349,34 +350,34 @@ internal sealed class ClusterState
         var next = ClassOf(pod.Pod.As<Pod>());
         if (pod.NodeName is null)
         {
-            if (pod.Phase == SchedulingPhase.Waiting) pod.Queue.Change(pod, next);
+            if (pod.Phase == SchedulingPhase.Waiting) pod.Queue.ChangeClass(pod, next);
             else pod.Class = next;
             return;
         }
 
         // Once a pod has a node, only its requests and the selections that match it are relevant.
-        if (next.Neighbours.Sets.SequenceEqual(pod.Class.Neighbours.Sets)
+        if (next.Affinity.Sets.SequenceEqual(pod.Class.Affinity.Sets)
             && next.Requests.SequenceEqual(pod.Class.Requests))
         {
             return;
         }
 
         var row = Nodes.RowOf(pod.NodeName);
-        if (row != BestFit.None) pod.Leave(Nodes, row);
+        if (row != BestFit.None) pod.Deallocate(Nodes, row);
         if (pod.Queue.Node is { } queue)
         {
-            Queues.Tree.Give(queue, pod.Class.Requests);
-            Queues.Tree.Take(queue, next.Requests);
+            Queues.Tree.Release(queue, pod.Class.Requests);
+            Queues.Tree.Allocate(queue, next.Requests);
         }
 
         pod.Class = next;
-        if (row != BestFit.None) pod.Enter(Nodes, row);
+        if (row != BestFit.None) pod.Allocate(Nodes, row);
     }
 
-    private void FollowClaims(ScheduledPod waiting)
+    private void UpdateVolumeConstraints(ScheduledPod waiting)
     {
         var pod = waiting.Pod.As<Pod>();
-        if (ClaimPlaces.HasClaims(pod)) waiting.Queue.Change(waiting, ClassOf(pod));
+        if (VolumeConstraints.HasClaims(pod)) waiting.Queue.ChangeClass(waiting, ClassOf(pod));
     }
 
     private void ApplyNode(CacheChange change)
@@ -387,7 +388,7 @@ internal sealed class ClusterState
         {
             if (Nodes.RowOf(name) is var old and not BestFit.None)
             {
-                foreach (var pod in pods) pod.Leave(Nodes, old);
+                foreach (var pod in pods) pod.Deallocate(Nodes, old);
             }
 
             Nodes.Remove(name);
@@ -396,9 +397,9 @@ internal sealed class ClusterState
 
         var node = change.Latest.As<Node>();
         var isNew = Nodes.RowOf(name) == BestFit.None;
-        var row = Nodes.Set(NodeMirror.FactsOf(node), NodeMirror.AllocatableOf(node, Nodes));
+        var row = Nodes.Set(NodeConverter.FactsOf(node), NodeConverter.AllocatableOf(node, Nodes));
         if (!isNew) return;
-        foreach (var pod in pods) pod.Enter(Nodes, row);
+        foreach (var pod in pods) pod.Allocate(Nodes, row);
     }
 
     private void ApplyPod(CacheChange change)
@@ -407,35 +408,36 @@ internal sealed class ClusterState
         // A pod that was deleted and recreated between two observations is a different pod.
         if (change.Old is { } old && old.Uid != item.Uid) Forget(old.Uid);
         if (change.IsDeleted) Forget(item.Uid);
-        else Take(item, isProof: false);
+        else UpsertPod(item, isLiveRead: false);
     }
 
-    /// <param name="isProof">
+    /// <param name="isLiveRead">
     /// Whether the pod was read after its binding was rejected. A watch event can predate the binding, so an unbound
     /// pod in one proves nothing.
     /// </param>
-    private void Take(ResourceObject item, bool isProof)
+    private void UpsertPod(ResourceObject item, bool isLiveRead)
     {
         var view = item.As<Pod>();
         var pod = _pods.GetValueOrDefault(item.Uid);
         if (item.ResourceVersion < pod?.Pod.ResourceVersion) return;
         if (view.IsFinished)
         {
-            if (view.IsBound) Gangs.End(view);
+            if (view.IsBound) Gangs.OnPodFinished(view);
             Forget(item.Uid);
         }
         else if (view.IsBound)
         {
             pod ??= New(item, view);
-            Follow(pod, item);
+            UpdateAssignedPod(pod, item);
             Move(pod, SchedulingPhase.Bound, view.Spec.NodeName);
         }
-        else if (pod?.NodeName is not null && !isProof && (pod.Phase != SchedulingPhase.Nominated || IsOurs(view)))
+        else if (pod?.NodeName is not null && !isLiveRead
+            && (pod.Phase != SchedulingPhase.Nominated || IsSchedulable(view)))
         {
             // Its binding is in flight. The watch or the response will report the result.
-            Follow(pod, item);
+            UpdateAssignedPod(pod, item);
         }
-        else if (!IsOurs(view))
+        else if (!IsSchedulable(view))
         {
             Forget(item.Uid);
         }
@@ -444,8 +446,8 @@ internal sealed class ClusterState
             // Remove and re-add the pod, because its position in the queue may change.
             if (pod is not null)
             {
-                Move(pod, SchedulingPhase.Uncounted, null);
-                pod.Renew(item, ClassOf(view));
+                Move(pod, SchedulingPhase.Untracked, null);
+                pod.Update(item, ClassOf(view));
             }
 
             Move(pod ?? New(item, view), SchedulingPhase.Waiting, null);
@@ -453,82 +455,82 @@ internal sealed class ClusterState
     }
 
     /// <summary>Applies the new state of a pod that has a node.</summary>
-    private void Follow(ScheduledPod pod, ResourceObject item)
+    private void UpdateAssignedPod(ScheduledPod pod, ResourceObject item)
     {
         var (before, now) = (pod.Pod.As<Pod>().Metadata, item.As<Pod>().Metadata);
-        pod.Renew(item);
-        FollowLeaving(pod);
+        pod.Update(item);
+        UpdateTerminating(pod);
         // The spec has changed, perhaps by a resize.
         if (before.Generation != now.Generation) Reclassify(pod);
         // Label changes and termination both affect which selections match the pod.
-        if (_classes.Neighbours.Count == 0) return;
+        if (_classes.AffinityTerms.Count == 0) return;
         if (before.IsBeingDeleted != now.IsBeingDeleted || !(before.Labels ?? []).SequenceEqual(now.Labels ?? []))
         {
             Reclassify(pod);
         }
     }
 
-    private void FollowLeaving(ScheduledPod pod)
+    private void UpdateTerminating(ScheduledPod pod)
     {
-        if (pod.NodeName is not null && pod.IsLeaving) _leaving.Add(pod);
-        else _leaving.Remove(pod);
+        if (pod.NodeName is not null && pod.IsTerminating) _terminating.Add(pod);
+        else _terminating.Remove(pod);
     }
 
     private ScheduledPod New(ResourceObject item, Pod view)
     {
         var wanted = ClassOf(view);
-        wanted.Arrive(Nodes, _packing);
+        wanted.RecordArrival(Nodes, _packing);
         return new(item, wanted) { Queue = Queues.Of(item.Namespace!), Gang = Gangs.Of(view) };
     }
 
-    private static bool IsOurs(Pod pod) => !pod.Metadata.IsBeingDeleted && pod.Spec.SchedulingGates.IsEmpty
+    private static bool IsSchedulable(Pod pod) => !pod.Metadata.IsBeingDeleted && pod.Spec.SchedulingGates.IsEmpty
         && (pod.Spec.SchedulerName ?? SchedulerName) == SchedulerName;
 
     private void Forget(string uid)
     {
         if (!_pods.TryGetValue(uid, out var pod)) return;
-        Move(pod, SchedulingPhase.Uncounted, null);
+        Move(pod, SchedulingPhase.Untracked, null);
         Gangs.Trim(pod.Gang);
     }
 
     /// <summary>
     /// Performs every phase transition, and updates the indexes and the usage of the pod's node and queue.
     /// </summary>
-    /// <param name="isRoomTaken">Whether the round has already allocated the resources.</param>
-    private void Move(ScheduledPod pod, SchedulingPhase next, string? nodeName, bool isRoomTaken = false)
+    /// <param name="isAllocated">Whether the round has already allocated the resources.</param>
+    private void Move(ScheduledPod pod, SchedulingPhase next, string? nodeName, bool isAllocated = false)
     {
         var before = pod.NodeName;
         Version++;
         if (pod.Phase == SchedulingPhase.Waiting) pod.Queue.Remove(pod);
-        if (before is null && nodeName is not null) pod.Arrive(ref _lastArrival);
+        if (before is null && nodeName is not null) pod.StampAssignment(ref _lastArrival);
         var phase = pod.Phase;
         pod.MoveTo(next, nodeName);
-        pod.Gang?.Follow(pod, phase, next);
+        pod.Gang?.OnPhaseChanged(pod, phase, next);
         if (next == SchedulingPhase.Waiting) pod.Queue.Add(pod);
-        if (next == SchedulingPhase.Uncounted) _pods.Remove(pod.Pod.Uid);
+        if (next == SchedulingPhase.Untracked) _pods.Remove(pod.Pod.Uid);
         else _pods[pod.Pod.Uid] = pod;
-        var isSettled = next is SchedulingPhase.Uncounted or SchedulingPhase.Waiting or SchedulingPhase.Bound;
-        if (isSettled) _unsettled.Remove(pod);
-        else _unsettled.Add(pod);
+        var isStable = next is SchedulingPhase.Untracked or SchedulingPhase.Waiting or SchedulingPhase.Bound;
+        if (isStable) _inFlight.Remove(pod);
+        else _inFlight.Add(pod);
         if (nodeName == before) return;
 
-        FollowLeaving(pod);
+        UpdateTerminating(pod);
         if (before is not null)
         {
             _podsOn[before].Remove(pod);
             if (_podsOn[before].Count == 0) _podsOn.Remove(before);
-            pod.Queue.Release(pod);
-            if (Nodes.RowOf(before) is var old and not BestFit.None) pod.Leave(Nodes, old);
+            pod.Queue.RemoveAssigned(pod);
+            if (Nodes.RowOf(before) is var old and not BestFit.None) pod.Deallocate(Nodes, old);
             pod.Gpus = default;
-            if (pod.Queue.Node is { } queue) Queues.Tree.Give(queue, pod.Class.Requests);
+            if (pod.Queue.Node is { } queue) Queues.Tree.Release(queue, pod.Class.Requests);
         }
 
         if (nodeName is null) return;
         if (!_podsOn.TryGetValue(nodeName, out var pods)) _podsOn.Add(nodeName, pods = []);
         pods.Add(pod);
-        pod.Queue.Hold(pod);
-        if (isRoomTaken) return;
-        if (Nodes.RowOf(nodeName) is var row and not BestFit.None) pod.Enter(Nodes, row);
-        if (pod.Queue.Node is { } home) Queues.Tree.Take(home, pod.Class.Requests);
+        pod.Queue.AddAssigned(pod);
+        if (isAllocated) return;
+        if (Nodes.RowOf(nodeName) is var row and not BestFit.None) pod.Allocate(Nodes, row);
+        if (pod.Queue.Node is { } queueNode) Queues.Tree.Allocate(queueNode, pod.Class.Requests);
     }
 }

@@ -46,12 +46,12 @@ internal sealed class FailureSearch(Func<ClusterState> newState, TimeProvider ti
             foreach (var item in objects) state.Apply(new(null, item));
             state.Refresh();
             while (state.Place(SchedulingLoop.BindingsMax) is not null) state.Refresh();
-            var chooser = new EvictionChooser(time);
+            var chooser = new VictimSelector(time);
             var evictions = chooser.Choose(state);
-            new GangKeeper(time).Keep(state, gang => chooser.TryMakeRoom(state, gang, evictions));
-            var (explanations, shares) = (new Dictionary<PodClass, Explanation>(), new QueueShares(state));
+            new GangReservation(time).Update(state, gang => chooser.TryPreemptFor(state, gang, evictions));
+            var (explanations, shares) = (new Dictionary<PodClass, FitDiagnosis>(), new QueueShares(state));
             foreach (var pod in state.Waiting) PendingReason.Of(state, pod, explanations, shares);
-            QueueStatuses.Of(state);
+            QueueStatusWriter.Of(state);
             return false;
         }
         catch (Exception)

@@ -12,10 +12,10 @@ namespace ControlPlane.Controllers.Scheduling;
 /// <param name="key">The group's kind and name.</param>
 internal sealed class Gang(ResourceKey key)
 {
-    private readonly List<Gang> _parts = [];
+    private readonly List<Gang> _children = [];
     private readonly SortedSet<ScheduledPod> _waiting = new(ScheduledPod.QueueOrder);
-    private readonly HashSet<ScheduledPod> _holders = [];
-    private (long Room, object Queues) _refusedAt;
+    private readonly HashSet<ScheduledPod> _assigned = [];
+    private (long Capacity, object Queues) _unschedulableAt;
     private bool _endsTogether;
 
     public ResourceKey Key => key;
@@ -31,14 +31,14 @@ internal sealed class Gang(ResourceKey key)
     /// <summary>The name of its parent CompositePodGroup, or null.</summary>
     public string? ParentName { get; private set; }
 
-    /// <summary>The parent gang. Null if it has none or if <see cref="IsInCircle"/>.</summary>
+    /// <summary>The parent gang. Null if it has none or if <see cref="IsInCycle"/>.</summary>
     public Gang? Parent { get; private set; }
 
     /// <summary>Whether its parent is also its descendant. If so, its pods stay pending.</summary>
-    public bool IsInCircle => ParentName is not null && Parent is null;
+    public bool IsInCycle => ParentName is not null && Parent is null;
 
     /// <summary>This gang and its ancestors, from the bottom up.</summary>
-    public IEnumerable<Gang> Upwards
+    public IEnumerable<Gang> SelfAndAncestors
     {
         get
         {
@@ -47,23 +47,23 @@ internal sealed class Gang(ResourceKey key)
     }
 
     /// <summary>Whether it is nested deeper than allowed, in which case it does not start as a gang.</summary>
-    public bool IsTooDeep => Upwards.Skip(Workload.LevelsMax).Any();
+    public bool IsTooDeep => SelfAndAncestors.Skip(Workload.LevelsMax).Any();
 
     /// <summary>
     /// The highest gang, from this one up, that has not started. Null if its pods are placed individually.
     /// </summary>
-    public Gang? StartsWith => Upwards.LastOrDefault(gang => !gang.HasStarted);
+    public Gang? StartsWith => SelfAndAncestors.LastOrDefault(gang => !gang.HasStarted);
 
     /// <summary>
     /// The highest gang, from this one up, that is disrupted as a whole. Null if its pods are preempted individually.
     /// </summary>
-    public Gang? EndsWith => Upwards.LastOrDefault(gang => gang._endsTogether);
+    public Gang? DisruptedWith => SelfAndAncestors.LastOrDefault(gang => gang._endsTogether);
 
     /// <summary>The group object, or null if it does not exist.</summary>
     public ResourceObject? Group { get; private set; }
 
     /// <summary>The rule that confines its pods to one topology domain, or null.</summary>
-    public TogetherRule? Together { get; private set; }
+    public ColocationRule? Together { get; private set; }
 
     /// <summary>The number of members that must start together.</summary>
     public int MinCount { get; private set; } = int.MaxValue;
@@ -72,63 +72,63 @@ internal sealed class Gang(ResourceKey key)
     /// Whether members are placed individually, because enough of them have been scheduled together or only one is
     /// required.
     /// </summary>
-    public bool HasStarted => IsWhole || (MinCount == 1 && !IsInCircle);
+    public bool HasStarted => WasScheduled || (MinCount == 1 && !IsInCycle);
 
     /// <summary>
     /// Whether enough pods have been scheduled together. Any pod that is or was bound proves this, because none is
     /// bound earlier.
     /// </summary>
-    public bool IsWhole { get; private set; }
+    public bool WasScheduled { get; private set; }
 
     /// <summary>Whether the group's status already records that it was scheduled.</summary>
     public bool IsReported { get; set; }
 
     /// <summary>The gang's pods that have a node, excluding those that only have a reservation.</summary>
-    public IReadOnlyCollection<ScheduledPod> Holders => _holders;
+    public IReadOnlyCollection<ScheduledPod> Assigned => _assigned;
 
-    public int HolderCount => _holders.Count;
+    public int AssignedCount => _assigned.Count;
 
     /// <summary>The pods that are pending or have a node.</summary>
-    public IEnumerable<ScheduledPod> Pods => _waiting.Concat(_holders);
+    public IEnumerable<ScheduledPod> Pods => _waiting.Concat(_assigned);
 
     /// <summary>The first pending pod, or null.</summary>
     public ScheduledPod? First => _waiting.Min;
 
     /// <summary>The pods that hold a reservation until the whole gang fits.</summary>
-    public List<ScheduledPod> Kept { get; } = [];
+    public List<ScheduledPod> Reserved { get; } = [];
 
     /// <summary>The sequence number of its last reservation, or 0 if it has had none.</summary>
-    public long LastTurn { get; set; }
+    public long LastReservation { get; set; }
 
     /// <summary>The number of pending pods, or of child groups with enough pending pods.</summary>
-    public int WaitingMemberCount => IsComposite ? _parts.Count(part => part.HasEnough) : _waiting.Count;
+    public int WaitingMemberCount => IsComposite ? _children.Count(part => part.HasEnough) : _waiting.Count;
 
     /// <summary>
     /// Whether it is the top gang that has not started, holds no reservation and has all required members.
     /// </summary>
-    public bool IsReady => !HasStarted && Kept.Count == 0 && StartsWith == this && HasEnough;
+    public bool IsReady => !HasStarted && Reserved.Count == 0 && StartsWith == this && HasEnough;
 
     public bool IsEmpty =>
-        Group is null && HolderCount == 0 && _waiting.Count == 0 && Kept.Count == 0 && _parts.Count == 0;
+        Group is null && AssignedCount == 0 && _waiting.Count == 0 && Reserved.Count == 0 && _children.Count == 0;
 
-    private bool HasEnough => !IsInCircle && !IsTooDeep && WaitingMemberCount >= MinCount;
+    private bool HasEnough => !IsInCycle && !IsTooDeep && WaitingMemberCount >= MinCount;
 
     /// <summary>Returns the pods with which a ready gang can start.</summary>
     /// <param name="canTry">Returns false for a pod that is known not to fit.</param>
     /// <returns>Null if too few pods remain.</returns>
-    public (List<ScheduledPod> Pods, GangShape Shape)? Starters(Predicate<ScheduledPod> canTry)
+    public (List<ScheduledPod> Pods, GangShape Shape)? InitialPods(Predicate<ScheduledPod> canTry)
     {
         var pods = new List<ScheduledPod>();
-        if (AddStarters(pods, canTry) is not { } shape) return null;
+        if (AddInitialPods(pods, canTry) is not { } shape) return null;
         // The first child to start determines the topology domains of its ancestors.
-        foreach (var above in Upwards.Skip(1)) shape = new([shape], 1, above.Together);
+        foreach (var above in SelfAndAncestors.Skip(1)) shape = new([shape], 1, above.Together);
         return (pods, shape);
     }
 
     /// <summary>Applies the latest state of the group, or null if it was deleted.</summary>
     public void Apply(ResourceObject? group, NodeTable nodes)
     {
-        if (group is null || group.Uid != Group?.Uid) (Together, IsWhole) = (null, false);
+        if (group is null || group.Uid != Group?.Uid) (Together, WasScheduled) = (null, false);
         Group = group;
         var spec = IsComposite ? group?.As<CompositePodGroup>().Spec : group?.As<PodGroup>().Spec;
         var status = IsComposite ? group?.As<CompositePodGroup>().Status : group?.As<PodGroup>().Status;
@@ -136,9 +136,9 @@ internal sealed class Gang(ResourceKey key)
         ParentName = spec?.ParentCompositePodGroupName;
         _endsTogether = spec?.EndsTogether == true;
         IsReported = status?.Conditions.IsTrue(PodGroupStatus.InitiallyScheduledOf(key.Resource)) == true;
-        IsWhole |= group is not null && (IsReported || HolderCount > 0);
+        WasScheduled |= group is not null && (IsReported || AssignedCount > 0);
         if (spec?.TopologyKey is { } label) Together ??= new(new(), nodes.TopologyOf(label), group!.Uid);
-        ForgetRefusals();
+        ClearUnschedulable();
     }
 
     /// <summary>Moves this gang and its pods under another gang. The pods must not hold a reservation.</summary>
@@ -146,70 +146,72 @@ internal sealed class Gang(ResourceKey key)
     public void MoveUnder(Gang? parent)
     {
         if (parent == Parent) return;
-        foreach (var above in Upwards.Skip(1))
+        foreach (var above in SelfAndAncestors.Skip(1))
         {
             foreach (var pod in _waiting) above._waiting.Remove(pod);
-            above._holders.ExceptWith(_holders);
+            above._assigned.ExceptWith(_assigned);
         }
 
-        Parent?._parts.Remove(this);
+        Parent?._children.Remove(this);
         Parent = parent;
-        parent?._parts.Add(this);
-        foreach (var above in Upwards.Skip(1))
+        parent?._children.Add(this);
+        foreach (var above in SelfAndAncestors.Skip(1))
         {
             foreach (var pod in _waiting) above._waiting.Add(pod);
-            above._holders.UnionWith(_holders);
-            above.IsWhole |= IsWhole;
+            above._assigned.UnionWith(_assigned);
+            above.WasScheduled |= WasScheduled;
         }
 
-        ForgetRefusals();
+        ClearUnschedulable();
     }
 
     /// <summary>Records a phase transition of one of this PodGroup's pods.</summary>
-    public void Follow(ScheduledPod pod, SchedulingPhase before, SchedulingPhase next)
+    public void OnPhaseChanged(ScheduledPod pod, SchedulingPhase before, SchedulingPhase next)
     {
-        var hasNode = next is not (SchedulingPhase.Uncounted or SchedulingPhase.Waiting or SchedulingPhase.Nominated);
-        foreach (var gang in Upwards)
+        var hasNode = next is not (SchedulingPhase.Untracked or SchedulingPhase.Waiting or SchedulingPhase.Nominated);
+        foreach (var gang in SelfAndAncestors)
         {
             if (before == SchedulingPhase.Waiting) gang._waiting.Remove(pod);
             if (next == SchedulingPhase.Waiting) gang._waiting.Add(pod);
-            if (hasNode) gang._holders.Add(pod);
-            else gang._holders.Remove(pod);
-            if (next != SchedulingPhase.Nominated) gang.Kept.Remove(pod);
-            gang.IsWhole |= gang.HolderCount > 0;
+            if (hasNode) gang._assigned.Add(pod);
+            else gang._assigned.Remove(pod);
+            if (next != SchedulingPhase.Nominated) gang.Reserved.Remove(pod);
+            gang.WasScheduled |= gang.AssignedCount > 0;
         }
 
         // This child may fit where its siblings did not.
-        if (before == SchedulingPhase.Uncounted && _waiting.Count == MinCount) Parent?.ForgetRefusals();
+        if (before == SchedulingPhase.Untracked && _waiting.Count == MinCount) Parent?.ClearUnschedulable();
     }
 
     /// <summary>Records that one of the gang's pods has finished on its node.</summary>
-    public void End()
+    public void OnPodFinished()
     {
-        foreach (var gang in Upwards) gang.IsWhole = true;
+        foreach (var gang in SelfAndAncestors) gang.WasScheduled = true;
     }
 
     /// <summary>Records that the gang did not fit.</summary>
-    public void Refuse(ClusterState state) => _refusedAt = (state.Nodes.RoomVersion, state.Queues.Tree);
+    public void MarkUnschedulable(ClusterState state) =>
+        _unschedulableAt = (state.Nodes.AvailabilityVersion, state.Queues.Tree);
 
     /// <summary>Returns whether the gang did not fit and no capacity has been freed since.</summary>
-    public bool IsRefused(ClusterState state) => _refusedAt == (state.Nodes.RoomVersion, state.Queues.Tree);
+    public bool IsUnschedulable(ClusterState state) =>
+        _unschedulableAt == (state.Nodes.AvailabilityVersion, state.Queues.Tree);
 
     public override string ToString() => $"{key.Resource.Kind.Kind} \"{Name}\"";
 
-    private void ForgetRefusals()
+    private void ClearUnschedulable()
     {
-        foreach (var gang in Upwards) gang._refusedAt = default;
+        foreach (var gang in SelfAndAncestors) gang._unschedulableAt = default;
     }
 
-    private GangShape? AddStarters(List<ScheduledPod> pods, Predicate<ScheduledPod> canTry)
+    private GangShape? AddInitialPods(List<ScheduledPod> pods, Predicate<ScheduledPod> canTry)
     {
         if (!HasEnough) return null;
         var before = pods.Count;
         if (IsComposite)
         {
-            var parts = _parts.OrderBy(part => part.Name, StringComparer.Ordinal)
-                .Select(part => part.AddStarters(pods, canTry)).OfType<GangShape>().ToList();
+            var parts = _children.OrderBy(part => part.Name, StringComparer.Ordinal)
+                .Select(part => part.AddInitialPods(pods, canTry)).OfType<GangShape>().ToList();
             if (parts.Count >= MinCount) return new(parts, MinCount, Together);
         }
         else

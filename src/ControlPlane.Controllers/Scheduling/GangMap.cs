@@ -19,11 +19,11 @@ internal sealed class GangMap(NodeTable nodes)
         var gang = Of(change.Latest.Key);
         var parentName = gang.ParentName;
         gang.Apply(change.New, nodes);
-        Join(gang);
+        LinkToParent(gang);
         if (gang.IsComposite && parentName is not null && parentName != gang.ParentName)
         {
             // The change may have broken a cycle.
-            foreach (var other in All.Where(other => other.IsInCircle).ToList()) Join(other);
+            foreach (var other in All.Where(other => other.IsInCycle).ToList()) LinkToParent(other);
         }
 
         Trim(gang);
@@ -36,9 +36,9 @@ internal sealed class GangMap(NodeTable nodes)
     }
 
     /// <summary>Records that a pod has finished on its node.</summary>
-    public void End(Pod pod)
+    public void OnPodFinished(Pod pod)
     {
-        if (GroupOf(pod) is { } key) _gangs.GetValueOrDefault(NameOf(key))?.End();
+        if (GroupOf(pod) is { } key) _gangs.GetValueOrDefault(NameOf(key))?.OnPodFinished();
     }
 
     /// <summary>Returns the pod's gang, or null if it is not in a group.</summary>
@@ -51,13 +51,13 @@ internal sealed class GangMap(NodeTable nodes)
         return gang;
     }
 
-    private void Join(Gang gang)
+    private void LinkToParent(Gang gang)
     {
         var before = gang.Parent;
         var parent = gang.ParentName is { } name
             ? Of(new ResourceKey(CompositePodGroup.Resource, gang.Key.Namespace, name))
             : null;
-        gang.MoveUnder(parent?.Upwards.Contains(gang) == true ? null : parent);
+        gang.MoveUnder(parent?.SelfAndAncestors.Contains(gang) == true ? null : parent);
         Trim(before);
     }
 

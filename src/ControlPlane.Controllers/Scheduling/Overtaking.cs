@@ -7,7 +7,7 @@ namespace ControlPlane.Controllers.Scheduling;
 /// <param name="countMax">The maximum number of pods that may overtake one pod, across all rounds.</param>
 internal sealed class Overtaking(int countMax, Func<ScheduledPod, bool> fitsBadly)
 {
-    private readonly List<ScheduledPod> _heldBack = [];
+    private readonly List<ScheduledPod> _deferred = [];
 
     /// <summary>
     /// Returns the pods in scheduling order. Deferred pods keep their relative order and are never overtaken by gangs
@@ -17,22 +17,22 @@ internal sealed class Overtaking(int countMax, Func<ScheduledPod, bool> fitsBadl
     public IEnumerable<ScheduledPod> Order(IEnumerable<ScheduledPod> waiting)
     {
         // For each deferred pod, the value of passedCount at which it must be released.
-        var turns = new PriorityQueue<int, long>();
+        var deadlines = new PriorityQueue<int, long>();
         var (passedCount, releasedCount) = (0L, 0);
         foreach (var pod in waiting)
         {
             var isInGang = pod.Gang is not null;
-            while (turns.TryPeek(out var index, out var turn)
-                && (turn <= passedCount || isInGang || _heldBack[^1].Priority > pod.Priority))
+            while (deadlines.TryPeek(out var index, out var deadline)
+                && (deadline <= passedCount || isInGang || _deferred[^1].Priority > pod.Priority))
             {
-                turns.Dequeue();
-                while (releasedCount <= index) yield return _heldBack[releasedCount++];
+                deadlines.Dequeue();
+                while (releasedCount <= index) yield return _deferred[releasedCount++];
             }
 
             if (!isInGang && fitsBadly(pod))
             {
-                turns.Enqueue(_heldBack.Count, passedCount + countMax - pod.OvertakenCount);
-                _heldBack.Add(pod);
+                deadlines.Enqueue(_deferred.Count, passedCount + countMax - pod.OvertakenCount);
+                _deferred.Add(pod);
                 continue;
             }
 
@@ -40,14 +40,14 @@ internal sealed class Overtaking(int countMax, Func<ScheduledPod, bool> fitsBadl
             yield return pod;
         }
 
-        while (releasedCount < _heldBack.Count) yield return _heldBack[releasedCount++];
+        while (releasedCount < _deferred.Count) yield return _deferred[releasedCount++];
     }
 
     /// <summary>Adds to each deferred pod's count the pods behind it that were placed in this round.</summary>
     public void Count(IEnumerable<ScheduledPod> placed)
     {
-        var overtakers = placed.Except(_heldBack).Order(ScheduledPod.QueueOrder).ToList();
-        foreach (var pod in _heldBack)
+        var overtakers = placed.Except(_deferred).Order(ScheduledPod.QueueOrder).ToList();
+        foreach (var pod in _deferred)
         {
             pod.OvertakenCount += overtakers.Count - ~overtakers.BinarySearch(pod, ScheduledPod.QueueOrder);
         }

@@ -13,7 +13,7 @@ internal sealed record PendingReason(string Text, string Advice)
     /// <param name="explanations">This round's explanations, cached per pod class.</param>
     /// <param name="shares">Used to report that other queues take precedence. Null omits that part.</param>
     public static PendingReason Of(ClusterState state, ScheduledPod pod,
-        Dictionary<PodClass, Explanation> explanations, QueueShares? shares = null)
+        Dictionary<PodClass, FitDiagnosis> explanations, QueueShares? shares = null)
     {
         if (pod.Queue.Node is not { } queue)
         {
@@ -22,21 +22,21 @@ internal sealed record PendingReason(string Text, string Advice)
                 $"Create the queue, or change the namespace's label {Queue.NamespaceLabel}.");
         }
 
-        if (pod.Gang?.StartsWith is { } gang && pod.Class.IsPossible(state.Nodes)) return Of(pod.Gang, gang);
-        if (state.Queues.Tree.LimitAgainst(queue, pod.Class.Requests) is var (limited, resource))
+        if (pod.Gang?.StartsWith is { } gang && pod.Class.FitsEmptyNode(state.Nodes)) return Of(pod.Gang, gang);
+        if (state.Queues.Tree.FindExceededLimit(queue, pod.Class.Requests) is var (limited, resource))
         {
             var name = state.Nodes.ResourceName(resource);
-            var limit = limited.Terms.Limit.First(amount => amount.Resource == resource).Amount;
-            var used = state.Queues.Tree.UseOf(limited, resource);
-            var asked = pod.Class.Requests.First(amount => amount.Resource == resource).Amount;
+            var limit = limited.Settings.Limit.First(amount => amount.Resource == resource).Amount;
+            var used = state.Queues.Tree.UsageOf(limited, resource);
+            var requested = pod.Class.Requests.First(amount => amount.Resource == resource).Amount;
             return new(
-                $"queue \"{limited.Name}\" has reached its limit of {name}: {Show(name, limit)}.",
-                $"It uses {Show(name, used)}, and the pod requests {Show(name, asked)}.");
+                $"queue \"{limited.Name}\" has reached its limit of {name}: {Format(name, limit)}.",
+                $"It uses {Format(name, used)}, and the pod requests {Format(name, requested)}.");
         }
 
         if (!explanations.TryGetValue(pod.Class, out var explanation))
         {
-            explanations.Add(pod.Class, explanation = Explanation.Of(state.Nodes, pod.Class));
+            explanations.Add(pod.Class, explanation = FitDiagnosis.Of(state.Nodes, pod.Class));
         }
 
         var others = shares?.HasShareWithout(pod) == true
@@ -49,23 +49,24 @@ internal sealed record PendingReason(string Text, string Advice)
     private static PendingReason Of(Gang own, Gang whole)
     {
         if (whole.Group is null) return new($"{whole} does not exist.", "Create it.");
-        if (whole.IsInCircle) return new($"{whole} is its own ancestor.", "Recreate it without a parent.");
+        if (whole.IsInCycle) return new($"{whole} is its own ancestor.", "Recreate it without a parent.");
         if (own.IsTooDeep)
         {
             return new($"{own} is nested more than {Workload.LevelsMax} levels deep.", "Recreate it higher up.");
         }
 
-        var lacking = own.Upwards.FirstOrDefault(gang => !gang.HasStarted && gang.WaitingMemberCount < gang.MinCount);
-        if (whole.Kept.Count == 0 && lacking is not null)
+        var lacking = own.SelfAndAncestors.FirstOrDefault(
+            gang => !gang.HasStarted && gang.WaitingMemberCount < gang.MinCount);
+        if (whole.Reserved.Count == 0 && lacking is not null)
         {
             var state = lacking.IsComposite ? " with enough pods" : "";
             return new($"{Start(lacking)} has {lacking.WaitingMemberCount}{state}.", "");
         }
 
-        var places = own.Upwards.Where(gang => gang.Together is not null)
+        var places = own.SelfAndAncestors.Where(gang => gang.Together is not null)
             .Select(gang => $" in one {gang.Together!.Label}");
         return new($"{Start(whole)} there is not enough capacity{string.Concat(places)}.",
-            whole.Kept.Count > 0 ? "Capacity is reserved for it as it becomes free." : "");
+            whole.Reserved.Count > 0 ? "Capacity is reserved for it as it becomes free." : "");
 
         static string Start(Gang gang) => $"{gang} must start {gang.MinCount} {gang.Members} at once, and";
     }
@@ -75,25 +76,26 @@ internal sealed record PendingReason(string Text, string Advice)
     private static string AdviceOf(NearestFit? nearest)
     {
         if (nearest is null) return "";
-        if (nearest.Refusal is not null)
+        if (nearest.Rejection is not null)
         {
             return nearest.Shortages.IsEmpty
-                ? $"{nearest.NodeName} has enough capacity but {OfOne(nearest.Refusal)}."
+                ? $"{nearest.NodeName} has enough capacity but {ToSingular(nearest.Rejection)}."
                 : "";
         }
 
         // If none of the resource is free, a smaller request would not help.
         var shortages = nearest.Shortages;
         if (shortages.IsEmpty || shortages.Any(shortage => shortage.Free <= 0)) return "";
-        var wishes = shortages.Select(shortage => $"{shortage.Resource} {Show(shortage.Resource, shortage.Free)}");
-        var facts = shortages.Select(shortage => $"requests {Show(shortage.Resource, shortage.Asked)}, "
-            + $"the largest node has {Show(shortage.Resource, shortage.Largest)}");
-        return $"It would run on {nearest.NodeName} with {string.Join(" and ", wishes)} ({string.Join("; ", facts)}).";
+        var suggestions = shortages.Select(
+            shortage => $"{shortage.Resource} {Format(shortage.Resource, shortage.Free)}");
+        var facts = shortages.Select(shortage => $"requests {Format(shortage.Resource, shortage.Requested)}, "
+            + $"the largest node has {Format(shortage.Resource, shortage.Largest)}");
+        return $"It would run on {nearest.NodeName} with {string.Join(" and ", suggestions)} ({string.Join("; ", facts)}).";
     }
 
     // Converts the "node(s)" wording of Kubernetes to the singular.
-    private static string OfOne(string refusal) => refusal
+    private static string ToSingular(string rejection) => rejection
         .Replace("node(s) ", "", StringComparison.Ordinal).Replace("were ", "was ", StringComparison.Ordinal);
 
-    private static string Show(string resource, Int128 amount) => PodDemand.QuantityOf(resource, amount).ToString();
+    private static string Format(string resource, Int128 amount) => PodDemand.QuantityOf(resource, amount).ToString();
 }

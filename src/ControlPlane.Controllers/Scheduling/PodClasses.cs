@@ -12,7 +12,7 @@ namespace ControlPlane.Controllers.Scheduling;
 /// Groups pods into equivalence classes: two pods share a class if all their scheduling inputs are identical.
 /// </summary>
 /// <param name="claims">The source of volume constraints, read on each call. Null if no pod has claims.</param>
-internal sealed class PodClasses(NodeTable table, ClaimPlaces? claims = null)
+internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = null)
 {
     // Bounds memory if a workload creates ever-different pods. Evicting a class costs one re-evaluation.
     private const int ClassCountMax = 10_000;
@@ -21,43 +21,47 @@ internal sealed class PodClasses(NodeTable table, ClaimPlaces? claims = null)
     private readonly Dictionary<string, PodClass> _classes = [];
 
     // Pending pods of one owner share a spec instance.
-    private readonly Dictionary<PodSpec, Asking> _specs = new(ReferenceEqualityComparer.Instance);
+    private readonly Dictionary<PodSpec, SpecDemand> _specs = new(ReferenceEqualityComparer.Instance);
 
     // Interns constraints, because the scheduler caches its evaluations by reference.
     private readonly Dictionary<string, PlacementConstraints> _constraints = [];
 
     /// <summary>The inter-pod affinity index. Changes to it can move pods to other classes.</summary>
-    public NeighbourMap Neighbours { get; } = new(table);
+    public AffinityIndex AffinityTerms { get; } = new(table);
 
     /// <summary>Clears all classes and affinity state. Every pod must then be reclassified.</summary>
     public void Clear()
     {
         _classes.Clear();
-        Neighbours.Clear();
+        AffinityTerms.Clear();
     }
 
     /// <param name="gang">The pod's gang, or null.</param>
     public PodClass Of(Pod pod, Gang? gang = null)
     {
         var (demand, constraints, written) = Read(pod.Spec);
-        var asked = ClaimPlaces.HasClaims(pod) ? claims?.AddTo(PlacementConstraints.None, pod) : null;
+        var volumes = VolumeConstraints.HasClaims(pod) ? claims?.AddTo(PlacementConstraints.None, pod) : null;
         // Another component or a previous leader may have nominated a node.
         var nominated = pod.IsBound || string.IsNullOrEmpty(pod.Status.NominatedNodeName)
             ? null : pod.Status.NominatedNodeName;
         if (nominated is not null) constraints = constraints with { NominatedNode = nominated };
-        var neighbours = Neighbours.Of(pod, constraints, gang, out var relations);
-        var key = written + KeyOf(asked) + relations + (nominated is null ? "" : $"\nnominated {nominated}");
+        var neighbors = AffinityTerms.Of(pod, constraints, gang, out var relations);
+        var key = written + KeyOf(volumes) + relations + (nominated is null ? "" : $"\nnominated {nominated}");
         if (_classes.TryGetValue(key, out var known)) return known;
         if (_classes.Count >= ClassCountMax) _classes.Clear();
         var requests = demand.Select(amount => new ResourceAmount(table.ResourceId(amount.Key), amount.Value))
             .ToImmutableArray();
         // Best fit is meaningless for pods without requests, so they are spread.
         var isSpreading = demand.GetValueOrDefault("cpu") == 0 && demand.GetValueOrDefault("memory") == 0;
-        if (asked is not null) constraints = constraints with { Data = asked.Data, Obstacle = asked.Obstacle };
-        return _classes[key] = new(requests, constraints, isSpreading) { Neighbours = neighbours };
+        if (volumes is not null)
+        {
+            constraints = constraints with { Volumes = volumes.Volumes, Obstacle = volumes.Obstacle };
+        }
+
+        return _classes[key] = new(requests, constraints, isSpreading) { Affinity = neighbors };
     }
 
-    private Asking Read(PodSpec spec)
+    private SpecDemand Read(PodSpec spec)
     {
         if (_specs.TryGetValue(spec, out var known)) return known;
         if (_specs.Count >= SpecCountMax) _specs.Clear();
@@ -95,10 +99,10 @@ internal sealed class PodClasses(NodeTable table, ClaimPlaces? claims = null)
 
     // The reason identifies the claim and its node or volume, and a volume's nodes never change.
     private static string KeyOf(PlacementConstraints? claims) => claims is null ? ""
-        : string.Concat(claims.Data.Select(place => $"\ndata {place.Reason}"))
+        : string.Concat(claims.Volumes.Select(place => $"\ndata {place.Reason}"))
             + (claims.Obstacle is { } obstacle ? $"\nobstacle {obstacle}" : "");
 
     /// <summary>The part of a class that depends only on the spec.</summary>
-    private sealed record Asking(
+    private sealed record SpecDemand(
         ImmutableSortedDictionary<string, long> Demand, PlacementConstraints Constraints, string Key);
 }

@@ -15,7 +15,7 @@ internal static class PodConstraints
             : [],
         Tolerations = [.. spec.Tolerations.Select(toleration => new ControlPlane.Scheduler.Constraints.Toleration(
             toleration.Key ?? "", toleration.Operator == "Exists", toleration.Value
-                ?? "", NodeMirror.EffectOf(toleration.Effect)))],
+                ?? "", NodeConverter.EffectOf(toleration.Effect)))],
         SpreadLabels = [.. spec.TopologySpreadConstraints
             .Where(spread => spread.WhenUnsatisfiable == "DoNotSchedule").Select(spread => spread.TopologyKey)],
     };

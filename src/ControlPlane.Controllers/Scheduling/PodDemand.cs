@@ -20,7 +20,7 @@ internal static class PodDemand
     {
         var running = new SortedDictionary<string, long>(StringComparer.Ordinal);
         foreach (var (name, amount) in PodTotals.Requests(spec)) running[name] = AmountOf(name, amount);
-        AddParts(running);
+        AddGpuFractions(running);
         running[Pods] = 1;
         foreach (var container in spec.Containers.Concat(spec.InitContainers.Where(IsSidecar)))
         {
@@ -54,7 +54,7 @@ internal static class PodDemand
     }
 
     // The containers' GPU fractions share one GPU. If they total more than one, round up to whole GPUs.
-    private static void AddParts(SortedDictionary<string, long> running)
+    private static void AddGpuFractions(SortedDictionary<string, long> running)
     {
         const long Whole = 1000;
         if (!running.Remove(Pod.GpuPartResource, out var parts)) return;

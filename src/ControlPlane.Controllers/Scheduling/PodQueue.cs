@@ -12,7 +12,7 @@ namespace ControlPlane.Controllers.Scheduling;
 internal sealed class PodQueue(string name, QueueNode? node)
 {
     private readonly SortedSet<ScheduledPod> _waiting = new(ScheduledPod.QueueOrder);
-    private readonly SortedSet<ScheduledPod> _holders = new(ScheduledPod.HolderOrder);
+    private readonly SortedSet<ScheduledPod> _assigned = new(ScheduledPod.AssignedOrder);
 
     private readonly Dictionary<PodClass, int> _classes = [];
 
@@ -27,24 +27,24 @@ internal sealed class PodQueue(string name, QueueNode? node)
     public IReadOnlyCollection<ScheduledPod> Waiting => _waiting;
 
     /// <summary>The pods that have a node, by descending priority and then by time of placement.</summary>
-    public IReadOnlyCollection<ScheduledPod> Holders => _holders;
+    public IReadOnlyCollection<ScheduledPod> Assigned => _assigned;
 
     /// <summary>
     /// The lowest priority among the pods that have a node, or <c>int.MaxValue</c> if there are none.
     /// </summary>
-    public int LowestPriority => _holders.Max?.Priority ?? int.MaxValue;
+    public int LowestPriority => _assigned.Max?.Priority ?? int.MaxValue;
 
     /// <summary>The number of pending pods in each class.</summary>
     public IReadOnlyDictionary<PodClass, int> Classes => _classes;
 
     /// <summary>Returns the total requests of the pending pods, by resource.</summary>
     /// <param name="nodes">If not null, excludes pods that would not fit even on an empty node.</param>
-    public Dictionary<int, Int128> Asked(NodeTable? nodes = null)
+    public Dictionary<int, Int128> Requested(NodeTable? nodes = null)
     {
         var sum = new Dictionary<int, Int128>();
         foreach (var (wanted, count) in _classes)
         {
-            if (nodes is not null && !wanted.IsPossible(nodes)) continue;
+            if (nodes is not null && !wanted.FitsEmptyNode(nodes)) continue;
             foreach (var (resource, amount) in wanted.Requests)
             {
                 sum[resource] = sum.GetValueOrDefault(resource) + (count * (Int128)amount);
@@ -55,10 +55,10 @@ internal sealed class PodQueue(string name, QueueNode? node)
     }
 
     /// <summary>Adds a pod that has a node.</summary>
-    public void Hold(ScheduledPod pod) => _holders.Add(pod);
+    public void AddAssigned(ScheduledPod pod) => _assigned.Add(pod);
 
     /// <summary>Removes a pod that had a node.</summary>
-    public void Release(ScheduledPod pod) => _holders.Remove(pod);
+    public void RemoveAssigned(ScheduledPod pod) => _assigned.Remove(pod);
 
     public void Add(ScheduledPod pod)
     {
@@ -71,7 +71,7 @@ internal sealed class PodQueue(string name, QueueNode? node)
     }
 
     /// <summary>Moves a pending pod to another class without changing its position.</summary>
-    public void Change(ScheduledPod pod, PodClass next)
+    public void ChangeClass(ScheduledPod pod, PodClass next)
     {
         Count(pod, -1);
         pod.Class = next;

@@ -14,7 +14,7 @@ namespace ControlPlane.Controllers.Scheduling;
 /// <param name="isForSpread">Whether to exclude terminating pods.</param>
 internal sealed class PodSelection(int number, ImmutableArray<PodTerm> terms, bool isForSpread)
 {
-    private readonly List<(Topology Topology, int Weight, PodSet Holders)> _askers = [];
+    private readonly List<(Topology Topology, int Weight, PodSet Holders)> _referrers = [];
 
     public int Number => number;
 
@@ -26,22 +26,22 @@ internal sealed class PodSelection(int number, ImmutableArray<PodTerm> terms, bo
     /// The pods that have affinity (positive weight), preferred anti-affinity (negative weight) or required
     /// anti-affinity (zero weight) to the selected pods.
     /// </summary>
-    public IReadOnlyList<(Topology Topology, int Weight, PodSet Holders)> Askers => _askers;
+    public IReadOnlyList<(Topology Topology, int Weight, PodSet Holders)> Referrers => _referrers;
 
     public static string KeyOf(IEnumerable<PodTerm> terms, bool isForSpread) =>
-        $"{isForSpread}{string.Concat(terms.Select(term => term.Text))}";
+        $"{isForSpread}{string.Concat(terms.Select(term => term.Key))}";
 
     /// <param name="labelsOf">Returns the labels of a namespace.</param>
     public bool Selects(Pod pod, Func<string, IReadOnlyDictionary<string, string>?> labelsOf) =>
-        !(isForSpread && pod.Metadata.IsBeingDeleted) && terms.All(term => term.Holds(pod, labelsOf));
+        !(isForSpread && pod.Metadata.IsBeingDeleted) && terms.All(term => term.Matches(pod, labelsOf));
 
     /// <summary>Returns the set of pods that refer to this selection with the given topology and weight.</summary>
     /// <param name="isNew">Whether the set was just created.</param>
     public PodSet HoldersOf(Topology topology, int weight, out bool isNew)
     {
-        var known = _askers.Find(asker => asker.Topology == topology && asker.Weight == weight).Holders;
+        var known = _referrers.Find(referrer => referrer.Topology == topology && referrer.Weight == weight).Holders;
         isNew = known is null;
-        if (known is null) _askers.Add((topology, weight, known = new()));
+        if (known is null) _referrers.Add((topology, weight, known = new()));
         return known;
     }
 }
@@ -66,14 +66,14 @@ internal sealed class PodTerm
             text.Append(' ').Append(requirement.Key).Append(requirement.Operator).Append(requirement.Values[0]);
         }
 
-        Text = text.ToString();
+        Key = text.ToString();
 
         void Append(string word, LabelSelectorSpec selector) =>
             text.Append(word).Append(JsonSerializer.Serialize(selector, LabelSelectorSpec.TypeInfo));
     }
 
     /// <summary>A key that is equal for equal terms.</summary>
-    public string Text { get; }
+    public string Key { get; }
 
     /// <summary>A label that every matching pod has, or null if the selector requires no specific label.</summary>
     public (string Key, string Value)? Label =>
@@ -88,28 +88,31 @@ internal sealed class PodTerm
             : [.. term.Namespaces.Order(StringComparer.Ordinal)],
         term.NamespaceSelector,
         term.LabelSelector,
-        [.. Own(pod, term.MatchLabelKeys, "In"), .. Own(pod, term.MismatchLabelKeys, "NotIn")]);
+        [.. OwnLabelRequirements(pod, term.MatchLabelKeys, "In"),
+            .. OwnLabelRequirements(pod, term.MismatchLabelKeys, "NotIn")]);
 
     /// <summary>Creates the term for a pod's topology spread constraint.</summary>
     public static PodTerm Of(TopologySpreadConstraint spread, Pod pod) => new(
-        [pod.Metadata.Namespace ?? ""], null, spread.LabelSelector, [.. Own(pod, spread.MatchLabelKeys, "In")]);
+        [pod.Metadata.Namespace ?? ""], null, spread.LabelSelector,
+        [.. OwnLabelRequirements(pod, spread.MatchLabelKeys, "In")]);
 
-    public bool Holds(Pod pod, Func<string, IReadOnlyDictionary<string, string>?> labelsOf)
+    public bool Matches(Pod pod, Func<string, IReadOnlyDictionary<string, string>?> labelsOf)
     {
         // An absent selector selects nothing, an empty one everything.
         if (_labels is null) return false;
-        var home = pod.Metadata.Namespace ?? "";
-        return (_namespaces.Contains(home) || _namespaceSelector?.Matches(labelsOf(home)) == true)
+        var podNamespace = pod.Metadata.Namespace ?? "";
+        return (_namespaces.Contains(podNamespace) || _namespaceSelector?.Matches(labelsOf(podNamespace)) == true)
             && _labels.Matches(pod.Metadata.Labels)
             && _more.All(requirement => requirement.Matches(pod.Metadata.Labels));
     }
 
     // As in Kubernetes, keys that the pod itself lacks are ignored.
-    private static IEnumerable<LabelSelectorRequirement> Own(Pod pod, ImmutableArray<string> keys, string how)
+    private static IEnumerable<LabelSelectorRequirement> OwnLabelRequirements(
+        Pod pod, ImmutableArray<string> keys, string op)
     {
         foreach (var key in keys)
         {
-            if (pod.Metadata.Labels?.TryGetValue(key, out var value) == true) yield return new(key, how, [value]);
+            if (pod.Metadata.Labels?.TryGetValue(key, out var value) == true) yield return new(key, op, [value]);
         }
     }
 }

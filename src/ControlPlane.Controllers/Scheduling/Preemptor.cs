@@ -11,25 +11,25 @@ namespace ControlPlane.Controllers.Scheduling;
 /// Preempts pods for those that do not fit. Victims are lower-priority pods of the same queue, and pods with which
 /// other queues exceed their share.
 /// </summary>
-internal sealed class Preemptor(ControllerContext context, PendingReports reports)
+internal sealed class Preemptor(ControllerContext context, UnschedulableReporter reports)
 {
     // Limits victim searches to a tenth of the wall time, regardless of the number of queues and pods.
     private const int PauseFactor = 9;
 
-    private readonly EvictionChooser _chooser = new(context.Time);
-    private readonly GangKeeper _keeper = new(context.Time);
+    private readonly VictimSelector _selector = new(context.Time);
+    private readonly GangReservation _reservation = new(context.Time);
     private long _pausedAt;
     private TimeSpan _pause;
 
     /// <summary>Chooses nodes for the pods that may preempt, and deletes their victims.</summary>
     /// <returns>Whether any nomination or reservation changed.</returns>
-    public async Task<bool> MakeRoomAsync(ClusterState state, CancellationToken cancellationToken)
+    public async Task<bool> PreemptAsync(ClusterState state, CancellationToken cancellationToken)
     {
         if (!state.Waiting.Any() || context.Time.GetElapsedTime(_pausedAt) < _pause) return false;
         var start = context.Time.GetTimestamp();
-        var evictions = _chooser.Choose(state);
+        var evictions = _selector.Choose(state);
         var isChanged = evictions.Count > 0
-            || _keeper.Keep(state, gang => _chooser.TryMakeRoom(state, gang, evictions));
+            || _reservation.Update(state, gang => _selector.TryPreemptFor(state, gang, evictions));
         _pausedAt = context.Time.GetTimestamp();
         _pause = context.Time.GetElapsedTime(start, _pausedAt) * PauseFactor;
         var isDone = true;
@@ -37,10 +37,10 @@ internal sealed class Preemptor(ControllerContext context, PendingReports report
         {
             foreach (var victim in eviction.Victims)
             {
-                isDone &= await StopAsync(state, victim, eviction.Pod, cancellationToken);
+                isDone &= await EvictAsync(state, victim, eviction.Pod, cancellationToken);
             }
 
-            await reports.TellAsync(eviction.Pod, eviction.Message, eviction.Pod.NodeName, cancellationToken);
+            await reports.ReportAsync(eviction.Pod, eviction.Message, eviction.Pod.NodeName, cancellationToken);
         }
 
         // An immediate retry would be rejected again.
@@ -49,7 +49,7 @@ internal sealed class Preemptor(ControllerContext context, PendingReports report
     }
 
     /// <returns>False if the server rejected the deletion and the victim keeps running.</returns>
-    private async Task<bool> StopAsync(
+    private async Task<bool> EvictAsync(
         ClusterState state, ScheduledPod victim, ScheduledPod pod, CancellationToken cancellationToken)
     {
         var (purpose, cause) = victim.Queue == pod.Queue
@@ -78,11 +78,11 @@ internal sealed class Preemptor(ControllerContext context, PendingReports report
         {
             // The pod was deleted or replaced. The watch will report it.
         }
-        catch (ApiException refusal)
+        catch (ApiException rejection)
         {
             state.SetVictim(victim, false);
-            context.Logger.Refused(
-                ClusterState.SchedulerName, $"the deletion of {victim.Pod.Key}", refusal.Status.Message);
+            context.Logger.Rejected(
+                ClusterState.SchedulerName, $"the deletion of {victim.Pod.Key}", rejection.Status.Message);
             return false;
         }
 

@@ -70,14 +70,14 @@ internal sealed class QueueMap
             return;
         }
 
-        if (change.New is not { } home)
+        if (change.New is not { } namespaceObject)
         {
             // Its pods were deleted first.
             _queueNameOf.Remove(name);
             return;
         }
 
-        var queue = home.As<Namespace>().Metadata.Labels?.GetValueOrDefault(Queue.NamespaceLabel);
+        var queue = namespaceObject.As<Namespace>().Metadata.Labels?.GetValueOrDefault(Queue.NamespaceLabel);
         if (string.IsNullOrEmpty(queue)) queue = Queue.DefaultName;
         var before = _queueNameOf.GetValueOrDefault(name);
         _queueNameOf[name] = queue;
@@ -102,8 +102,8 @@ internal sealed class QueueMap
                 continue;
             }
 
-            pod.Queue.Hold(pod);
-            if (pod.Queue.Node is { } node) Tree.Take(node, pod.Class.Requests);
+            pod.Queue.AddAssigned(pod);
+            if (pod.Queue.Node is { } node) Tree.Allocate(node, pod.Class.Requests);
         }
     }
 
@@ -114,7 +114,7 @@ internal sealed class QueueMap
         return new(_nodes, terms);
     }
 
-    private QueueTerms TermsOf(string name, QueueSpec spec)
+    private QueueSettings TermsOf(string name, QueueSpec spec)
     {
         var guarantee = AmountsOf(spec.Guarantee);
         var limit = AmountsOf(spec.Limit);

@@ -18,13 +18,13 @@ internal sealed class QueueShares
         foreach (var queue in state.Queues.All)
         {
             if (queue.Node is not { } node) continue;
-            var demand = Demands[node] = tree.UseOf(node);
+            var demand = Demands[node] = tree.UsageOf(node);
             // Exclude pods that fit on no node, which would otherwise withhold capacity from pods that can use it.
-            foreach (var (resource, amount) in queue.Asked(state.Nodes)) Count(demand, resource, amount);
+            foreach (var (resource, amount) in queue.Requested(state.Nodes)) Count(demand, resource, amount);
         }
 
         // A terminating pod's replacement is already pending, so count the two as one demand.
-        foreach (var pod in state.Leaving)
+        foreach (var pod in state.Terminating)
         {
             if (pod.Queue.Node is not { } node) continue;
             foreach (var (resource, amount) in pod.Class.Requests)
@@ -48,11 +48,11 @@ internal sealed class QueueShares
     public Dictionary<QueueNode, (double Part, double Share)> Entitled { get; }
 
     /// <summary>The cached results of victim searches.</summary>
-    public SearchMemory Memory { get; } = new();
+    public PreemptionCache Memory { get; } = new();
 
     /// <summary>Whether any queue has pods that borrow.</summary>
     public bool HaveBorrowers =>
-        _state.Queues.All.Any(queue => queue.Holders.Count > 0 && Of(queue)?.HasBorrowers == true);
+        _state.Queues.All.Any(queue => queue.Assigned.Count > 0 && Of(queue)?.HasBorrowers == true);
 
     /// <summary>Returns null if the queue is not in the tree.</summary>
     public Coverage<ScheduledPod>? Of(PodQueue queue)
@@ -60,8 +60,8 @@ internal sealed class QueueShares
         if (queue.Node is not { } node) return null;
         if (!_coverages.TryGetValue(queue, out var coverage))
         {
-            coverage = new(_state.Queues.Tree, node, Entitled.GetValueOrDefault(node).Share, queue.Holders
-                .Where(pod => !pod.IsLeaving).Select(pod => (pod, pod.Class, pod.Priority)));
+            coverage = new(_state.Queues.Tree, node, Entitled.GetValueOrDefault(node).Share, queue.Assigned
+                .Where(pod => !pod.IsTerminating).Select(pod => (pod, pod.Class, pod.Priority)));
             _coverages.Add(queue, coverage);
         }
 
@@ -71,21 +71,21 @@ internal sealed class QueueShares
     /// <summary>
     /// Returns whether a pending pod's queue already has its entitlement while other queues need the rest.
     /// </summary>
-    public bool HasShareWithout(ScheduledPod pod) => Entitled.Count > 1 && pod.Class.IsPossible(_state.Nodes)
-        && Of(pod.Queue)?.SeekerOf(pod.Class, pod.Priority).IsCovered == false;
+    public bool HasShareWithout(ScheduledPod pod) => Entitled.Count > 1 && pod.Class.FitsEmptyNode(_state.Nodes)
+        && Of(pod.Queue)?.PreemptorOf(pod.Class, pod.Priority).IsCovered == false;
 
     /// <summary>Formats a share as a percentage, such as <c>24.2%</c>.</summary>
     public static string Percent(double share) =>
         (share * 100).ToString("0.#", CultureInfo.InvariantCulture) + "%";
 
     /// <summary>Records that a pod has preempted others since the snapshot was taken.</summary>
-    public void Replace(IEnumerable<ScheduledPod> gone, ScheduledPod came)
+    public void Replace(IEnumerable<ScheduledPod> victims, ScheduledPod preemptor)
     {
-        var known = _coverages.GetValueOrDefault(came.Queue);
-        var own = gone.Where(pod => pod.Queue == came.Queue).Select(pod => (pod.Class, pod.Priority));
-        if (known?.TryReplace(own, came.Class, came.Priority) == true) return;
+        var known = _coverages.GetValueOrDefault(preemptor.Queue);
+        var own = victims.Where(pod => pod.Queue == preemptor.Queue).Select(pod => (pod.Class, pod.Priority));
+        if (known?.TryReplace(own, preemptor.Class, preemptor.Priority) == true) return;
         // The set of borrowing pods may have changed.
-        _coverages.Remove(came.Queue);
+        _coverages.Remove(preemptor.Queue);
         Memory.Clear();
     }
 }

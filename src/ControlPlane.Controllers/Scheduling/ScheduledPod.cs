@@ -12,16 +12,16 @@ internal sealed class ScheduledPod
 {
     private readonly DateTimeOffset _created;
 
-    /// <param name="wanted">The pod's scheduling class.</param>
-    public ScheduledPod(ResourceObject pod, PodClass wanted)
+    /// <param name="podClass">The pod's scheduling class.</param>
+    public ScheduledPod(ResourceObject pod, PodClass podClass)
     {
         var view = pod.As<Pod>();
         _created = view.Metadata.CreationTimestamp;
         Reported = view.Status.Conditions.Find("PodScheduled") is { Status: "False" } condition
             ? condition.Message
             : null;
-        (Pod, Class) = (pod, wanted);
-        Renew(pod, wanted);
+        (Pod, Class) = (pod, podClass);
+        Update(pod, podClass);
     }
 
     /// <summary>The latest observed state of the pod.</summary>
@@ -49,7 +49,7 @@ internal sealed class ScheduledPod
     /// <summary>
     /// A sort key for the time of placement (lower is earlier). Set before the pod is assigned a node.
     /// </summary>
-    public long HeldSince { get; private set; }
+    public long AssignedAt { get; private set; }
 
     /// <summary>The number of pods that were placed while <see cref="Overtaking"/> deferred this one.</summary>
     public long OvertakenCount { get; set; }
@@ -58,7 +58,7 @@ internal sealed class ScheduledPod
     public bool IsVictim { get; set; }
 
     /// <summary>Whether its resources will be freed without further action.</summary>
-    public bool IsLeaving => IsVictim || Pod.As<Pod>().Metadata.IsBeingDeleted;
+    public bool IsTerminating => IsVictim || Pod.As<Pod>().Metadata.IsBeingDeleted;
 
     /// <summary>The message in the pod's PodScheduled condition, or null.</summary>
     public string? Reported { get; set; }
@@ -82,10 +82,10 @@ internal sealed class ScheduledPod
     });
 
     /// <summary>Higher priority first, then earlier placement.</summary>
-    public static IComparer<ScheduledPod> HolderOrder { get; } = Comparer<ScheduledPod>.Create(static (left, right) =>
+    public static IComparer<ScheduledPod> AssignedOrder { get; } = Comparer<ScheduledPod>.Create(static (left, right) =>
     {
         var order = right.Priority.CompareTo(left.Priority);
-        if (order == 0) order = left.HeldSince.CompareTo(right.HeldSince);
+        if (order == 0) order = left.AssignedAt.CompareTo(right.AssignedAt);
         return order != 0 ? order : string.CompareOrdinal(left.Pod.Uid, right.Pod.Uid);
     });
 
@@ -94,57 +94,57 @@ internal sealed class ScheduledPod
     /// bound sorts by its creation time.
     /// </summary>
     /// <param name="last">The highest key so far.</param>
-    public void Arrive(ref long last)
+    public void StampAssignment(ref long last)
     {
-        HeldSince = Phase == SchedulingPhase.Uncounted ? _created.UtcTicks : Math.Max(last + 1, _created.UtcTicks);
-        last = Math.Max(last, HeldSince);
+        AssignedAt = Phase == SchedulingPhase.Untracked ? _created.UtcTicks : Math.Max(last + 1, _created.UtcTicks);
+        last = Math.Max(last, AssignedAt);
     }
 
     /// <summary>
     /// Allocates its resources on a row. Prefers the GPUs named in its binding, then those that it had, then any.
     /// </summary>
-    public void Enter(NodeTable nodes, int row)
+    public void Allocate(NodeTable nodes, int row)
     {
         var view = Pod.As<Pod>();
         var named = view.Metadata.Annotations?.GetValueOrDefault(ControlPlane.Api.Kinds.Pods.Pod.GpusAnnotation);
         var gpus = view.IsBound ? GpuSet.Parse(named) : null;
-        Gpus = Class.Enter(nodes, row, gpus ?? Gpus);
+        Gpus = Class.Assign(nodes, row, gpus ?? Gpus);
     }
 
     /// <summary>Releases its resources.</summary>
-    public void Leave(NodeTable nodes, int row) => Class.Leave(nodes, row, Gpus);
+    public void Deallocate(NodeTable nodes, int row) => Class.Unassign(nodes, row, Gpus);
 
     /// <summary>Updates the pod and its class. The pod must not hold resources.</summary>
-    public void Renew(ResourceObject pod, PodClass wanted)
+    public void Update(ResourceObject pod, PodClass podClass)
     {
         Invariant.That(NodeName is null);
-        Class = wanted;
+        Class = podClass;
         Priority = pod.As<Pod>().Spec.Priority ?? 0;
-        Renew(pod);
+        Update(pod);
     }
 
     /// <summary>Updates the pod after a change that does not affect scheduling.</summary>
-    public void Renew(ResourceObject pod) => Pod = pod;
+    public void Update(ResourceObject pod) => Pod = pod;
 
     /// <param name="nodeName">The node on which it holds resources in the next phase, or null.</param>
     public void MoveTo(SchedulingPhase next, string? nodeName)
     {
         var isLegal = (Phase, next) switch
         {
-            (_, SchedulingPhase.Uncounted) => true,
+            (_, SchedulingPhase.Untracked) => true,
             // Another client can bind a pod at any time, even while our binding is in flight.
             (_, SchedulingPhase.Bound) => true,
             (SchedulingPhase.Bound, _) => false,
-            (SchedulingPhase.Uncounted, SchedulingPhase.Waiting) => true,
+            (SchedulingPhase.Untracked, SchedulingPhase.Waiting) => true,
             (SchedulingPhase.Waiting, SchedulingPhase.Assumed or SchedulingPhase.Nominated) => true,
             (SchedulingPhase.Nominated, SchedulingPhase.Assumed or SchedulingPhase.Waiting) => true,
-            (SchedulingPhase.Assumed or SchedulingPhase.Unanswered,
-                SchedulingPhase.Waiting or SchedulingPhase.Unanswered or SchedulingPhase.Doubted) => true,
-            (SchedulingPhase.Doubted, SchedulingPhase.Waiting) => true,
+            (SchedulingPhase.Assumed or SchedulingPhase.Unacknowledged,
+                SchedulingPhase.Waiting or SchedulingPhase.Unacknowledged or SchedulingPhase.Conflicted) => true,
+            (SchedulingPhase.Conflicted, SchedulingPhase.Waiting) => true,
             _ => false,
         };
         Invariant.That(isLegal);
-        Invariant.That(nodeName is null == next is SchedulingPhase.Uncounted or SchedulingPhase.Waiting);
+        Invariant.That(nodeName is null == next is SchedulingPhase.Untracked or SchedulingPhase.Waiting);
         (Phase, NodeName) = (next, nodeName);
     }
 }

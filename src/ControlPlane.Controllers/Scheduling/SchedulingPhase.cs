@@ -8,7 +8,7 @@ internal enum SchedulingPhase
     /// <summary>
     /// The scheduler does not track the pod: it is new, deleted, finished, gated or assigned to another scheduler.
     /// </summary>
-    Uncounted,
+    Untracked,
 
     /// <summary>The pod is pending.</summary>
     Waiting,
@@ -22,13 +22,13 @@ internal enum SchedulingPhase
     /// <summary>
     /// The write got no response, so the binding may or may not be stored. The same binding is retried.
     /// </summary>
-    Unanswered,
+    Unacknowledged,
 
     /// <summary>
     /// The server rejected the binding because the pod has changed. An earlier write whose response was lost may have
     /// bound it, so the pod is re-read.
     /// </summary>
-    Doubted,
+    Conflicted,
 
     /// <summary>The stored pod has a node name.</summary>
     Bound,

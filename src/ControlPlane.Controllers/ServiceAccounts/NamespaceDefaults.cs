@@ -20,9 +20,9 @@ public sealed class NamespaceDefaults(string? caCertificate) : IReconciler<Names
 
     public static string Name => "serviceaccount-controller";
 
-    public static Interest Interest => Interest.In<Namespace>()
-        .AndReads<ServiceAccount>(AccountName, account => [new(null, account.Metadata.Namespace!)])
-        .AndReads<ConfigMap>(CaName, map => [new(null, map.Metadata.Namespace!)]);
+    public static Interest Interest => Interest.For<Namespace>()
+        .Watches<ServiceAccount>(AccountName, account => [new(null, account.Metadata.Namespace!)])
+        .Watches<ConfigMap>(CaName, map => [new(null, map.Metadata.Namespace!)]);
 
     public Plan Reconcile(Namespace resource, World world)
     {
@@ -36,13 +36,17 @@ public sealed class NamespaceDefaults(string? caCertificate) : IReconciler<Names
         }
 
         if (caCertificate is null) return plan;
-        if (world.Get<ConfigMap>(name, CaName) is not { } map) return plan.Create(ConfigMap.Resource, MakeCa(name));
+        if (world.Get<ConfigMap>(name, CaName) is not { } map)
+        {
+            return plan.Create(ConfigMap.Resource, BuildCaConfigMap(name));
+        }
+
         return map.Data?.GetValueOrDefault(CaKey) == caCertificate
             ? plan
             : plan.Patch(map, new JsonObject { ["data"] = new JsonObject { [CaKey] = caCertificate } });
     }
 
-    private JsonObject MakeCa(string @namespace)
+    private JsonObject BuildCaConfigMap(string @namespace)
     {
         var document = KindJson.ToDocument(new ConfigMap
         {

@@ -14,15 +14,15 @@ public sealed class ServiceReconciler : IReconciler<Service>
     private const string SkipMirrorLabel = "endpointslice.kubernetes.io/skip-mirror";
 
     // Thousands of pods can become ready together, and each sync scans all of the Service's pods, so debounce.
-    private static readonly TimeSpan GatherTime = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan DebounceInterval = TimeSpan.FromMilliseconds(100);
 
     public static string Name => "endpointslice-controller";
 
-    public static Interest Interest => Interest.In<Service>()
-        .AndOwned<EndpointSlice>()
-        .AndReads<Endpoints>(endpoints => [new(endpoints.Metadata.Namespace, endpoints.Metadata.Name)])
-        .AndReads<Pod>(Selecting, GatherTime)
-        .AndReads<Node>();
+    public static Interest Interest => Interest.For<Service>()
+        .Owns<EndpointSlice>()
+        .Watches<Endpoints>(endpoints => [new(endpoints.Metadata.Namespace, endpoints.Metadata.Name)])
+        .Watches<Pod>(Selecting, DebounceInterval)
+        .Watches<Node>();
 
     public Plan Reconcile(Service resource, World world)
     {
@@ -37,7 +37,7 @@ public sealed class ServiceReconciler : IReconciler<Service>
             }
             else
             {
-                SlicePacking.Settle(plan, world, resource, WrittenEndpoints.Read(written));
+                SlicePacking.Sync(plan, world, resource, LegacyEndpoints.Read(written));
             }
 
             return plan;
@@ -47,8 +47,8 @@ public sealed class ServiceReconciler : IReconciler<Service>
             .Where(pod => resource.Selects(pod.Metadata.Labels))
             .Select(pod => Backend.Of(resource, pod, pod.IsBound ? world.Get<Node>(null, pod.Spec.NodeName!) : null))
             .OfType<Backend>().ToList();
-        SlicePacking.Settle(plan, world, resource, [.. backends.Select(backend => backend.ToSlice(resource))]);
-        WrittenEndpoints.Settle(plan, world, resource, backends);
+        SlicePacking.Sync(plan, world, resource, [.. backends.Select(backend => backend.ToSlice(resource))]);
+        LegacyEndpoints.Sync(plan, world, resource, backends);
         return plan;
     }
 

@@ -16,11 +16,11 @@ internal static class SlicePacking
     // As in Kubernetes: small enough to send to every node on each change.
     private const int EndpointsMax = 100;
 
-    public static void Settle(Plan plan, World world, Service service, IReadOnlyList<PackedEndpoint> wanted)
+    public static void Sync(Plan plan, World world, Service service, IReadOnlyList<PackedEndpoint> wanted)
     {
         var slices = ManagedSlices(world, service);
-        var drafts = Keep(slices, wanted, out var homeless);
-        foreach (var group in homeless.GroupBy(endpoint => endpoint.PortsKey)) Place(drafts, new(group));
+        var drafts = RetainExisting(slices, wanted, out var unassigned);
+        foreach (var group in unassigned.GroupBy(endpoint => endpoint.PortsKey)) Place(drafts, new(group));
 
         // Keep a placeholder slice when there are no endpoints, so that clients can tell that the Service was
         // reconciled.
@@ -62,8 +62,8 @@ internal static class SlicePacking
     ];
 
     // Keeps each endpoint that is still desired in its slice, and returns the rest as unassigned.
-    private static List<Draft> Keep(
-        List<EndpointSlice> slices, IReadOnlyList<PackedEndpoint> wanted, out List<PackedEndpoint> homeless)
+    private static List<Draft> RetainExisting(
+        List<EndpointSlice> slices, IReadOnlyList<PackedEndpoint> wanted, out List<PackedEndpoint> unassigned)
     {
         var open = new Dictionary<string, PackedEndpoint>();
         foreach (var endpoint in wanted) open.TryAdd(endpoint.Key, endpoint);
@@ -82,21 +82,21 @@ internal static class SlicePacking
             drafts.Add(draft);
         }
 
-        homeless = [.. open.Values];
+        unassigned = [.. open.Values];
         return drafts;
     }
 
     // All endpoints have the same ports. Fill partly used slices first, then emptied ones, then new ones.
-    private static void Place(List<Draft> drafts, Queue<PackedEndpoint> homeless)
+    private static void Place(List<Draft> drafts, Queue<PackedEndpoint> unassigned)
     {
-        var (ports, key) = (homeless.Peek().Ports, homeless.Peek().PortsKey);
+        var (ports, key) = (unassigned.Peek().Ports, unassigned.Peek().PortsKey);
         foreach (var draft in drafts.Where(
             draft => draft.Endpoints.Count > 0 && PackedEndpoint.KeyOf(draft.Ports) == key))
         {
             Fill(draft);
         }
 
-        while (homeless.Count > 0)
+        while (unassigned.Count > 0)
         {
             var draft = drafts.Find(draft => draft.Endpoints.Count == 0);
             if (draft is null) drafts.Add(draft = new(null));
@@ -106,9 +106,9 @@ internal static class SlicePacking
 
         void Fill(Draft draft)
         {
-            while (homeless.Count > 0 && draft.Endpoints.Count < EndpointsMax)
+            while (unassigned.Count > 0 && draft.Endpoints.Count < EndpointsMax)
             {
-                draft.Endpoints.Add(homeless.Dequeue().Endpoint);
+                draft.Endpoints.Add(unassigned.Dequeue().Endpoint);
             }
         }
     }

@@ -16,7 +16,7 @@ namespace ControlPlane.Controllers.StatefulSets;
 /// </summary>
 internal sealed class PodClaims(Plan plan, StatefulSet set, World world)
 {
-    private static readonly TimeSpan DeletionLookInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan DeletionPollInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>Adds a pod's claims to its spec, replacing volumes with the same names.</summary>
     public static void AddVolumes(StatefulSet set, string pod, JsonObject spec)
@@ -52,14 +52,14 @@ internal sealed class PodClaims(Plan plan, StatefulSet set, World world)
             var claim = world.Get<PersistentVolumeClaim>(set.Metadata.Namespace, name);
             if (claim is null)
             {
-                plan.Create(PersistentVolumeClaim.Resource, Make(template, name), Plan.Announcement(
+                plan.Create(PersistentVolumeClaim.Resource, BuildClaim(template, name), Plan.EventOnCreate(
                     set, "Normal", "SuccessfulCreate",
                     $"create Claim {name} Pod {pod} in StatefulSet {set.Metadata.Name} success"));
             }
             else if (claim.Metadata.IsBeingDeleted)
             {
                 isReady = false;
-                plan.ReconcileAgain(DeletionLookInterval);
+                plan.RequeueAfter(DeletionPollInterval);
             }
         }
 
@@ -104,7 +104,7 @@ internal sealed class PodClaims(Plan plan, StatefulSet set, World world)
         Uid = owner.Metadata.Uid,
     };
 
-    private JsonObject Make(JsonElement template, string name)
+    private JsonObject BuildClaim(JsonElement template, string name)
     {
         var whole = JsonObject.Create(template)!;
         var labels = (JsonObject)(whole.Object("metadata", "labels") ?? []).DeepClone();

@@ -35,7 +35,7 @@ internal readonly struct PodIdentity(StatefulSet set)
     /// <summary>Returns the name of the pod's ControllerRevision, or an empty string.</summary>
     public static string RevisionOf(Pod pod) => pod.Metadata.Labels?.GetValueOrDefault(TemplateHistory.HashLabel) ?? "";
 
-    public JsonObject Make(long ordinal, PodTemplate template, string revision)
+    public JsonObject BuildPod(long ordinal, PodTemplate template, string revision)
     {
         var name = NameOf(ordinal);
         var pod = template.ToPodDocument(set.Metadata.Namespace!, name, OwnerReference.To(set));

@@ -18,7 +18,7 @@ internal sealed class RevisionHistory
     public RevisionHistory(Plan plan, World world, StatefulSet set, IReadOnlyList<Pod> pods)
     {
         var used = pods.Select(PodIdentity.RevisionOf).Append(set.Status.CurrentRevision).ToHashSet();
-        Update = TemplateHistory.Settle(plan, world, set, set.Spec.Selector, set.Spec.Template,
+        Update = TemplateHistory.Sync(plan, world, set, set.Spec.Selector, set.Spec.Template,
             revision => used.Contains(revision.Name), set.Spec.RevisionHistoryLimit).Name;
         // A user may have deleted the current revision.
         var current = world.OwnedBy<ControllerRevision>(set)

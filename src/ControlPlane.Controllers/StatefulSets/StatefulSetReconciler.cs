@@ -12,22 +12,22 @@ namespace ControlPlane.Controllers.StatefulSets;
 /// </summary>
 public sealed class StatefulSetReconciler : IReconciler<StatefulSet>
 {
-    public static Interest Interest => Interest.In<StatefulSet>()
-        .AndOwned<Pod>()
-        .AndOwned<ControllerRevision>()
-        .AndReads<Pod>(Adopters)
-        .AndReads<PersistentVolumeClaim>();
+    public static Interest Interest => Interest.For<StatefulSet>()
+        .Owns<Pod>()
+        .Owns<ControllerRevision>()
+        .Watches<Pod>(Adopters)
+        .Watches<PersistentVolumeClaim>();
 
     public Plan Reconcile(StatefulSet resource, World world)
     {
         var plan = new Plan();
-        var isLeaving = resource.Metadata.IsBeingDeleted;
+        var isTerminating = resource.Metadata.IsBeingDeleted;
         var identity = new PodIdentity(resource);
-        var pods = Claims.Settle<StatefulSet, Pod>(
-            plan, world, resource, resource.Spec.Selector, !isLeaving, pod => identity.OrdinalOf(pod) is not null);
+        var pods = ControllerRefs.Claim<StatefulSet, Pod>(
+            plan, world, resource, resource.Spec.Selector, !isTerminating, pod => identity.OrdinalOf(pod) is not null);
         var history = new RevisionHistory(plan, world, resource, pods);
-        var round = new StatefulSetRound(plan, resource, world, pods, history);
-        if (!isLeaving) round.Decide();
+        var round = new StatefulSetSync(plan, resource, world, pods, history);
+        if (!isTerminating) round.Decide();
         round.SetStatus();
         return plan;
     }

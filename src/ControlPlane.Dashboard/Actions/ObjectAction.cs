@@ -23,11 +23,11 @@ internal sealed record ObjectAction(string Name, string Label, string Command, A
 /// <summary>The write that an action performs.</summary>
 internal abstract record ActionChange;
 
-internal sealed record Patched(ResourceKey Key, PatchKind Kind, JsonNode Patch) : ActionChange;
+internal sealed record PatchChange(ResourceKey Key, PatchKind Kind, JsonNode Patch) : ActionChange;
 
-internal sealed record Created(ResourceDescriptor Resource, string Namespace, JsonObject Document) : ActionChange;
+internal sealed record CreateChange(ResourceDescriptor Resource, string Namespace, JsonObject Document) : ActionChange;
 
-internal sealed record Deleted(ResourceKey Key, string Uid) : ActionChange;
+internal sealed record DeleteChange(ResourceKey Key, string Uid) : ActionChange;
 
 /// <summary>Cordons a node and evicts its pods.</summary>
-internal sealed record Drained(string Node) : ActionChange;
+internal sealed record DrainChange(string Node) : ActionChange;

@@ -34,7 +34,7 @@ internal static class ObjectActions
             [DaemonSet.Resource] = it => [Restart(it)],
             [CronJob.Resource] = it => [RunNow(it), Suspend(it)],
             [Job.Resource] = it => [it.Item.As<Job>().IsFinished ? RunAgain(it) : Suspend(it)],
-            [Node.Resource] = it => [Close(it), Drain(it)],
+            [Node.Resource] = it => [Cordon(it), Drain(it)],
         }.ToFrozenDictionary();
 
     /// <param name="item">The object's current state.</param>
@@ -52,7 +52,7 @@ internal static class ObjectActions
         $"kubectl{(key.Namespace is { } place ? $" -n {place}" : "")} edit {key.Resource.QualifiedName} {key.Name}";
 
     private static ObjectAction Delete(Target target) =>
-        new("delete", "Delete", target.Command("delete"), new Deleted(target.Item.Key, target.Item.Uid));
+        new("delete", "Delete", target.Command("delete"), new DeleteChange(target.Item.Key, target.Item.Uid));
 
     private static ObjectAction Restart(Target target) => new("restart", "Restart", target.Command("rollout restart"),
         target.Spec("template", new JsonObject
@@ -86,7 +86,7 @@ internal static class ObjectActions
         if (last?.Object("spec", "template")?.DeepClone() is not JsonObject template) return null;
         template.Object("metadata", "labels")?.Remove("pod-template-hash");
         return new("undo", $"Roll back to revision {RevisionOf(last)}", target.Command("rollout undo"),
-            new Patched(target.Item.Key, PatchKind.Json, new JsonArray(
+            new PatchChange(target.Item.Key, PatchKind.Json, new JsonArray(
                 new JsonObject { ["op"] = "replace", ["path"] = "/spec/template", ["value"] = template })))
         {
             IsRemedy = true,
@@ -150,16 +150,17 @@ internal static class ObjectActions
         };
     }
 
-    private static ObjectAction Close(Target target)
+    private static ObjectAction Cordon(Target target)
     {
-        var isClosed = target.Item.As<Node>().Spec.Unschedulable;
-        return new("close", isClosed ? "Uncordon" : "Cordon",
-            $"kubectl {(isClosed ? "uncordon" : "cordon")} {target.Item.Name}",
-            target.Spec("unschedulable", isClosed ? null : true));
+        var isCordoned = target.Item.As<Node>().Spec.Unschedulable;
+        return new("close", isCordoned ? "Uncordon" : "Cordon",
+            $"kubectl {(isCordoned ? "uncordon" : "cordon")} {target.Item.Name}",
+            target.Spec("unschedulable", isCordoned ? null : true));
     }
 
     private static ObjectAction Drain(Target target) => new("drain", "Drain",
-        $"kubectl drain {target.Item.Name} --ignore-daemonsets --delete-emptydir-data", new Drained(target.Item.Name));
+        $"kubectl drain {target.Item.Name} --ignore-daemonsets --delete-emptydir-data", new DrainChange(
+            target.Item.Name));
 
     /// <summary>The target of an action, and the state at the time of the click.</summary>
     private sealed record Target(ResourceObject Item, ClusterSnapshot Cluster, DateTimeOffset Now, int? Number)
@@ -173,19 +174,19 @@ internal static class ObjectActions
 
         public string Command(string verb) => $"{Kubectl} {verb} {KindOf(Item.Resource)} {Item.Name}";
 
-        public Patched Spec(string field, JsonNode? value) => new(
+        public PatchChange Spec(string field, JsonNode? value) => new(
             Item.Key, PatchKind.Merge, new JsonObject { ["spec"] = new JsonObject { [field] = value } });
 
-        public Created NewJob(JsonObject? labels, JsonObject? annotations, JsonObject? spec, JsonObject? owner)
+        public CreateChange NewJob(JsonObject? labels, JsonObject? annotations, JsonObject? spec, JsonObject? owner)
         {
-            var ending = $"-{Now.ToUnixTimeSeconds()}";
+            var suffix = $"-{Now.ToUnixTimeSeconds()}";
             return new(Job.Resource, Item.Namespace!, new JsonObject
             {
                 ["apiVersion"] = "batch/v1",
                 ["kind"] = "Job",
                 ["metadata"] = new JsonObject
                 {
-                    ["name"] = Item.Name[..Math.Min(Item.Name.Length, NameCharsMax - ending.Length)] + ending,
+                    ["name"] = Item.Name[..Math.Min(Item.Name.Length, NameCharsMax - suffix.Length)] + suffix,
                     ["labels"] = labels?.DeepClone(),
                     ["annotations"] = annotations?.DeepClone(),
                     ["ownerReferences"] = owner is null ? null : new JsonArray(owner),

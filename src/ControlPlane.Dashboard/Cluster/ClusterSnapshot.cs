@@ -32,9 +32,9 @@ public sealed class ClusterSnapshot
         var (nodes, parts, all) = (new List<Node>(), new List<ClusterItem>(), new List<ClusterItem>());
         foreach (var item in items)
         {
-            if (item.Pod is null && item.View is Event news)
+            if (item.Pod is null && item.View is Event clusterEvent)
             {
-                _events.Add(news);
+                _events.Add(clusterEvent);
                 continue;
             }
 
@@ -50,10 +50,12 @@ public sealed class ClusterSnapshot
         Nodes = [.. nodes.OrderBy(node => node.Metadata.Name, StringComparer.Ordinal)];
         _owned = parts.ToLookup(item => item.OwnerUid);
         _podsByNode = parts.Where(item => item.Pod is not null).ToLookup(item => item.NodeName);
-        _warnings = _events.Where(news => news.Type == "Warning" && news.InvolvedObject.Uid is not null)
-            .OrderByDescending(TimeOf).ToLookup(news => news.InvolvedObject.Uid!, StringComparer.Ordinal);
+        _warnings = _events.Where(
+            clusterEvent => clusterEvent.Type == "Warning" && clusterEvent.InvolvedObject.Uid is not null)
+            .OrderByDescending(TimeOf).ToLookup(
+                clusterEvent => clusterEvent.InvolvedObject.Uid!, StringComparer.Ordinal);
         Workloads = [.. FindWorkloads()];
-        Troubles = TroubleSearch.Of(this);
+        Problems = ProblemDetector.Of(this);
     }
 
     public DateTimeOffset Now { get; }
@@ -73,7 +75,7 @@ public sealed class ClusterSnapshot
     public ImmutableArray<WorkItem> Workloads { get; }
 
     /// <summary>The problems that need attention, most severe first.</summary>
-    public ImmutableArray<Trouble> Troubles { get; }
+    public ImmutableArray<ClusterProblem> Problems { get; }
 
     public IEnumerable<ClusterItem> Queues => _ownersByUid.Values.Where(item => item.View is Queue)
         .OrderBy(item => item.Metadata.Name, StringComparer.Ordinal);
@@ -90,10 +92,11 @@ public sealed class ClusterSnapshot
         _uses.GetOrAdd(node.Metadata.Name, name => NodeUse.Of(node, _podsByNode[name]));
 
     /// <summary>Returns the pod itself, or the pods that another object owns transitively, newest first.</summary>
-    public IEnumerable<Pod> PodsOf(ResourceKey key) => Find(key) is { } item ? ClusterItem.PodsIn(LineOf(item)) : [];
+    public IEnumerable<Pod> PodsOf(ResourceKey key) =>
+        Find(key) is { } item ? ClusterItem.PodsIn(SelfAndDescendants(item)) : [];
 
-    public static DateTimeOffset TimeOf(Event news) =>
-        news.LastTimestamp ?? news.EventTime ?? news.Metadata.CreationTimestamp;
+    public static DateTimeOffset TimeOf(Event clusterEvent) =>
+        clusterEvent.LastTimestamp ?? clusterEvent.EventTime ?? clusterEvent.Metadata.CreationTimestamp;
 
     /// <summary>Returns the warning events for an object, newest first.</summary>
     public IEnumerable<Event> WarningsAbout(string uid) => _warnings[uid];
@@ -104,13 +107,13 @@ public sealed class ClusterSnapshot
     public WorkItem? WorkloadOf(ResourceKey key)
     {
         if (Find(key) is not { } item) return null;
-        var top = TopOf(item);
+        var top = RootOf(item);
         return Workloads.FirstOrDefault(workload => ReferenceEquals(workload.Item, top));
     }
 
     /// <summary>Returns the UIDs of an object and all its descendants.</summary>
-    public IReadOnlySet<string> FamilyOf(ResourceKey key) => Find(key) is not { } item ? new HashSet<string>()
-        : LineOf(item).Select(one => one.Object.Uid).ToHashSet(StringComparer.Ordinal);
+    public IReadOnlySet<string> SubtreeUidsOf(ResourceKey key) => Find(key) is not { } item ? new HashSet<string>()
+        : SelfAndDescendants(item).Select(one => one.Object.Uid).ToHashSet(StringComparer.Ordinal);
 
     private static string? QueueLabelOf(ClusterItem item) =>
         item.Metadata.Labels?.GetValueOrDefault(Queue.NamespaceLabel);
@@ -120,15 +123,15 @@ public sealed class ClusterSnapshot
 
     // Objects with the same owner are either all roots or all not.
     private IEnumerable<WorkItem> FindWorkloads() => _owned
-        .Where(siblings => ReferenceEquals(TopOf(siblings.First()), siblings.First())).SelectMany(siblings => siblings)
+        .Where(siblings => ReferenceEquals(RootOf(siblings.First()), siblings.First())).SelectMany(siblings => siblings)
         .OrderBy(item => item.Object.Namespace, StringComparer.Ordinal)
         .ThenBy(item => item.Object.Name, StringComparer.Ordinal)
-        .Select(LineOf)
+        .Select(SelfAndDescendants)
         .Select(line => new WorkItem(line[0], [.. line.Skip(1).Where(part => part.Pod is null)],
             [.. line.Where(part => part.Pod is not null)]));
 
     // Returns an object followed by its descendants. Users can write owner references, so cycles are possible.
-    private List<ClusterItem> LineOf(ClusterItem item)
+    private List<ClusterItem> SelfAndDescendants(ClusterItem item)
     {
         List<ClusterItem> line = [item];
         for (var next = 0; next < line.Count; next++)
@@ -143,7 +146,7 @@ public sealed class ClusterSnapshot
 
     // Stops below a custom object, because only its children have a known status. An object in an owner cycle is its
     // own root.
-    private ClusterItem TopOf(ClusterItem item)
+    private ClusterItem RootOf(ClusterItem item)
     {
         var top = item;
         for (var step = 0; step < OwnersMax; step++)

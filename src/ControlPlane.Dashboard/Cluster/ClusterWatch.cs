@@ -15,10 +15,10 @@ internal sealed class ClusterWatch
     private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(1);
 
     // All viewers share one snapshot. It is rebuilt no sooner than this multiple of its build time.
-    private const int RestFactor = 40;
+    private const int CooldownFactor = 40;
 
     // Caps that delay by cluster size. In a small cluster, a slow build is caused by the JIT or a busy host.
-    private const int ObjectsForSecondOfRest = 15_000;
+    private const int ObjectsPerCooldownSecond = 15_000;
 
     private readonly IResourceClient _client;
     private readonly TimeProvider _time;
@@ -27,10 +27,10 @@ internal sealed class ClusterWatch
     private readonly Func<ResourceRegistry> _kinds;
     private readonly Task _running;
     private readonly TaskCompletionSource _listed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly Lock _making = new();
+    private readonly Lock _snapshotLock = new();
     private ClusterSnapshot? _snapshot;
     private long _snapshotVersion = -1;
-    private long _restUntil;
+    private long _cooldownUntil;
     private long _version;
 
     /// <param name="kinds">Returns the kinds that are currently served.</param>
@@ -38,7 +38,7 @@ internal sealed class ClusterWatch
         IResourceClient client, Func<ResourceRegistry> kinds, TimeProvider time, CancellationToken stopping)
     {
         (_client, _kinds, _time, _stopping) = (client, kinds, time, stopping);
-        _running = Task.Run(FollowKindsAsync);
+        _running = Task.Run(WatchKindsAsync);
     }
 
     /// <summary>
@@ -57,15 +57,15 @@ internal sealed class ClusterWatch
     /// </summary>
     public ClusterSnapshot Snapshot()
     {
-        lock (_making)
+        lock (_snapshotLock)
         {
             var version = Volatile.Read(ref _version);
             var start = Stopwatch.GetTimestamp();
-            if (_snapshot is not null && (version == _snapshotVersion || start < _restUntil)) return _snapshot;
+            if (_snapshot is not null && (version == _snapshotVersion || start < _cooldownUntil)) return _snapshot;
             _snapshot = new(_items.Values, _time.GetUtcNow());
             _snapshotVersion = version;
-            var restMax = Stopwatch.Frequency * _items.Count / ObjectsForSecondOfRest;
-            _restUntil = start + Math.Min(RestFactor * (Stopwatch.GetTimestamp() - start), restMax);
+            var cooldownMax = Stopwatch.Frequency * _items.Count / ObjectsPerCooldownSecond;
+            _cooldownUntil = start + Math.Min(CooldownFactor * (Stopwatch.GetTimestamp() - start), cooldownMax);
             return _snapshot;
         }
     }
@@ -75,7 +75,7 @@ internal sealed class ClusterWatch
     public async Task<ClusterSnapshot> ReadAsync(RevisionTime moment, CancellationToken cancellationToken)
     {
         var query = ListQuery.All with { AtRevision = moment.Revision };
-        var lists = await Task.WhenAll(FollowedKind.Among(_kinds()).Select(async kind =>
+        var lists = await Task.WhenAll(WatchedKind.Among(_kinds()).Select(async kind =>
             (Kind: kind, (await _client.ListAsync(kind.Resource, query, cancellationToken)).Items)));
         // Most objects are unchanged, so reuse their cached items.
         return new(lists.SelectMany(list => list.Items.Select(item =>
@@ -86,17 +86,17 @@ internal sealed class ClusterWatch
         };
     }
 
-    private async Task FollowKindsAsync()
+    private async Task WatchKindsAsync()
     {
         var watches = new Dictionary<string, Task>();
         while (!_stopping.IsCancellationRequested)
         {
             var lists = new List<Task>();
-            foreach (var kind in FollowedKind.Among(_kinds()))
+            foreach (var kind in WatchedKind.Among(_kinds()))
             {
                 if (watches.GetValueOrDefault(kind.Resource.QualifiedName) is { IsCompleted: false }) continue;
                 var listed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-                var watch = watches[kind.Resource.QualifiedName] = FollowAsync(kind, listed);
+                var watch = watches[kind.Resource.QualifiedName] = WatchKindAsync(kind, listed);
                 lists.Add(Task.WhenAny(listed.Task, watch));
             }
 
@@ -108,7 +108,7 @@ internal sealed class ClusterWatch
         await Task.WhenAll(watches.Values);
     }
 
-    private async Task FollowAsync(FollowedKind kind, TaskCompletionSource listed)
+    private async Task WatchKindAsync(WatchedKind kind, TaskCompletionSource listed)
     {
         while (!_stopping.IsCancellationRequested && _kinds().All.Contains(kind.Resource))
         {
@@ -140,7 +140,7 @@ internal sealed class ClusterWatch
         Replace(kind, []);
     }
 
-    private void Replace(FollowedKind kind, IReadOnlyList<ResourceObject> items)
+    private void Replace(WatchedKind kind, IReadOnlyList<ResourceObject> items)
     {
         var listed = items.Select(item => item.Key).ToHashSet();
         foreach (var (key, _) in _items)

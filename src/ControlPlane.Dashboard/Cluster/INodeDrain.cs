@@ -9,7 +9,7 @@ public interface INodeDrain
     /// <summary>
     /// Cordons the node and evicts the pods that can be evicted now. Call repeatedly until the drain is done.
     /// </summary>
-    Task<DrainStep> GoOnAsync(string node, CancellationToken cancellationToken);
+    Task<DrainStep> StepAsync(string node, CancellationToken cancellationToken);
 }
 
 /// <param name="Text">A human-readable summary of the progress.</param>

@@ -7,7 +7,7 @@ namespace ControlPlane.Dashboard.Cluster;
 
 /// <summary>A queue and the metrics that the scheduler wrote to its status.</summary>
 internal sealed record QueueRow(
-    string Name, QueueSpec Spec, double SharePercent, double DuePercent, string Running, string Waiting)
+    string Name, QueueSpec Spec, double SharePercent, double EntitlementPercent, string Running, string Waiting)
 {
     // Both percentages are rounded to one decimal place.
     private const double RoundingPercent = 0.15;
@@ -15,9 +15,9 @@ internal sealed record QueueRow(
     /// <summary>The number of ancestor queues.</summary>
     public int Depth { get; init; }
 
-    public bool Borrows => SharePercent > DuePercent + RoundingPercent;
+    public bool Borrows => SharePercent > EntitlementPercent + RoundingPercent;
 
-    public bool Lends => SharePercent < DuePercent - RoundingPercent;
+    public bool Lends => SharePercent < EntitlementPercent - RoundingPercent;
 
     public static QueueRow Of(ResourceObject item)
     {

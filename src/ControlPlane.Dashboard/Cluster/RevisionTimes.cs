@@ -4,34 +4,34 @@ namespace ControlPlane.Dashboard.Cluster;
 internal sealed class RevisionTimes
 {
     /// <summary>Roughly the store's history retention.</summary>
-    public static readonly TimeSpan Reach = TimeSpan.FromMinutes(10);
+    public static readonly TimeSpan Retention = TimeSpan.FromMinutes(10);
 
-    private readonly Lock _changing = new();
+    private readonly Lock _lock = new();
     private readonly List<RevisionTime> _rows = [];
 
     /// <summary>Records the current revision.</summary>
     /// <param name="oldest">The oldest revision that can still be read.</param>
     public void Add(RevisionTime now, long oldest)
     {
-        lock (_changing)
+        lock (_lock)
         {
             // A revision stays current until the next one, so add a row only when it changes.
             if (_rows.Count == 0 || _rows[^1].Revision < now.Revision) _rows.Add(now);
-            var goneCount = 0;
-            while (goneCount < _rows.Count - 1
-                && (_rows[goneCount].Revision < oldest || _rows[goneCount + 1].Time < now.Time - Reach))
+            var expiredCount = 0;
+            while (expiredCount < _rows.Count - 1
+                && (_rows[expiredCount].Revision < oldest || _rows[expiredCount + 1].Time < now.Time - Retention))
             {
-                goneCount++;
+                expiredCount++;
             }
 
-            _rows.RemoveRange(0, goneCount);
+            _rows.RemoveRange(0, expiredCount);
         }
     }
 
     /// <summary>Returns the time of a revision to the second, or null if it is newer than the table.</summary>
     public DateTimeOffset? TimeOf(long revision)
     {
-        lock (_changing)
+        lock (_lock)
         {
             return _rows.FindIndex(row => row.Revision >= revision) is >= 0 and var first ? _rows[first].Time : null;
         }
@@ -43,7 +43,7 @@ internal sealed class RevisionTimes
     /// <returns>Null if the table is empty.</returns>
     public RevisionTime? Find(DateTimeOffset time)
     {
-        lock (_changing)
+        lock (_lock)
         {
             if (_rows.Count == 0) return null;
             var last = _rows.FindLastIndex(row => row.Time <= time);

@@ -34,7 +34,7 @@ public sealed record WorkItem(ClusterItem Item, ImmutableArray<ClusterItem> Part
     };
 
     /// <summary>Whether it runs to completion, like a Job, rather than indefinitely.</summary>
-    public bool Ends => Item.View is Job or CronJob or Pod { Spec.RestartPolicy: not (null or "Always") };
+    public bool RunsToCompletion => Item.View is Job or CronJob or Pod { Spec.RestartPolicy: not (null or "Always") };
 
     /// <summary>
     /// Estimates when a Job or rollout will finish at its current rate. Returns null if there is no estimate.
@@ -76,5 +76,5 @@ public sealed record WorkItem(ClusterItem Item, ImmutableArray<ClusterItem> Part
     };
 
     /// <summary>Whether it is a finished Job or pod.</summary>
-    public bool IsOver => Item.View is Job { IsFinished: true } or Pod { IsFinished: true };
+    public bool IsFinished => Item.View is Job { IsFinished: true } or Pod { IsFinished: true };
 }

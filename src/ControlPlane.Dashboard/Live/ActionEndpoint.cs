@@ -8,7 +8,7 @@ using Microsoft.AspNetCore.Http.Features;
 namespace ControlPlane.Dashboard.Live;
 
 /// <summary>
-/// Handles <c>POST /do?at=ADDRESS</c>, which performs an action. Returns an <see cref="ActionAnswer"/> or a plain-text
+/// Handles <c>POST /do?at=ADDRESS</c>, which performs an action. Returns an <see cref="ActionResponse"/> or a plain-text
 /// error.
 /// </summary>
 internal sealed class ActionEndpoint(ActionRunner runner)
@@ -34,24 +34,24 @@ internal sealed class ActionEndpoint(ActionRunner runner)
             var request = await JsonSerializer.DeserializeAsync(
                 context.Request.Body, LiveJson.Default.ActionRequest, context.RequestAborted)
                 ?? throw ApiErrors.BadRequest("the body must specify an action, such as {\"do\":\"restart\"}");
-            var answer = await runner.RunAsync(about, request, context.RequestAborted);
+            var response = await runner.RunAsync(about, request, context.RequestAborted);
             context.Response.ContentType = "application/json";
-            await context.Response.WriteAsync(JsonSerializer.Serialize(answer, LiveJson.Default.ActionAnswer));
+            await context.Response.WriteAsync(JsonSerializer.Serialize(response, LiveJson.Default.ActionResponse));
         }
-        catch (ApiException refusal)
+        catch (ApiException rejection)
         {
-            await RefuseAsync(refusal.Status.Code, refusal.Message);
+            await RejectAsync(rejection.Status.Code, rejection.Message);
         }
-        catch (JsonException mistake)
+        catch (JsonException error)
         {
-            await RefuseAsync(StatusCodes.Status400BadRequest, $"invalid request body: {mistake.Message}");
+            await RejectAsync(StatusCodes.Status400BadRequest, $"invalid request body: {error.Message}");
         }
 
-        Task RefuseAsync(int code, string why)
+        Task RejectAsync(int code, string message)
         {
             context.Response.StatusCode = code;
             context.Response.ContentType = "text/plain; charset=utf-8";
-            return context.Response.WriteAsync(why);
+            return context.Response.WriteAsync(message);
         }
     }
 }

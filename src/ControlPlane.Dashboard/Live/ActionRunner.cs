@@ -17,7 +17,7 @@ internal sealed class ActionRunner(
 {
     private static readonly WriteQuery Write = new("dashboard") { IsStrict = true };
 
-    public async Task<ActionAnswer> RunAsync(
+    public async Task<ActionResponse> RunAsync(
         ResourceKey about, ActionRequest request, CancellationToken cancellationToken)
     {
         var item = await sources.Client.GetAsync(about, cancellationToken);
@@ -25,29 +25,30 @@ internal sealed class ActionRunner(
         var action = ObjectActions.Of(item, cluster.Snapshot(), time.GetUtcNow(), request.Number)
             .FirstOrDefault(one => one.Name == request.Do)
             ?? throw ApiErrors.NotNow($"{about} has changed, and the action \"{request.Do}\" is not available");
-        if (action.Change is Drained drained) return await DrainAsync(drained.Node, request, cancellationToken);
+        if (action.Change is DrainChange drained) return await DrainAsync(drained.Node, request, cancellationToken);
         await (action.Change switch
         {
-            Patched it => sources.Client.PatchAsync(it.Key, null, it.Kind, Bytes(it.Patch), Write, cancellationToken),
-            Created it => sources.Client.CreateAsync(
+            PatchChange it =>
+                sources.Client.PatchAsync(it.Key, null, it.Kind, Bytes(it.Patch), Write, cancellationToken),
+            CreateChange it => sources.Client.CreateAsync(
                 it.Resource, it.Namespace, Bytes(it.Document), Write, cancellationToken),
-            Deleted it => sources.Client.DeleteAsync(
+            DeleteChange it => sources.Client.DeleteAsync(
                 it.Key, new(DeletePropagation.Background, Uid: it.Uid), cancellationToken),
             _ => throw new InvalidOperationException($"unsupported action {action.Change}"),
         });
         return new($"Done: {action.Label}, {about.Name}", IsDone: true);
     }
 
-    private async Task<ActionAnswer> DrainAsync(
+    private async Task<ActionResponse> DrainAsync(
         string node, ActionRequest request, CancellationToken cancellationToken)
     {
         if (request.IsTrial) return new(await sources.Drain.PlanAsync(node, cancellationToken), IsDone: false);
-        var step = await sources.Drain.GoOnAsync(node, cancellationToken);
+        var step = await sources.Drain.StepAsync(node, cancellationToken);
         return new(step.Text, step.IsDone);
     }
 
     // Patch only the fields that the user changed, to preserve concurrent writes by controllers.
-    private async Task<ActionAnswer> EditAsync(
+    private async Task<ActionResponse> EditAsync(
         ResourceObject item, ActionRequest request, CancellationToken cancellationToken)
     {
         var patch = request.Do == "revert" ? await history.UndoAsync(item, request.Revision, cancellationToken)
@@ -55,8 +56,8 @@ internal sealed class ActionRunner(
         var after = await sources.Client.PatchAsync(item.Key, null, PatchKind.Merge, Bytes(patch),
             Write with { DryRun = request.IsTrial }, cancellationToken);
         if (!request.IsTrial) return new($"Done: Edit, {item.Name}", IsDone: true);
-        var change = TextChange.Between(
-            sources.ToYaml(Readable.Of(item)), sources.ToYaml(Readable.Of(after)));
+        var change = LineDiff.Between(
+            sources.ToYaml(DisplayDocument.Of(item)), sources.ToYaml(DisplayDocument.Of(after)));
         return new(change.Length == 0 ? "Nothing would change." : change, IsDone: false);
     }
 
@@ -75,4 +76,4 @@ internal sealed record ActionRequest(
 
 /// <param name="Text">The message for the user.</param>
 /// <param name="IsDone">False if the action is incomplete and the request must be repeated.</param>
-internal sealed record ActionAnswer(string Text, bool IsDone);
+internal sealed record ActionResponse(string Text, bool IsDone);

@@ -40,8 +40,9 @@ internal sealed class ObjectHistory(DashboardSources sources, RevisionTimes revi
             if (await ReadAsync(item.Key, revision - 1, cancellationToken) is not { } before) break;
             if (!JsonNode.DeepEquals(Wanted(before.ToDocument()), Wanted(item.ToDocument())))
             {
-                var lines = TextChange.Between(
-                    sources.ToYaml(Wanted(Readable.Of(before))), sources.ToYaml(Wanted(Readable.Of(item))));
+                var lines = LineDiff.Between(
+                    sources.ToYaml(Wanted(DisplayDocument.Of(before))), sources.ToYaml(
+                        Wanted(DisplayDocument.Of(item))));
                 changes.Add(new(revision, revisions.TimeOf(revision) ?? time.GetUtcNow(),
                     sources.Server.WriterOf(revision), lines.Length > 0 ? lines : "Only hidden values changed."));
             }

@@ -9,9 +9,9 @@ internal sealed class OpenPage(
     PageView first, Func<ClusterSnapshot> cluster, PageReader reader, PageRenderer renderer, TimeProvider time)
 {
     // Viewers poll at different times, so reuse a rendering for this long.
-    private static readonly TimeSpan Rest = TimeSpan.FromMilliseconds(400);
+    private static readonly TimeSpan RenderInterval = TimeSpan.FromMilliseconds(400);
 
-    private readonly SemaphoreSlim _turn = new(1, 1);
+    private readonly SemaphoreSlim _renderLock = new(1, 1);
     private PageView _view = first;
     private ClusterSnapshot? _shown;
     private IReadOnlyList<string[]> _lines = [];
@@ -26,10 +26,10 @@ internal sealed class OpenPage(
     /// <returns>The HTML lines of each section. The same arrays are returned until something changes.</returns>
     public async Task<IReadOnlyList<string[]>> RenderAsync(CancellationToken cancellationToken)
     {
-        await _turn.WaitAsync(cancellationToken);
+        await _renderLock.WaitAsync(cancellationToken);
         try
         {
-            if (IsWithin(Rest, _renderedAt)) return _lines;
+            if (IsWithin(RenderInterval, _renderedAt)) return _lines;
             var snapshot = cluster();
             var view = await ReadAsync(snapshot.Revision, cancellationToken);
             if (ReferenceEquals(snapshot, _shown) && ReferenceEquals(view, _view)) return _lines;
@@ -40,7 +40,7 @@ internal sealed class OpenPage(
         }
         finally
         {
-            _turn.Release();
+            _renderLock.Release();
         }
     }
 

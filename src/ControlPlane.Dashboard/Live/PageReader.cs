@@ -22,7 +22,7 @@ internal sealed class PageReader(
     {
         { Tab: "Cluster", At: null } => view with { Facts = await sources.Server.ReadFactsAsync(cancellationToken) },
         { Tab: "Queues" } => view with { Shares = await SharesAsync(view.At ?? time.GetUtcNow(), cancellationToken) },
-        { ColourBy: "used", At: null } => view with { UsedCpu = await UsedCpuAsync(cancellationToken) },
+        { ColorBy: "used", At: null } => view with { UsedCpu = await UsedCpuAsync(cancellationToken) },
         _ => view,
     };
 
@@ -38,7 +38,7 @@ internal sealed class PageReader(
         return view with
         {
             Item = item,
-            Yaml = sources.ToYaml(Readable.Of(item)),
+            Yaml = sources.ToYaml(DisplayDocument.Of(item)),
             EarlierYaml = view.Yaml,
             Changes = [.. changes.Concat(view.Changes).Take(ObjectHistory.ChangesMax)],
         };
@@ -49,7 +49,7 @@ internal sealed class PageReader(
         var rows = new List<QueueRow>();
         for (var back = ShareCount - 1; back >= 0; back--)
         {
-            if (revisions.Find(end - RevisionTimes.Reach * back / ShareCount) is not { } moment
+            if (revisions.Find(end - RevisionTimes.Retention * back / ShareCount) is not { } moment
                 || moment.Revision < sources.Revisions().Oldest) continue;
             var queues = await sources.Client.ListAsync(
                 Queue.Resource, ListQuery.All with { AtRevision = moment.Revision }, cancellationToken);
@@ -61,8 +61,8 @@ internal sealed class PageReader(
 
     private async Task<Dictionary<string, Quantity>> UsedCpuAsync(CancellationToken cancellationToken)
     {
-        var figures = sources.Kinds().All.First(kind => kind.QualifiedName == "nodes.metrics.k8s.io");
-        return (await sources.Client.ListAsync(figures, ListQuery.All, cancellationToken)).Items.ToDictionary(
+        var metrics = sources.Kinds().All.First(kind => kind.QualifiedName == "nodes.metrics.k8s.io");
+        return (await sources.Client.ListAsync(metrics, ListQuery.All, cancellationToken)).Items.ToDictionary(
             node => node.Name,
             node => Quantity.TryParse(node.ToDocument().Text("usage", "cpu"), out var cpu) ? cpu : Quantity.Zero);
     }

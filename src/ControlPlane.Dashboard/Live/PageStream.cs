@@ -13,7 +13,7 @@ internal sealed class PageStream(
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(500);
 
     // The keep-alive interval, so that a dead connection is detected.
-    private static readonly TimeSpan SilenceMax = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan KeepAliveInterval = TimeSpan.FromSeconds(10);
 
     // Below this size, a page renders quickly even before its code is JIT-compiled.
     private const int WarmUpObjectCount = 10_000;
@@ -46,7 +46,7 @@ internal sealed class PageStream(
             {
                 var sections = await page.RenderAsync(cancellationToken);
                 var steps = string.Concat(texts.Zip(sections, (text, lines) => text.StepsTo(lines)));
-                if (steps.Length > 0 || time.GetUtcNow() - sentAt >= SilenceMax)
+                if (steps.Length > 0 || time.GetUtcNow() - sentAt >= KeepAliveInterval)
                 {
                     await browser.WriteLineAsync(steps.AsMemory(), cancellationToken);
                     await browser.FlushAsync(cancellationToken);

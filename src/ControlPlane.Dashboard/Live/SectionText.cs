@@ -60,5 +60,5 @@ internal sealed record LogLine(string? Pod, string Text);
 [JsonSerializable(typeof(SectionStep))]
 [JsonSerializable(typeof(LogLine))]
 [JsonSerializable(typeof(ActionRequest))]
-[JsonSerializable(typeof(ActionAnswer))]
+[JsonSerializable(typeof(ActionResponse))]
 internal sealed partial class LiveJson : JsonSerializerContext;

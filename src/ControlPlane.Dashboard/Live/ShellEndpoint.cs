@@ -31,14 +31,14 @@ internal sealed class ShellEndpoint(
         }
 
         using var browser = await context.WebSockets.AcceptWebSocketAsync(Protocol);
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, stopping);
         await using var check = time.CreateTimer(_ =>
         {
-            if (!login.IsSession(session)) ending.Cancel();
+            if (!login.IsSession(session)) linked.Cancel();
         }, null, SessionCheckInterval, SessionCheckInterval);
         try
         {
-            await RunAsync(context.Request.Query, browser, ending.Token);
+            await RunAsync(context.Request.Query, browser, linked.Token);
         }
         catch (Exception end) when (end is OperationCanceledException or WebSocketException)
         {
@@ -60,9 +60,9 @@ internal sealed class ShellEndpoint(
             await sources.Server.RunTerminalAsync(
                 pod, container, ["sh", "-c", "TERM=dumb exec sh"], browser, cancellationToken);
         }
-        catch (ApiException refusal)
+        catch (ApiException rejection)
         {
-            byte[] message = [PodSession.Output, .. Encoding.UTF8.GetBytes(refusal.Message)];
+            byte[] message = [PodSession.Output, .. Encoding.UTF8.GetBytes(rejection.Message)];
             await browser.SendAsync(message, WebSocketMessageType.Binary, endOfMessage: true, cancellationToken);
             await browser.CloseAsync(WebSocketCloseStatus.NormalClosure, null, cancellationToken);
         }

@@ -20,44 +20,44 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
     private const long TailLines = 200;
     private const int WaitingLinesMax = 1000;
 
-    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(1);
 
     /// <param name="about">A pod, or any object that owns pods.</param>
     public async Task SendAsync(
         HttpContext context, ResourceKey about, Func<bool> isLoggedIn, CancellationToken cancellationToken)
     {
         context.Response.ContentType = "application/x-ndjson";
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var lines = Channel.CreateBounded<LogLine>(WaitingLinesMax);
         // One reader for each run of a container.
         var readers = new Dictionary<(string Container, int Run), Task>();
-        var look = Task.CompletedTask;
-        var more = lines.Reader.WaitToReadAsync(ending.Token).AsTask();
+        var poll = Task.CompletedTask;
+        var more = lines.Reader.WaitToReadAsync(linked.Token).AsTask();
         try
         {
-            while (isLoggedIn() && !ending.IsCancellationRequested)
+            while (isLoggedIn() && !linked.IsCancellationRequested)
             {
-                if (look.IsCompleted)
+                if (poll.IsCompleted)
                 {
                     foreach (var pod in PodsOf(about)) ReadNewRuns(pod);
-                    look = Task.Delay(LookInterval, time, ending.Token);
+                    poll = Task.Delay(PollInterval, time, linked.Token);
                 }
 
-                await Task.WhenAny(more, look);
+                await Task.WhenAny(more, poll);
                 if (!more.IsCompleted) continue;
                 while (lines.Reader.TryRead(out var line))
                 {
                     await context.Response.WriteAsync(
-                        JsonSerializer.Serialize(line, LiveJson.Default.LogLine) + "\n", ending.Token);
+                        JsonSerializer.Serialize(line, LiveJson.Default.LogLine) + "\n", linked.Token);
                 }
 
-                await context.Response.Body.FlushAsync(ending.Token);
-                more = lines.Reader.WaitToReadAsync(ending.Token).AsTask();
+                await context.Response.Body.FlushAsync(linked.Token);
+                more = lines.Reader.WaitToReadAsync(linked.Token).AsTask();
             }
         }
         finally
         {
-            await ending.CancelAsync();
+            await linked.CancelAsync();
             await Task.WhenAll(readers.Values);
         }
 
@@ -71,7 +71,7 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
                 if (!hasRun || readers.ContainsKey((container, status.RestartCount))) continue;
                 var isFirst = readers.Keys.All(known => known.Container != container);
                 readers.Add((container, status.RestartCount), ReadAsync(
-                    pod, status.Name, withPrevious: isFirst && status.RestartCount > 0, lines.Writer, ending.Token));
+                    pod, status.Name, withPrevious: isFirst && status.RestartCount > 0, lines.Writer, linked.Token));
             }
         }
     }
@@ -95,11 +95,11 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
 
             await CopyAsync(query with { Follow = true });
         }
-        catch (Exception refusal) when (refusal is ApiException or IOException)
+        catch (Exception rejection) when (rejection is ApiException or IOException)
         {
             // Do not report a pod that was just deleted.
-            if (refusal is ApiException { IsNotFound: true }) return;
-            lines.TryWrite(new(null, $"{name}: {refusal.Message}"));
+            if (rejection is ApiException { IsNotFound: true }) return;
+            lines.TryWrite(new(null, $"{name}: {rejection.Message}"));
         }
         catch (OperationCanceledException)
         {
@@ -113,9 +113,10 @@ internal sealed class WorkloadLog(ClusterWatch cluster, IPodLogs logs, TimeProvi
 
         async Task CopyAsync(PodLogQuery part)
         {
-            var cut = new LogLines();
-            await foreach (var chunk in logs.ReadAsync(part, cancellationToken)) await WriteAsync(cut.Add(chunk.Span));
-            await WriteAsync(cut.End());
+            var splitter = new LogLines();
+            await foreach (var chunk in logs.ReadAsync(part, cancellationToken)) await WriteAsync(
+                splitter.Add(chunk.Span));
+            await WriteAsync(splitter.End());
         }
     }
 }

@@ -21,5 +21,5 @@ public interface IDashboardLogin
     bool IsSession(string session);
 
     /// <summary>Logs out.</summary>
-    void End(string session);
+    void LogOut(string session);
 }

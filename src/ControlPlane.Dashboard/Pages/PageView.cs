@@ -28,9 +28,9 @@ public sealed record PageView(
         [new("moment", typeof(DisplayedTime)), new("found", typeof(SearchResults))];
 
     /// <summary>The color modes of the node map. The first is the default.</summary>
-    public static readonly ImmutableArray<string> Colourings = ["requested", "used", "queue", "zone"];
+    public static readonly ImmutableArray<string> ColorModes = ["requested", "used", "queue", "zone"];
 
-    public string ColourBy { get; init; } = Colourings[0];
+    public string ColorBy { get; init; } = ColorModes[0];
 
     /// <summary>CPU usage by node name, if the map is colored by usage.</summary>
     public IReadOnlyDictionary<string, Quantity>? UsedCpu { get; init; }
@@ -102,7 +102,7 @@ public sealed record PageView(
         return sections.IsEmpty ? null : new(address, Tabs.First(tab => tab.Path == path).Tab, sections, filter)
         {
             At = at,
-            ColourBy = Colourings.FirstOrDefault(one => one == values.GetValueOrDefault("by"), Colourings[0]),
+            ColorBy = ColorModes.FirstOrDefault(one => one == values.GetValueOrDefault("by"), ColorModes[0]),
         };
     }
 

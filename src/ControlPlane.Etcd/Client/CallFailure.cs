@@ -10,13 +10,13 @@ internal abstract record CallFailure(string Reason)
     /// The request was not executed, because etcd was unreachable or had no leader. It can be retried on another
     /// member.
     /// </summary>
-    public sealed record NotTaken(string Reason) : CallFailure(Reason);
+    public sealed record NotExecuted(string Reason) : CallFailure(Reason);
 
     /// <summary>
-    /// The request was rejected, and any member would reject it. <paramref name="Refusal"/> is null if the reason is
+    /// The request was rejected, and any member would reject it. <paramref name="Rejection"/> is null if the reason is
     /// not the command's content.
     /// </summary>
-    public sealed record Refused(Refusal? Refusal, string Reason) : CallFailure(Reason);
+    public sealed record Rejected(Rejection? Rejection, string Reason) : CallFailure(Reason);
 
     /// <summary>The request may or may not have been executed.</summary>
     public sealed record Unknown(string Reason) : CallFailure(Reason);
@@ -27,17 +27,17 @@ internal abstract record CallFailure(string Reason)
         return failed.StatusCode switch
         {
             StatusCode.NotFound when text.Contains("lease not found") =>
-                new Refused(Store.Commands.Refusal.NoSuchLease, text),
+                new Rejected(Store.Commands.Rejection.NoSuchLease, text),
             StatusCode.InvalidArgument when text.Contains("duplicate key") =>
-                new Refused(Store.Commands.Refusal.ChangedTwice, text),
+                new Rejected(Store.Commands.Rejection.ChangedTwice, text),
             StatusCode.InvalidArgument when text.Contains("key not found") =>
-                new Refused(Store.Commands.Refusal.NoSuchKey, text),
+                new Rejected(Store.Commands.Rejection.NoSuchKey, text),
             StatusCode.OutOfRange when text.Contains("future revision") =>
-                new Refused(Store.Commands.Refusal.InTheFuture, text),
+                new Rejected(Store.Commands.Rejection.InTheFuture, text),
             StatusCode.InvalidArgument when text.Contains("too many operations") =>
-                new Refused(null, $"{text}: start etcd with a larger --max-txn-ops, or split the transaction"),
+                new Rejected(null, $"{text}: start etcd with a larger --max-txn-ops, or split the transaction"),
             StatusCode.InvalidArgument when text.Contains("too large") =>
-                new Refused(null, $"{text}: start etcd with a larger --max-request-bytes, or make the object smaller"),
+                new Rejected(null, $"{text}: start etcd with a larger --max-request-bytes, or make the object smaller"),
             // etcd returns this error before proposing, but also after applying the write that exceeded the quota.
             StatusCode.ResourceExhausted when text.Contains("space exceeded") =>
                 new Unknown(
@@ -46,17 +46,17 @@ internal abstract record CallFailure(string Reason)
             StatusCode.InvalidArgument or StatusCode.NotFound or StatusCode.OutOfRange or StatusCode.FailedPrecondition
                 or StatusCode.AlreadyExists or StatusCode.ResourceExhausted
                 or StatusCode.PermissionDenied or StatusCode.Unauthenticated or StatusCode.Unimplemented =>
-                    new Refused(null, text),
-            StatusCode.Unknown when text.Contains("proposal dropped") => new NotTaken(text),
-            StatusCode.Unavailable when text.Contains("etcdserver: no leader") => new NotTaken(text),
+                    new Rejected(null, text),
+            StatusCode.Unknown when text.Contains("proposal dropped") => new NotExecuted(text),
+            StatusCode.Unavailable when text.Contains("etcdserver: no leader") => new NotExecuted(text),
             StatusCode.Unavailable when IsConnecting(failed.Status) =>
-                new NotTaken($"etcd is unreachable: {RootOf(failed).Message}"),
+                new NotExecuted($"etcd is unreachable: {RootOf(failed).Message}"),
             _ => new Unknown(text),
         };
     }
 
     /// <summary>Returns true if the client should fail over to another etcd member.</summary>
-    public static bool IsOfTheMember(RpcException failed) =>
+    public static bool ShouldFailOver(RpcException failed) =>
         failed.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Internal
             or StatusCode.Unknown or StatusCode.DataLoss;
 

@@ -10,7 +10,7 @@ namespace ControlPlane.Etcd.Client;
 
 /// <summary>Executes commands on etcd and waits until the mirror reflects them.</summary>
 internal sealed class EtcdCommands(
-    EtcdEndpoints endpoints, KeyLayout layout, Mirror mirror, CatchUp catchUp, LeaseClock leases,
+    EtcdEndpoints endpoints, KeyLayout layout, Mirror mirror, RevisionWaiter revisionWaiter, LeaseClock leases,
     EtcdStoreOptions options)
 {
     // Large enough to amortize etcd's fsync, and small enough that one batch does not starve other calls.
@@ -30,7 +30,7 @@ internal sealed class EtcdCommands(
 
     private async Task<ProposalOutcome> ProposeAsync(Transaction transaction)
     {
-        if (TransactionRules.Refusal(transaction) is { } malformed) return new ProposalOutcome.Committed(malformed);
+        if (TransactionRules.Validate(transaction) is { } malformed) return new ProposalOutcome.Committed(malformed);
         if (TransactionMessage.IsTooLenient(transaction))
         {
             return new ProposalOutcome.Rejected(
@@ -39,13 +39,13 @@ internal sealed class EtcdCommands(
         }
 
         var message = new TransactionMessage(layout, transaction);
-        return await AskAsync(
+        return await CallAsync(
             async connection => await connection.Keys.TxnAsync(message.Request, deadline: Deadline()),
             async response =>
             {
                 var result = message.Result(response);
-                if (HasChanged(result.Operations)) catchUp.Expect(result.Revision);
-                return await WhenShownAsync(result, result.Revision);
+                if (HasChanged(result.Operations)) revisionWaiter.Expect(result.Revision);
+                return await CommitWhenMirroredAsync(result, result.Revision);
             });
     }
 
@@ -53,9 +53,9 @@ internal sealed class EtcdCommands(
     private async Task<ProposalOutcome> ProposeAsync(Batch batch)
     {
         var outcomes = new ProposalOutcome[batch.Transactions.Length];
-        foreach (var wave in BatchWaves.Of(batch.Transactions))
+        foreach (var group in BatchPartitioner.Of(batch.Transactions))
         {
-            var indexes = Enumerable.Range(wave.Start.Value, wave.End.Value - wave.Start.Value);
+            var indexes = Enumerable.Range(group.Start.Value, group.End.Value - group.Start.Value);
             foreach (var part in indexes.Chunk(BatchCallsMax))
             {
                 await Task.WhenAll(
@@ -63,12 +63,12 @@ internal sealed class EtcdCommands(
             }
         }
 
-        return Joined(outcomes);
+        return Combine(outcomes);
     }
 
     // Each transaction has its own outcome in etcd. A combined outcome is valid only if all share it or all are
     // definite.
-    private static ProposalOutcome Joined(ProposalOutcome[] outcomes)
+    private static ProposalOutcome Combine(ProposalOutcome[] outcomes)
     {
         if (outcomes.FirstOrDefault(outcome => outcome is ProposalOutcome.Unknown) is { } unknown) return unknown;
         if (outcomes.Length > 0 && outcomes.All(outcome => outcome is ProposalOutcome.NotLeader)) return outcomes[0];
@@ -81,27 +81,27 @@ internal sealed class EtcdCommands(
         return new ProposalOutcome.Committed(new BatchResult([.. outcomes.Select(outcome => outcome switch
         {
             ProposalOutcome.Committed committed => committed.Result,
-            ProposalOutcome.Rejected rejected => new RefusedResult(rejected.Reason),
+            ProposalOutcome.Rejected rejected => new RejectedResult(rejected.Reason),
             _ => throw new InvariantViolationException($"no such outcome: {outcome}"),
         })]));
     }
 
     private async Task<ProposalOutcome> GrantAsync(GrantLease grant)
     {
-        if (grant.Lease == LeaseId.None) return Refused("a lease id must not be 0");
+        if (grant.Lease == LeaseId.None) return Rejected("a lease id must not be 0");
         if (grant.TimeToLiveSeconds <= 0)
         {
-            return Refused($"the lease TTL must be at least 1 second, not {grant.TimeToLiveSeconds}");
+            return Rejected($"the lease TTL must be at least 1 second, not {grant.TimeToLiveSeconds}");
         }
 
         if (grant.TimeToLiveSeconds > StoreLease.TimeToLiveSecondsMax)
         {
-            return Refused(
+            return Rejected(
                 $"the lease TTL must be at most {StoreLease.TimeToLiveSecondsMax} seconds, "
                 + $"not {grant.TimeToLiveSeconds}");
         }
 
-        return await AskAsync(
+        return await CallAsync(
             async connection =>
             {
                 try
@@ -120,18 +120,18 @@ internal sealed class EtcdCommands(
             {
                 if (granted is null) return Committed(new LeaseResult([grant.Lease], mirror.Revision));
                 // etcd may have raised the TTL to its minimum.
-                mirror.NoteLease(grant.Lease, granted.TTL);
+                mirror.RecordLease(grant.Lease, granted.TTL);
                 leases.Renewed(grant.Lease, TimeSpan.FromSeconds(granted.TTL));
                 return Committed(new LeaseResult([], new Revision(granted.Header.Revision)));
             });
     }
 
-    private Task<ProposalOutcome> RenewAsync(RenewLeases renew) => AskAsync(
+    private Task<ProposalOutcome> RenewAsync(RenewLeases renew) => CallAsync(
         async connection =>
         {
             var unknown = ImmutableArray.CreateBuilder<LeaseId>();
             var revision = mirror.Revision;
-            using var call = connection.Leases.LeaseKeepAlive(EtcdConnection.NeedsLeader(), deadline: Deadline());
+            using var call = connection.Leases.LeaseKeepAlive(EtcdConnection.RequireLeader(), deadline: Deadline());
             foreach (var lease in renew.Leases)
             {
                 await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = lease.Value });
@@ -140,16 +140,16 @@ internal sealed class EtcdCommands(
                     throw new RpcException(new Status(StatusCode.Unavailable, "etcd closed the keep-alive stream"));
                 }
 
-                var answer = call.ResponseStream.Current;
-                revision = new Revision(answer.Header.Revision);
-                if (answer.TTL <= 0)
+                var response = call.ResponseStream.Current;
+                revision = new Revision(response.Header.Revision);
+                if (response.TTL <= 0)
                 {
                     unknown.Add(lease);
                     continue;
                 }
 
-                mirror.NoteLease(lease, answer.TTL);
-                leases.Renewed(lease, TimeSpan.FromSeconds(answer.TTL));
+                mirror.RecordLease(lease, response.TTL);
+                leases.Renewed(lease, TimeSpan.FromSeconds(response.TTL));
             }
 
             await call.RequestStream.CompleteAsync();
@@ -157,7 +157,7 @@ internal sealed class EtcdCommands(
         },
         Committed);
 
-    private Task<ProposalOutcome> RevokeAsync(RevokeLease revoke) => AskAsync(
+    private Task<ProposalOutcome> RevokeAsync(RevokeLease revoke) => CallAsync(
         async connection =>
         {
             try
@@ -174,12 +174,12 @@ internal sealed class EtcdCommands(
         {
             if (revoked is null) return new ProposalOutcome.Committed(new LeaseResult([revoke.Lease], mirror.Revision));
             var revision = new Revision(revoked.Header.Revision);
-            var shown = await WhenShownAsync(new LeaseResult([], revision), revision);
-            if (mirror.TryForgetLease(revoke.Lease)) leases.Ended(revoke.Lease);
+            var shown = await CommitWhenMirroredAsync(new LeaseResult([], revision), revision);
+            if (mirror.TryRemoveLease(revoke.Lease)) leases.Remove(revoke.Lease);
             return shown;
         });
 
-    private Task<ProposalOutcome> CompactAsync(Compact compact) => AskAsync(
+    private Task<ProposalOutcome> CompactAsync(Compact compact) => CallAsync(
         async connection =>
         {
             // Revision 0 does not exist in etcd, so there is nothing to compact.
@@ -198,28 +198,28 @@ internal sealed class EtcdCommands(
         },
         async hasMoved =>
         {
-            if (hasMoved && await NotShownAsync(compact.Floor) is { } unknown) return unknown;
-            return new ProposalOutcome.Committed(new CompactResult(mirror.NoteCompaction(compact.Floor), hasMoved));
+            if (hasMoved && await WaitForMirrorAsync(compact.Floor) is { } unknown) return unknown;
+            return new ProposalOutcome.Committed(new CompactResult(mirror.RecordCompaction(compact.Floor), hasMoved));
         });
 
-    private async Task<ProposalOutcome> AskAsync<T>(
-        Func<EtcdConnection, Task<T>> ask, Func<T, Task<ProposalOutcome>> answer)
+    private async Task<ProposalOutcome> CallAsync<T>(
+        Func<EtcdConnection, Task<T>> call, Func<T, Task<ProposalOutcome>> handle)
     {
         var connection = endpoints.Current;
         T response;
         try
         {
-            response = await ask(connection);
+            response = await call(connection);
         }
         catch (RpcException failed)
         {
-            if (CallFailure.IsOfTheMember(failed)) endpoints.Leave(connection);
+            if (CallFailure.ShouldFailOver(failed)) endpoints.FailOver(connection);
             return CallFailure.Of(failed) switch
             {
-                CallFailure.NotTaken => new ProposalOutcome.NotLeader(null),
-                CallFailure.Refused { Refusal: { } refusal } refused =>
-                    new ProposalOutcome.Committed(new RefusedResult(refused.Reason) { Refusal = refusal }),
-                CallFailure.Refused refused => new ProposalOutcome.Rejected(refused.Reason),
+                CallFailure.NotExecuted => new ProposalOutcome.NotLeader(null),
+                CallFailure.Rejected { Rejection: { } rejection } rejected =>
+                    new ProposalOutcome.Committed(new RejectedResult(rejected.Reason) { Rejection = rejection }),
+                CallFailure.Rejected rejected => new ProposalOutcome.Rejected(rejected.Reason),
                 var unknown => new ProposalOutcome.Unknown(unknown.Reason),
             };
         }
@@ -228,19 +228,19 @@ internal sealed class EtcdCommands(
             return new ProposalOutcome.NotLeader(null);
         }
 
-        return await answer(response);
+        return await handle(response);
     }
 
-    private async Task<ProposalOutcome> WhenShownAsync(Result result, Revision revision) =>
-        await NotShownAsync(revision) is { } unknown ? unknown : new ProposalOutcome.Committed(result);
+    private async Task<ProposalOutcome> CommitWhenMirroredAsync(Result result, Revision revision) =>
+        await WaitForMirrorAsync(revision) is { } unknown ? unknown : new ProposalOutcome.Committed(result);
 
     /// <returns>Null once the mirror has reached the revision.</returns>
-    private async Task<ProposalOutcome.Unknown?> NotShownAsync(Revision revision)
+    private async Task<ProposalOutcome.Unknown?> WaitForMirrorAsync(Revision revision)
     {
-        using var patience = new CancellationTokenSource(options.RequestTimeout);
+        using var timeout = new CancellationTokenSource(options.RequestTimeout);
         try
         {
-            await catchUp.ReachAsync(revision, patience.Token);
+            await revisionWaiter.WaitAsync(revision, timeout.Token);
             return null;
         }
         catch (OperationCanceledException)
@@ -254,7 +254,7 @@ internal sealed class EtcdCommands(
     private static Task<ProposalOutcome> Committed(Result result) =>
         Task.FromResult<ProposalOutcome>(new ProposalOutcome.Committed(result));
 
-    private static ProposalOutcome.Committed Refused(string reason) => new(new RefusedResult(reason));
+    private static ProposalOutcome.Committed Rejected(string reason) => new(new RejectedResult(reason));
 
     private static bool HasChanged(
         ImmutableArray<OperationResult> operations) => operations.Any(operation => operation switch
@@ -265,5 +265,5 @@ internal sealed class EtcdCommands(
         _ => false,
     });
 
-    private DateTime Deadline() => Calls.Deadline(options.RequestTimeout);
+    private DateTime Deadline() => EtcdDeadlines.Deadline(options.RequestTimeout);
 }

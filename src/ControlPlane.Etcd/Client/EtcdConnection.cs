@@ -62,7 +62,7 @@ internal sealed class EtcdConnection : IDisposable
     /// Returns the metadata that makes etcd close a stream when its member loses the leader, instead of leaving it
     /// silent.
     /// </summary>
-    public static Metadata NeedsLeader() => new() { { "hasleader", "true" } };
+    public static Metadata RequireLeader() => new() { { "hasleader", "true" } };
 
     public void Dispose() => _channel.Dispose();
 
@@ -70,6 +70,6 @@ internal sealed class EtcdConnection : IDisposable
     {
         ClientCertificates = credentials.Certificate is { } certificate ? [certificate] : null,
         CertificateChainPolicy =
-            credentials.Authorities.Count > 0 ? Trust.Only(credentials.Authorities) : Trust.MachineRoots(),
+            credentials.Authorities.Count > 0 ? Trust.Only(credentials.Authorities) : Trust.SystemRoots(),
     };
 }

@@ -21,7 +21,7 @@ internal sealed class EtcdEndpoints : IDisposable
     /// <summary>
     /// Fails over to the next endpoint, unless another caller has already moved on from <paramref name="failed"/>.
     /// </summary>
-    public void Leave(EtcdConnection failed)
+    public void FailOver(EtcdConnection failed)
     {
         var index = Array.IndexOf(_connections, failed);
         Interlocked.CompareExchange(ref _current, (index + 1) % _connections.Length, index);

@@ -27,10 +27,10 @@ public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
     private readonly Mirror _mirror;
     private readonly MirrorFeed _feed;
     private readonly ReadIndex _readIndex;
-    private readonly CatchUp _catchUp;
+    private readonly RevisionWaiter _revisionWaiter;
     private readonly LeaseClock _leases;
     private readonly EtcdCommands _proposals;
-    private readonly Candidacy _candidacy;
+    private readonly LeaderElector _elector;
     private readonly List<Task> _work = [];
 
     private EtcdStore(EtcdStoreOptions options)
@@ -42,24 +42,24 @@ public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
         _feed = new MirrorFeed(_endpoints, layout, _mirror, options);
         _readIndex = new ReadIndex(
             _endpoints, layout, options.RequestTimeout < ReadTryTimeout ? options.RequestTimeout : ReadTryTimeout);
-        _catchUp = new CatchUp(_endpoints, layout, _mirror, _feed, options);
+        _revisionWaiter = new RevisionWaiter(_endpoints, layout, _mirror, _feed, options);
         _leases = new LeaseClock(_endpoints, _mirror, options);
         _mirror.LeaseSeen = _leases.Seen;
-        _proposals = new EtcdCommands(_endpoints, layout, _mirror, _catchUp, _leases, options);
-        _candidacy = new Candidacy(_endpoints, layout, _mirror, options);
+        _proposals = new EtcdCommands(_endpoints, layout, _mirror, _revisionWaiter, _leases, options);
+        _elector = new LeaderElector(_endpoints, layout, _mirror, options);
         Start(_feed.RunAsync);
         Start(_leases.RunAsync);
         if (options.HistoryDuration is { } history)
         {
-            Start(stop => new CompactionDuty(_endpoints, layout, this, options).RunAsync(history, stop));
+            Start(stop => new EtcdCompactor(_endpoints, layout, this, options).RunAsync(history, stop));
         }
     }
 
     public StoreView Latest => _mirror.View.Value;
 
-    public Leadership Leadership => _candidacy.Leadership;
+    public Leadership Leadership => _elector.Leadership;
 
-    public IReadOnlyList<MemberStatus> Members => _candidacy.Members;
+    public IReadOnlyList<MemberStatus> Members => _elector.Members;
 
     /// <summary>
     /// Completes when the mirror is loaded. While etcd is unavailable, logs a warning and keeps waiting.
@@ -71,7 +71,7 @@ public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
         {
             await store._feed.Loaded.WaitAsync(cancellationToken);
             // Campaign only after loading, because a leader needs the full state.
-            store.Start(store._candidacy.RunAsync);
+            store.Start(store._elector.RunAsync);
             return store;
         }
         catch
@@ -83,12 +83,12 @@ public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
 
     public async ValueTask<StoreView> ReadAsync(CancellationToken cancellationToken)
     {
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        patience.CancelAfter(_options.RequestTimeout);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        timeout.CancelAfter(_options.RequestTimeout);
         try
         {
             var seen = _mirror.Revision;
-            var revision = await AskAsync(patience.Token);
+            var revision = await GetRevisionAsync(timeout.Token);
             if (revision < seen)
             {
                 _options.Fatal(
@@ -97,7 +97,7 @@ public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
                         "lost acknowledged writes"));
             }
 
-            await _catchUp.ReachAsync(revision, patience.Token);
+            await _revisionWaiter.WaitAsync(revision, timeout.Token);
             return Latest;
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
@@ -121,7 +121,7 @@ public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
         await _mirror.View.WaitAsync(view => view.Revision > after, cancellationToken);
 
     public ValueTask<Leadership> WaitForLeadershipChangeAsync(Leadership seen, CancellationToken cancellationToken) =>
-        _candidacy.WaitForChangeAsync(seen, cancellationToken);
+        _elector.WaitForChangeAsync(seen, cancellationToken);
 
     public TimeSpan? LeaseRemaining(LeaseId lease) => _leases.Remaining(lease);
 
@@ -137,17 +137,17 @@ public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
     }
 
     /// <summary>Returns the current revision from the first member that responds.</summary>
-    private async Task<Revision> AskAsync(CancellationToken cancellationToken)
+    private async Task<Revision> GetRevisionAsync(CancellationToken cancellationToken)
     {
         while (true)
         {
             try
             {
-                return await _readIndex.AskAsync().WaitAsync(cancellationToken);
+                return await _readIndex.GetRevisionAsync().WaitAsync(cancellationToken);
             }
             catch (RpcException failed)
             {
-                if (!CallFailure.IsOfTheMember(failed))
+                if (!CallFailure.ShouldFailOver(failed))
                 {
                     throw new StoreUnavailableException($"etcd rejected a read: {failed.Status.Detail}");
                 }

@@ -7,7 +7,7 @@ internal static class EtcdVersion
     /// Returns true if progress responses are ordered after pending events. Older servers respond immediately, ahead of
     /// undelivered events (etcd-io/etcd#15220, fixed in 3.4.25 and 3.5.8).
     /// </summary>
-    public static bool TellsProgressInOrder(string version)
+    public static bool SendsProgressInOrder(string version)
     {
         var dash = version.IndexOf('-');
         if (!Version.TryParse(dash < 0 ? version : version[..dash], out var parsed)) return false;

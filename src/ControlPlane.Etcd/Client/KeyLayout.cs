@@ -22,9 +22,9 @@ internal sealed class KeyLayout
         if (!prefix.EndsWith('/')) prefix += "/";
         var area = Encoding.UTF8.GetBytes(prefix);
         First = ByteString.CopyFrom(area);
-        End = After(area);
+        End = PrefixEnd(area);
         _data = [.. area, .. "data"u8];
-        DataEnd = After(_data);
+        DataEnd = PrefixEnd(_data);
         Leader = ByteString.CopyFromUtf8(prefix + "leader");
         Servers = ByteString.CopyFromUtf8(prefix + "servers/");
         Compacted = ByteString.CopyFromUtf8(prefix + "compacted");
@@ -51,7 +51,7 @@ internal sealed class KeyLayout
     public ByteString Server(string name) => ByteString.CopyFrom([.. Servers.Span, .. Encoding.UTF8.GetBytes(name)]);
 
     /// <summary>Maps a store key to its etcd key.</summary>
-    public ByteString InEtcd(ReadOnlySpan<byte> key)
+    public ByteString ToEtcdKey(ReadOnlySpan<byte> key)
     {
         var whole = new byte[_data.Length + key.Length];
         _data.CopyTo(whole, 0);
@@ -62,11 +62,11 @@ internal sealed class KeyLayout
     /// <summary>
     /// Maps a store range end to etcd's <c>range_end</c>. Null means a single key, and empty means "to the last key".
     /// </summary>
-    public ByteString EndInEtcd(ReadOnlyMemory<byte>? end) => end switch
+    public ByteString ToEtcdRangeEnd(ReadOnlyMemory<byte>? end) => end switch
     {
         null => ByteString.Empty,
         { IsEmpty: true } => DataEnd,
-        { } bound => InEtcd(bound.Span),
+        { } bound => ToEtcdKey(bound.Span),
     };
 
     /// <summary>Maps an etcd key to its store key, which shares its bytes with <paramref name="key"/>.</summary>
@@ -90,7 +90,7 @@ internal sealed class KeyLayout
     /// <summary>
     /// Returns the first key after all keys with <paramref name="prefix"/>, whose last byte must be below 255.
     /// </summary>
-    private static ByteString After(byte[] prefix)
+    private static ByteString PrefixEnd(byte[] prefix)
     {
         byte[] end = [.. prefix];
         end[^1]++;

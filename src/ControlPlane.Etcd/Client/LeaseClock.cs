@@ -17,13 +17,17 @@ internal sealed class LeaseClock(EtcdEndpoints endpoints, Mirror mirror, EtcdSto
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     /// <summary>The expiry timestamp of each lease, or 0 if etcd must be queried for it.</summary>
-    private readonly ConcurrentDictionary<LeaseId, long> _ends = new();
+    private readonly ConcurrentDictionary<LeaseId, long> _deadlines = new();
 
     /// <summary>Returns the remaining TTL, or null if the lease is unknown.</summary>
     public TimeSpan? Remaining(LeaseId lease)
     {
         if (mirror.View.Value.GetLease(lease) is not { } found) return null;
-        if (!_ends.TryGetValue(lease, out var end) || end == 0) return TimeSpan.FromSeconds(found.TimeToLiveSeconds);
+        if (!_deadlines.TryGetValue(lease, out var end) || end == 0)
+        {
+            return TimeSpan.FromSeconds(found.TimeToLiveSeconds);
+        }
+
         var left = options.TimeProvider.GetElapsedTime(options.TimeProvider.GetTimestamp(), end);
         return left > TimeSpan.Zero ? left : TimeSpan.Zero;
     }
@@ -34,13 +38,13 @@ internal sealed class LeaseClock(EtcdEndpoints endpoints, Mirror mirror, EtcdSto
     public void Renewed(LeaseId lease, TimeSpan timeToLive)
     {
         var ticks = Math.Min(timeToLive.TotalSeconds * options.TimeProvider.TimestampFrequency, long.MaxValue / 2);
-        _ends[lease] = options.TimeProvider.GetTimestamp() + (long)ticks;
+        _deadlines[lease] = options.TimeProvider.GetTimestamp() + (long)ticks;
     }
 
-    public void Ended(LeaseId lease) => _ends.TryRemove(lease, out _);
+    public void Remove(LeaseId lease) => _deadlines.TryRemove(lease, out _);
 
     /// <summary>Registers a lease that another client granted and that a record refers to.</summary>
-    public void Seen(LeaseId lease) => _ends.TryAdd(lease, 0);
+    public void Seen(LeaseId lease) => _deadlines.TryAdd(lease, 0);
 
     /// <summary>Runs until canceled.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
@@ -51,9 +55,9 @@ internal sealed class LeaseClock(EtcdEndpoints endpoints, Mirror mirror, EtcdSto
             while (await timer.WaitForNextTickAsync(cancellationToken))
             {
                 var now = options.TimeProvider.GetTimestamp();
-                foreach (var (lease, end) in _ends)
+                foreach (var (lease, end) in _deadlines)
                 {
-                    if (end <= now) await AskAsync(lease, end, cancellationToken);
+                    if (end <= now) await RefreshAsync(lease, end, cancellationToken);
                 }
             }
         }
@@ -63,25 +67,26 @@ internal sealed class LeaseClock(EtcdEndpoints endpoints, Mirror mirror, EtcdSto
         }
     }
 
-    private async Task AskAsync(LeaseId lease, long end, CancellationToken cancellationToken)
+    private async Task RefreshAsync(LeaseId lease, long end, CancellationToken cancellationToken)
     {
         try
         {
-            var answer = await endpoints.Current.Leases.LeaseTimeToLiveAsync(
-                new LeaseTimeToLiveRequest { ID = lease.Value }, deadline: Calls.Deadline(options.RequestTimeout),
+            var response = await endpoints.Current.Leases.LeaseTimeToLiveAsync(
+                new LeaseTimeToLiveRequest { ID = lease.Value }, deadline: EtcdDeadlines.Deadline(
+                    options.RequestTimeout),
                 cancellationToken: cancellationToken);
-            if (answer.TTL > 0)
+            if (response.TTL > 0)
             {
-                mirror.NoteLease(lease, answer.GrantedTTL);
+                mirror.RecordLease(lease, response.GrantedTTL);
                 // etcd rounds the TTL down to whole seconds.
-                Renewed(lease, TimeSpan.FromSeconds(answer.TTL + 1));
+                Renewed(lease, TimeSpan.FromSeconds(response.TTL + 1));
                 return;
             }
 
             // If the deletion of its keys has not arrived yet, the lease is queried again later. A concurrent renewal
             // takes precedence.
-            if (answer.TTL == 0 || !mirror.TryForgetLease(lease)) return;
-            _ends.TryRemove(new KeyValuePair<LeaseId, long>(lease, end));
+            if (response.TTL == 0 || !mirror.TryRemoveLease(lease)) return;
+            _deadlines.TryRemove(new KeyValuePair<LeaseId, long>(lease, end));
         }
         catch (RpcException) when (!cancellationToken.IsCancellationRequested)
         {

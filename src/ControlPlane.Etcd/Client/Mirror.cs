@@ -28,7 +28,7 @@ internal sealed class Mirror(KeyLayout layout)
     /// <summary>
     /// The server list. Published after the view of the same revision, so that a new leader sees all earlier writes.
     /// </summary>
-    public Published<Roster> Roster { get; } = new(Client.Roster.Empty);
+    public Published<ServerList> ServerList { get; } = new(Client.ServerList.Empty);
 
     public Revision Revision => View.Value.Revision;
 
@@ -45,11 +45,11 @@ internal sealed class Mirror(KeyLayout layout)
     public void Load(Revision revision, IReadOnlyList<KeyValue> records)
     {
         var data = new List<Store.Record>(records.Count);
-        var roster = Client.Roster.Empty;
+        var serverList = Client.ServerList.Empty;
         foreach (var record in records)
         {
             if (layout.TryFromEtcd(record.Key, out _)) data.Add(layout.ToRecord(record));
-            else roster = Changed(roster, record.Key, record);
+            else serverList = Changed(serverList, record.Key, record);
         }
 
         var seen = new List<LeaseId>();
@@ -69,7 +69,7 @@ internal sealed class Mirror(KeyLayout layout)
                 seen.Add(record.Lease);
             }
 
-            var floor = roster.Compacted < revision ? roster.Compacted : revision;
+            var floor = serverList.Compacted < revision ? serverList.Compacted : revision;
             _state = StoreState.Restore(
                 new StoreHead(revision, floor)
                 {
@@ -80,17 +80,17 @@ internal sealed class Mirror(KeyLayout layout)
             View.Publish(_state.View);
         }
 
-        Roster.Publish(roster);
+        ServerList.Publish(serverList);
         foreach (var lease in seen) LeaseSeen(lease);
     }
 
     /// <summary>Applies the events of one revision. Ignores a revision that is already applied.</summary>
     /// <exception cref="EventsLostException">The events are inconsistent with the mirror.</exception>
-    public void Follow(Revision revision, IReadOnlyList<Event> events)
+    public void Apply(Revision revision, IReadOnlyList<Event> events)
     {
         if (revision <= Revision) return;
         var changes = new List<AdoptedChange>(events.Count);
-        var roster = Roster.Value;
+        var serverList = ServerList.Value;
         var seen = new List<LeaseId>();
         lock (_writer)
         {
@@ -98,7 +98,7 @@ internal sealed class Mirror(KeyLayout layout)
             {
                 if (!layout.TryFromEtcd(one.Kv.Key, out var key))
                 {
-                    roster = Changed(roster, one.Kv.Key, one.Type == EventType.Delete ? null : one.Kv);
+                    serverList = Changed(serverList, one.Kv.Key, one.Type == EventType.Delete ? null : one.Kv);
                     continue;
                 }
 
@@ -115,23 +115,23 @@ internal sealed class Mirror(KeyLayout layout)
             }
 
             _state.Adopt(revision, changes);
-            if (roster.Compacted > _state.View.CompactionFloor && roster.Compacted <= revision)
+            if (serverList.Compacted > _state.View.CompactionFloor && serverList.Compacted <= revision)
             {
-                _state.Apply(new Compact(roster.Compacted));
+                _state.Apply(new Compact(serverList.Compacted));
             }
 
             View.Publish(_state.View);
         }
 
-        if (!ReferenceEquals(roster, Roster.Value)) Roster.Publish(roster);
+        if (!ReferenceEquals(serverList, ServerList.Value)) ServerList.Publish(serverList);
         foreach (var lease in seen) LeaseSeen(lease);
     }
 
     /// <summary>Advances to a revision up to which nothing under the prefix changed.</summary>
-    public void Advance(Revision revision) => Follow(revision, []);
+    public void Advance(Revision revision) => Apply(revision, []);
 
     /// <summary>Records a lease that exists in etcd, with its TTL.</summary>
-    public void NoteLease(LeaseId lease, long timeToLiveSeconds)
+    public void RecordLease(LeaseId lease, long timeToLiveSeconds)
     {
         lock (_writer)
         {
@@ -147,7 +147,7 @@ internal sealed class Mirror(KeyLayout layout)
     /// <summary>
     /// Removes a lease that no longer exists in etcd. Returns false while the deletion of its keys has not arrived.
     /// </summary>
-    public bool TryForgetLease(LeaseId lease)
+    public bool TryRemoveLease(LeaseId lease)
     {
         lock (_writer)
         {
@@ -159,7 +159,7 @@ internal sealed class Mirror(KeyLayout layout)
     }
 
     /// <summary>Applies an etcd compaction, if the mirror has reached that revision.</summary>
-    public Revision NoteCompaction(Revision floor)
+    public Revision RecordCompaction(Revision floor)
     {
         lock (_writer)
         {
@@ -187,26 +187,26 @@ internal sealed class Mirror(KeyLayout layout)
             $"{(known is null ? "it is not in the mirror" : $"the mirror has version {known.Version}")}");
     }
 
-    private Roster Changed(Roster roster, ByteString key, KeyValue? record)
+    private ServerList Changed(ServerList serverList, ByteString key, KeyValue? record)
     {
         var entry = record is null
             ? null
-            : new RosterEntry(
+            : new ServerListEntry(
                 record.Value.ToStringUtf8(), new Revision(record.CreateRevision), new LeaseId(record.Lease));
-        if (key == layout.Leader) return roster with { Leader = entry };
+        if (key == layout.Leader) return serverList with { Leader = entry };
         if (key == layout.Compacted)
         {
-            return roster with
+            return serverList with
             {
-                Compacted = long.TryParse(entry?.Text, out var floor) ? new Revision(floor) : Store.Revision.Zero,
+                Compacted = long.TryParse(entry?.Value, out var floor) ? new Revision(floor) : Store.Revision.Zero,
             };
         }
 
-        if (!key.Span.StartsWith(layout.Servers.Span)) return roster;
+        if (!key.Span.StartsWith(layout.Servers.Span)) return serverList;
         var name = Encoding.UTF8.GetString(key.Span[layout.Servers.Length..]);
-        return roster with
+        return serverList with
         {
-            Servers = entry is null ? roster.Servers.Remove(name) : roster.Servers.SetItem(name, entry),
+            Servers = entry is null ? serverList.Servers.Remove(name) : serverList.Servers.SetItem(name, entry),
         };
     }
 }

@@ -16,28 +16,28 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
     private static readonly TimeSpan BackoffMax = TimeSpan.FromSeconds(1);
 
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private volatile OpenWatch? _watch;
+    private volatile WatchHandle? _watch;
     private ulong _clusterId;
 
     /// <summary>Completes when the initial list is loaded.</summary>
     public Task Loaded => _loaded.Task;
 
     /// <summary>True while a watch is open.</summary>
-    public bool IsFollowing => _watch is not null;
+    public bool IsWatching => _watch is not null;
 
     /// <summary>
     /// Cancels the current watch and reopens it on the next member. Used when the watch fails to deliver a known
     /// revision.
     /// </summary>
-    public void Reopen() => _watch?.GiveUp();
+    public void Reopen() => _watch?.Cancel();
 
     /// <summary>
     /// Requests watch progress. Returns false if no watch is open, or if this etcd may send progress ahead of events.
     /// </summary>
-    public async Task<bool> TryAskProgressAsync()
+    public async Task<bool> TryRequestProgressAsync()
     {
-        if (_watch is not { TellsProgress: true } watch) return false;
-        await watch.AskProgressAsync();
+        if (_watch is not { SendsProgressInOrder: true } watch) return false;
+        await watch.RequestProgressAsync();
         return true;
     }
 
@@ -46,7 +46,7 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
     {
         var mustLoad = true;
         var backoff = BackoffBase;
-        string? trouble = null;
+        string? error = null;
         while (!cancellationToken.IsCancellationRequested)
         {
             var connection = endpoints.Current;
@@ -59,8 +59,8 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
                     _loaded.TrySetResult();
                 }
 
-                await FollowAsync(connection, Answered, cancellationToken);
-                endpoints.Leave(connection);
+                await WatchAsync(connection, OnWatchCreated, cancellationToken);
+                endpoints.FailOver(connection);
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
             {
@@ -77,14 +77,14 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
             }
             catch (Exception failed) when (failed is RpcException or OperationCanceledException or IOException)
             {
-                endpoints.Leave(connection);
+                endpoints.FailOver(connection);
                 var reason = failed is RpcException rpc ? rpc.Status.Detail : failed.Message;
-                if (trouble is null)
+                if (error is null)
                 {
                     options.Logger.LogWarning("cannot watch etcd at {Endpoint}: {Reason}", connection.Endpoint, reason);
                 }
 
-                trouble = reason;
+                error = reason;
             }
 
             // Add up to 50% jitter, so that the servers do not all reconnect at once.
@@ -93,11 +93,11 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
             backoff = backoff * 2 < BackoffMax ? backoff * 2 : BackoffMax;
         }
 
-        void Answered()
+        void OnWatchCreated()
         {
             backoff = BackoffBase;
-            if (trouble is not null) options.Logger.LogInformation("resumed watching etcd");
-            trouble = null;
+            if (error is not null) options.Logger.LogInformation("resumed watching etcd");
+            error = null;
         }
     }
 
@@ -138,13 +138,13 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
         mirror.Load(revision, records);
     }
 
-    private async Task FollowAsync(EtcdConnection connection, Action answered, CancellationToken cancellationToken)
+    private async Task WatchAsync(EtcdConnection connection, Action onCreated, CancellationToken cancellationToken)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var status = await connection.Maintenance.StatusAsync(
             new StatusRequest(), deadline: Deadline(), cancellationToken: ending.Token);
-        using var call = connection.Watches.Watch(EtcdConnection.NeedsLeader(), cancellationToken: ending.Token);
-        using var watch = new OpenWatch(call, ending, EtcdVersion.TellsProgressInOrder(status.Version));
+        using var call = connection.Watches.Watch(EtcdConnection.RequireLeader(), cancellationToken: ending.Token);
+        using var watch = new WatchHandle(call, ending, EtcdVersion.SendsProgressInOrder(status.Version));
         await call.RequestStream.WriteAsync(new WatchRequest
         {
             CreateRequest = new WatchCreateRequest
@@ -172,10 +172,10 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
                     ending.CancelAfter(Timeout.InfiniteTimeSpan);
                     VerifyCluster(connection, response.Header);
                     _watch = watch;
-                    answered();
+                    onCreated();
                 }
 
-                batch.Take(response);
+                batch.Add(response);
             }
         }
         finally
@@ -194,5 +194,5 @@ internal sealed class MirrorFeed(EtcdEndpoints endpoints, KeyLayout layout, Mirr
         throw new IOException($"{connection.Endpoint} belongs to another etcd cluster");
     }
 
-    private DateTime Deadline() => Calls.Deadline(options.RequestTimeout);
+    private DateTime Deadline() => EtcdDeadlines.Deadline(options.RequestTimeout);
 }

@@ -9,22 +9,22 @@ internal sealed class ReadIndex(EtcdEndpoints endpoints, KeyLayout layout, TimeS
 {
     private readonly Lock _gate = new();
     private TaskCompletionSource<Revision>? _waiting;
-    private Task _asking = Task.CompletedTask;
-    private bool _isAsking;
+    private Task _running = Task.CompletedTask;
+    private bool _isRunning;
 
     /// <summary>Returns a revision at or above that of every write acknowledged before the call.</summary>
     /// <exception cref="RpcException">No etcd member responded.</exception>
-    public Task<Revision> AskAsync()
+    public Task<Revision> GetRevisionAsync()
     {
         lock (_gate)
         {
             // An in-flight request may have been served before this call, so join the next one.
             var batch = _waiting ??= new TaskCompletionSource<Revision>(
                 TaskCreationOptions.RunContinuationsAsynchronously);
-            if (!_isAsking)
+            if (!_isRunning)
             {
-                _isAsking = true;
-                _asking = Task.Run(AskForBatchesAsync);
+                _isRunning = true;
+                _running = Task.Run(RunBatchesAsync);
             }
 
             return batch.Task;
@@ -34,10 +34,10 @@ internal sealed class ReadIndex(EtcdEndpoints endpoints, KeyLayout layout, TimeS
     /// <summary>Completes when no request is in flight.</summary>
     public Task IdleAsync()
     {
-        lock (_gate) return _asking;
+        lock (_gate) return _running;
     }
 
-    private async Task AskForBatchesAsync()
+    private async Task RunBatchesAsync()
     {
         while (true)
         {
@@ -46,7 +46,7 @@ internal sealed class ReadIndex(EtcdEndpoints endpoints, KeyLayout layout, TimeS
             {
                 if (_waiting is null)
                 {
-                    _isAsking = false;
+                    _isRunning = false;
                     return;
                 }
 
@@ -56,13 +56,14 @@ internal sealed class ReadIndex(EtcdEndpoints endpoints, KeyLayout layout, TimeS
             var connection = endpoints.Current;
             try
             {
-                var answer = await connection.Keys.RangeAsync(
-                    new RangeRequest { Key = layout.Pulse, CountOnly = true }, deadline: Calls.Deadline(timeout));
-                batch.SetResult(new Revision(answer.Header.Revision));
+                var response = await connection.Keys.RangeAsync(
+                    new RangeRequest { Key = layout.Pulse, CountOnly = true }, deadline: EtcdDeadlines.Deadline(
+                        timeout));
+                batch.SetResult(new Revision(response.Header.Revision));
             }
             catch (Exception failed) when (failed is RpcException or ObjectDisposedException)
             {
-                endpoints.Leave(connection);
+                endpoints.FailOver(connection);
                 batch.SetException(failed);
                 // Mark the exception as observed, because all callers may have stopped waiting.
                 _ = batch.Task.Exception;

@@ -30,7 +30,7 @@ internal sealed class Session
     /// <summary>
     /// The time for which the session is certainly valid. Zero or negative if it must be considered lost.
     /// </summary>
-    public TimeSpan Certain => _timeToLive * 0.8 - _time.GetElapsedTime(Interlocked.Read(ref _sentAt));
+    public TimeSpan RemainingValidity => _timeToLive * 0.8 - _time.GetElapsedTime(Interlocked.Read(ref _sentAt));
 
     public TimeSpan SinceRenewal => _time.GetElapsedTime(Interlocked.Read(ref _sentAt));
 
@@ -44,12 +44,12 @@ internal sealed class Session
         {
             var request = new LeaseGrantRequest { TTL = (long)Math.Ceiling(timeToLive.TotalSeconds) };
             var granted = await connection.Leases.LeaseGrantAsync(
-                request, deadline: Calls.Deadline(timeToLive), cancellationToken: cancellationToken);
+                request, deadline: EtcdDeadlines.Deadline(timeToLive), cancellationToken: cancellationToken);
             return new Session(endpoints, time, new LeaseId(granted.ID), sentAt, TimeSpan.FromSeconds(granted.TTL));
         }
         catch (RpcException)
         {
-            endpoints.Leave(connection);
+            endpoints.FailOver(connection);
             throw;
         }
     }
@@ -64,22 +64,22 @@ internal sealed class Session
         try
         {
             using var call = connection.Leases.LeaseKeepAlive(
-                EtcdConnection.NeedsLeader(), Patience(), cancellationToken);
+                EtcdConnection.RequireLeader(), CallDeadline(), cancellationToken);
             await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = Lease.Value }, cancellationToken);
             if (!await call.ResponseStream.MoveNext(cancellationToken))
             {
                 throw new RpcException(new Status(StatusCode.Unavailable, "etcd closed the keep-alive stream"));
             }
 
-            var answer = call.ResponseStream.Current;
-            if (answer.TTL <= 0) return false;
-            _timeToLive = TimeSpan.FromSeconds(answer.TTL);
+            var response = call.ResponseStream.Current;
+            if (response.TTL <= 0) return false;
+            _timeToLive = TimeSpan.FromSeconds(response.TTL);
             Interlocked.Exchange(ref _sentAt, sentAt);
             return true;
         }
         catch (RpcException)
         {
-            _endpoints.Leave(connection);
+            _endpoints.FailOver(connection);
             throw;
         }
     }
@@ -120,11 +120,11 @@ internal sealed class Session
         {
             return (
                 await connection.Keys.TxnAsync(
-                    request, deadline: Patience(), cancellationToken: cancellationToken)).Succeeded;
+                    request, deadline: CallDeadline(), cancellationToken: cancellationToken)).Succeeded;
         }
         catch (RpcException failed)
         {
-            if (CallFailure.IsOfTheMember(failed)) _endpoints.Leave(connection);
+            if (CallFailure.ShouldFailOver(failed)) _endpoints.FailOver(connection);
             throw;
         }
     }
@@ -135,7 +135,7 @@ internal sealed class Session
         try
         {
             await _endpoints.Current.Leases.LeaseRevokeAsync(
-                new LeaseRevokeRequest { ID = Lease.Value }, deadline: Calls.Deadline(TimeSpan.FromSeconds(1)));
+                new LeaseRevokeRequest { ID = Lease.Value }, deadline: EtcdDeadlines.Deadline(TimeSpan.FromSeconds(1)));
         }
         catch (RpcException)
         {
@@ -144,10 +144,10 @@ internal sealed class Session
         }
     }
 
-    private DateTime Patience()
+    private DateTime CallDeadline()
     {
         var third = _timeToLive / 3;
-        var certain = Certain;
-        return Calls.Deadline(certain > TimeSpan.Zero && certain < third ? certain : third);
+        var certain = RemainingValidity;
+        return EtcdDeadlines.Deadline(certain > TimeSpan.Zero && certain < third ? certain : third);
     }
 }

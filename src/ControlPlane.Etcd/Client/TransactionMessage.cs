@@ -29,7 +29,7 @@ internal sealed class TransactionMessage
         _layout = layout;
         _transaction = transaction;
         _lenient = [.. transaction.Compares.Where(IsLenient)];
-        Request = Asked([.. transaction.Compares.Where(compare => !IsLenient(compare)).Select(Message)], 0);
+        Request = BuildRequest([.. transaction.Compares.Where(compare => !IsLenient(compare)).Select(Message)], 0);
     }
 
     public TxnRequest Request { get; }
@@ -42,17 +42,18 @@ internal sealed class TransactionMessage
 
     public TransactionResult Result(TxnResponse response)
     {
-        var (succeeded, operations) = Answer(response);
+        var (succeeded, operations) = ToResult(response);
         return new TransactionResult(succeeded, new Revision(response.Header.Revision), operations);
     }
 
-    private (bool Succeeded, ImmutableArray<OperationResult> Operations) Answer(TxnResponse response)
+    private (bool Succeeded, ImmutableArray<OperationResult> Operations) ToResult(TxnResponse response)
     {
         // Each lenient comparison added one level of nesting.
         foreach (var _ in _lenient) response = response.Responses[0].ResponseTxn;
-        var asked = response.Succeeded ? _transaction.Success : _transaction.Failure;
+        var executed = response.Succeeded ? _transaction.Success : _transaction.Failure;
         return (
-            response.Succeeded, [.. asked.Select((operation, index) => Answer(operation, response.Responses[index]))]);
+            response.Succeeded,
+            [.. executed.Select((operation, index) => ToResult(operation, response.Responses[index]))]);
     }
 
     /// <summary>
@@ -64,7 +65,7 @@ internal sealed class TransactionMessage
     /// Expresses "the key is missing or the comparison succeeds" as two nested transactions, because etcd only ANDs
     /// comparisons.
     /// </summary>
-    private TxnRequest Asked(ImmutableArray<CompareMessage> compares, int lenient)
+    private TxnRequest BuildRequest(ImmutableArray<CompareMessage> compares, int lenient)
     {
         if (lenient == _lenient.Length)
         {
@@ -75,16 +76,16 @@ internal sealed class TransactionMessage
                 Failure = { _transaction.Failure.Select(Message) },
             };
             // etcd serves a transaction without operations locally, so a partitioned member would compare stale data.
-            if (request.Success.Count == 0) request.Success.Add(Nothing());
-            if (request.Failure.Count == 0) request.Failure.Add(Nothing());
+            if (request.Success.Count == 0) request.Success.Add(NoOp());
+            if (request.Failure.Count == 0) request.Failure.Add(NoOp());
             return request;
         }
 
         var compare = _lenient[lenient];
         var isMissing = new CompareMessage
         {
-            Key = _layout.InEtcd(compare.Key.Span),
-            RangeEnd = _layout.EndInEtcd(compare.End),
+            Key = _layout.ToEtcdKey(compare.Key.Span),
+            RangeEnd = _layout.ToEtcdRangeEnd(compare.End),
             Target = CompareMessage.Types.CompareTarget.Version,
             Result = CompareMessage.Types.CompareResult.Equal,
             Version = 0,
@@ -92,19 +93,19 @@ internal sealed class TransactionMessage
         return new TxnRequest
         {
             Compare = { isMissing },
-            Success = { new RequestOp { RequestTxn = Asked(compares, lenient + 1) } },
-            Failure = { new RequestOp { RequestTxn = Asked(compares.Add(Message(compare)), lenient + 1) } },
+            Success = { new RequestOp { RequestTxn = BuildRequest(compares, lenient + 1) } },
+            Failure = { new RequestOp { RequestTxn = BuildRequest(compares.Add(Message(compare)), lenient + 1) } },
         };
     }
 
-    private RequestOp Nothing() => new() { RequestRange = new RangeRequest { Key = _layout.Pulse, CountOnly = true } };
+    private RequestOp NoOp() => new() { RequestRange = new RangeRequest { Key = _layout.Pulse, CountOnly = true } };
 
     private CompareMessage Message(Compare compare)
     {
         var message = new CompareMessage
         {
-            Key = _layout.InEtcd(compare.Key.Span),
-            RangeEnd = _layout.EndInEtcd(compare.End),
+            Key = _layout.ToEtcdKey(compare.Key.Span),
+            RangeEnd = _layout.ToEtcdRangeEnd(compare.End),
             Result = compare.Comparison switch
             {
                 Comparison.Equal => CompareMessage.Types.CompareResult.Equal,
@@ -146,7 +147,7 @@ internal sealed class TransactionMessage
         {
             RequestPut = new PutRequest
             {
-                Key = _layout.InEtcd(put.Key.Span),
+                Key = _layout.ToEtcdKey(put.Key.Span),
                 Value = put.KeepsValue ? ByteString.Empty : UnsafeByteOperations.UnsafeWrap(put.Value),
                 Lease = put.KeepsLease ? 0 : put.Lease.Value,
                 PrevKv = true,
@@ -156,14 +157,14 @@ internal sealed class TransactionMessage
         },
         // etcd treats an end at or below the key as an error in some operations and as an empty range in others. A
         // no-op read behaves consistently.
-        Operation.Delete delete when IsEmptyRange(delete.Key, delete.End) => Nothing(),
-        Operation.Read read when IsEmptyRange(read.Key, read.End) => Nothing(),
+        Operation.Delete delete when IsEmptyRange(delete.Key, delete.End) => NoOp(),
+        Operation.Read read when IsEmptyRange(read.Key, read.End) => NoOp(),
         Operation.Delete delete => new RequestOp
         {
             RequestDeleteRange = new DeleteRangeRequest
             {
-                Key = _layout.InEtcd(delete.Key.Span),
-                RangeEnd = _layout.EndInEtcd(delete.End),
+                Key = _layout.ToEtcdKey(delete.Key.Span),
+                RangeEnd = _layout.ToEtcdRangeEnd(delete.End),
                 PrevKv = true,
             },
         },
@@ -171,8 +172,8 @@ internal sealed class TransactionMessage
         {
             RequestRange = new RangeRequest
             {
-                Key = _layout.InEtcd(read.Key.Span),
-                RangeEnd = _layout.EndInEtcd(read.End),
+                Key = _layout.ToEtcdKey(read.Key.Span),
+                RangeEnd = _layout.ToEtcdRangeEnd(read.End),
                 // In etcd, limit 0 means no limit.
                 Limit = read.Limit ?? 0,
                 CountOnly = read is { Limit: 0, End: not null },
@@ -185,7 +186,7 @@ internal sealed class TransactionMessage
         _ => throw new InvariantViolationException($"no such operation: {operation.GetType().Name}"),
     };
 
-    private OperationResult Answer(Operation operation, ResponseOp response)
+    private OperationResult ToResult(Operation operation, ResponseOp response)
     {
         switch (operation)
         {
@@ -203,7 +204,7 @@ internal sealed class TransactionMessage
                     [.. response.ResponseRange.Kvs.Select(_layout.ToRecord)], response.ResponseRange.Count);
             case Operation.Nested nested:
                 var (succeeded, operations) = new TransactionMessage(
-                    _layout, nested.Transaction).Answer(response.ResponseTxn);
+                    _layout, nested.Transaction).ToResult(response.ResponseTxn);
                 return new OperationResult.Nested(succeeded, operations);
             default:
                 throw new InvariantViolationException($"no such operation: {operation.GetType().Name}");

@@ -12,7 +12,7 @@ internal sealed class WatchBatch(Mirror mirror)
     /// Required history is compacted, or the events are inconsistent with the mirror.
     /// </exception>
     /// <exception cref="IOException">etcd canceled the watch.</exception>
-    public void Take(WatchResponse response)
+    public void Add(WatchResponse response)
     {
         if (response.CompactRevision > 0)
         {
@@ -36,7 +36,7 @@ internal sealed class WatchBatch(Mirror mirror)
         {
             var revision = _events[start].Kv.ModRevision;
             for (end = start + 1; end < _events.Count && _events[end].Kv.ModRevision == revision;) end++;
-            mirror.Follow(new Revision(revision), _events[start..end]);
+            mirror.Apply(new Revision(revision), _events[start..end]);
         }
 
         _events.Clear();

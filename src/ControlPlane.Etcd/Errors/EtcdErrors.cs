@@ -54,7 +54,7 @@ internal static class EtcdErrors
     public static readonly Status TimedOut = new(StatusCode.Unavailable, "etcdserver: request timed out");
     public static readonly Status Unhealthy = new(StatusCode.Unavailable, "etcdserver: unhealthy cluster");
     public static readonly Status Corrupt = new(StatusCode.DataLoss, "etcdserver: corrupt cluster");
-    public static readonly Status NothingToOperate = new(
+    public static readonly Status NoMemberOperations = new(
         StatusCode.FailedPrecondition,
         "etcdserver: this store is standalone; it has no membership to manage and no snapshot to save");
 
@@ -74,19 +74,19 @@ internal static class EtcdErrors
     public static RpcException Of(Status status) => new(status, status.Detail);
 
     /// <summary>Maps a rejected command to etcd's error.</summary>
-    public static RpcException Of(RefusedResult refused) => Of(refused.Refusal switch
+    public static RpcException Of(RejectedResult rejected) => Of(rejected.Rejection switch
     {
-        Refusal.ChangedTwice => DuplicateKey,
-        Refusal.NoSuchLease => LeaseNotFound,
-        Refusal.NoSuchKey => KeyNotFound,
-        Refusal.InTheFuture => FutureRevision,
-        Refusal.NoSpace => NoSpace,
-        Refusal.Corrupt => Corrupt,
-        _ => new Status(StatusCode.InvalidArgument, $"etcdserver: {refused.Reason}"),
+        Rejection.ChangedTwice => DuplicateKey,
+        Rejection.NoSuchLease => LeaseNotFound,
+        Rejection.NoSuchKey => KeyNotFound,
+        Rejection.InTheFuture => FutureRevision,
+        Rejection.NoSpace => NoSpace,
+        Rejection.Corrupt => Corrupt,
+        _ => new Status(StatusCode.InvalidArgument, $"etcdserver: {rejected.Reason}"),
     });
 
     /// <summary>Maps a rejected membership change to etcd's error.</summary>
-    public static RpcException Of(MembershipOutcome.Refused refused) => Of(refused.Problem switch
+    public static RpcException Of(MembershipOutcome.Rejected rejected) => Of(rejected.Problem switch
     {
         MembershipProblem.NoLeader => NoLeader,
         MembershipProblem.NoSuchMember => MemberNotFound,
@@ -97,6 +97,6 @@ internal static class EtcdErrors
         MembershipProblem.TooManyLearners => TooManyLearners,
         MembershipProblem.WouldLoseQuorum => NotEnoughMembers,
         MembershipProblem.BadTransferee => BadTransferee,
-        _ => new Status(StatusCode.FailedPrecondition, $"etcdserver: {refused.Reason}"),
+        _ => new Status(StatusCode.FailedPrecondition, $"etcdserver: {rejected.Reason}"),
     });
 }

@@ -35,7 +35,7 @@ internal sealed class AuthorityFilter(PipeReader source) : PipeReader
         while (_corrected.IsEmpty)
         {
             var read = await source.ReadAsync(cancellationToken);
-            if (Look(read) is { } result) return result;
+            if (Scan(read) is { } result) return result;
         }
 
         return new ReadResult(_corrected, isCanceled: false, isCompleted: false);
@@ -51,7 +51,7 @@ internal sealed class AuthorityFilter(PipeReader source) : PipeReader
                 return false;
             }
 
-            if (Look(read) is not { } seen) continue;
+            if (Scan(read) is not { } seen) continue;
             result = seen;
             return true;
         }
@@ -84,11 +84,12 @@ internal sealed class AuthorityFilter(PipeReader source) : PipeReader
     /// Returns the part of the input that can be passed on, or null if more input is needed or corrected headers come
     /// next.
     /// </summary>
-    private ReadResult? Look(ReadResult read)
+    private ReadResult? Scan(ReadResult read)
     {
         var buffer = read.Buffer;
         if (_isDone || read.IsCanceled) return Expose(read, buffer.Length);
-        while (_approved < buffer.Length && SizeOfOther(buffer.Slice(_approved)) is { } size) _approved += size;
+        while (_approved < buffer.Length
+            && SizeOfNonHeadersFrame(buffer.Slice(_approved)) is { } size) _approved += size;
         if (_approved > 0 && buffer.Length > 0) return Expose(read, Math.Min(_approved, buffer.Length));
 
         if (SizeOfFrame(buffer) > FrameHeadSize + ContentSizeMax)
@@ -128,7 +129,7 @@ internal sealed class AuthorityFilter(PipeReader source) : PipeReader
     }
 
     /// <summary>Returns the size of a frame, or null for a HEADERS frame or an incomplete frame header.</summary>
-    private static long? SizeOfOther(ReadOnlySequence<byte> frame)
+    private static long? SizeOfNonHeadersFrame(ReadOnlySequence<byte> frame)
     {
         if (SizeOfFrame(frame) is not { } size) return null;
         return frame.Slice(3, 1).FirstSpan[0] == Headers ? null : size;

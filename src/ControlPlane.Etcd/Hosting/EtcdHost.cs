@@ -33,11 +33,11 @@ public sealed class EtcdHost : IAsyncDisposable
 
     private readonly WebApplication _app;
     private readonly WatchHub _hub;
-    private readonly LeaderPresence _leader;
+    private readonly LeaderMonitor _leader;
     private readonly Task _publishing;
     private bool _isDisposed;
 
-    private EtcdHost(WebApplication app, WatchHub hub, LeaderPresence leader, Uri url, Task publishing)
+    private EtcdHost(WebApplication app, WatchHub hub, LeaderMonitor leader, Uri url, Task publishing)
     {
         (_app, _hub, _leader, Url, _publishing) = (app, hub, leader, url, publishing);
     }
@@ -55,7 +55,7 @@ public sealed class EtcdHost : IAsyncDisposable
     {
         var urls = new ClientUrls(store, options.HasSecurePeers ? "https" : "http", options.TimeProvider);
         var hub = new WatchHub(store);
-        var leader = new LeaderPresence(store, options.TimeProvider);
+        var leader = new LeaderMonitor(store, options.TimeProvider);
         var app = Build(options, new ServedStore(store, operations), urls, hub, leader);
         try
         {
@@ -103,7 +103,7 @@ public sealed class EtcdHost : IAsyncDisposable
     }
 
     private static WebApplication Build(
-        EtcdHostOptions options, ServedStore store, ClientUrls urls, WatchHub hub, LeaderPresence leader)
+        EtcdHostOptions options, ServedStore store, ClientUrls urls, WatchHub hub, LeaderMonitor leader)
     {
         // The empty builder reads no configuration files or environment variables and adds no console logging, so only
         // the options apply.
@@ -121,14 +121,14 @@ public sealed class EtcdHost : IAsyncDisposable
         builder.Services.AddSingleton<IServiceMethodProvider<WatchService>, WatchMethods>();
         // The services are singletons, because none holds per-call state.
         builder.Services.AddSingleton(store).AddSingleton(urls).AddSingleton(hub).AddSingleton(leader);
-        builder.Services.AddSingleton(_ => new ProgressClock(options.TimeProvider, options.ProgressInterval));
-        builder.Services.AddSingleton<LeaseRenewals>().AddSingleton<SidePaths>();
+        builder.Services.AddSingleton(_ => new ProgressNotifier(options.TimeProvider, options.ProgressInterval));
+        builder.Services.AddSingleton<LeaseRenewals>().AddSingleton<EtcdHttpEndpoints>();
         builder.Services.AddSingleton<KeyService>().AddSingleton<WatchService>().AddSingleton<LeaseService>();
         builder.Services.AddSingleton<ClusterService>().AddSingleton<MaintenanceService>().AddSingleton<AuthService>();
-        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = options.DrainPatience);
+        builder.Services.Configure<HostOptions>(host => host.ShutdownTimeout = options.DrainTimeout);
 
         var app = builder.Build();
-        var side = app.Services.GetRequiredService<SidePaths>();
+        var side = app.Services.GetRequiredService<EtcdHttpEndpoints>();
         app.Use((http, next) => side.ServeAsync(http, () => next(http)));
         app.UseRouting();
         app.MapGrpcService<KeyService>();
@@ -157,7 +157,7 @@ public sealed class EtcdHost : IAsyncDisposable
             kestrel.Listen(options.Listen, listen =>
             {
                 listen.Protocols = HttpProtocols.Http1;
-                listen.Use(port.Sort);
+                listen.Use(port.Dispatch);
             });
             kestrel.Listen(SharedPort.Http2, listen => listen.Protocols = HttpProtocols.Http2);
             return;

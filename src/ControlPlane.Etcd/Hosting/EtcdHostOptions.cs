@@ -32,7 +32,7 @@ public sealed record EtcdHostOptions
     public TimeSpan ProgressInterval { get; init; } = TimeSpan.FromMinutes(10);
 
     /// <summary>The time that in-flight calls may continue during shutdown.</summary>
-    public TimeSpan DrainPatience { get; init; } = TimeSpan.FromSeconds(2);
+    public TimeSpan DrainTimeout { get; init; } = TimeSpan.FromSeconds(2);
 
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 }

@@ -17,13 +17,13 @@ namespace ControlPlane.Etcd.Hosting;
 internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
     // Clients send first and immediately, so this allows for a very slow link.
-    private static readonly TimeSpan OpeningPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan PrefaceTimeout = TimeSpan.FromSeconds(10);
 
     /// <summary>The internal endpoint that receives HTTP/2 connections.</summary>
-    public static readonly EndPoint Http2 = new HandedOnEndPoint();
+    public static readonly EndPoint Http2 = new HandoffEndPoint();
 
     // More than can accumulate between an accept and the listener's next read.
-    private readonly Channel<HandedOn> _handedOn = Channel.CreateBounded<HandedOn>(1024);
+    private readonly Channel<HandedOffConnection> _handedOff = Channel.CreateBounded<HandedOffConnection>(1024);
 
     // The connection preface of HTTP/2 with prior knowledge (RFC 9113 §3.4).
     private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
@@ -31,14 +31,14 @@ internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory
     public bool CanBind(EndPoint endpoint) => ReferenceEquals(endpoint, Http2);
 
     public ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default) =>
-        new(new Listener(endpoint, _handedOn));
+        new(new Listener(endpoint, _handedOff));
 
     /// <summary>The connection middleware for the public port, which dispatches by protocol.</summary>
-    public ConnectionDelegate Sort(ConnectionDelegate next) => async connection =>
+    public ConnectionDelegate Dispatch(ConnectionDelegate next) => async connection =>
     {
         bool isHttp2;
-        using (var patience = new CancellationTokenSource(OpeningPatience, time))
-        using (var ending = CancellationTokenSource.CreateLinkedTokenSource(patience.Token,
+        using (var timeout = new CancellationTokenSource(PrefaceTimeout, time))
+        using (var ending = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token,
             connection.ConnectionClosed))
         {
             try
@@ -49,7 +49,7 @@ internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory
             {
                 connection.Abort(
                     new ConnectionAbortedException(
-                        $"the client sent no request within {OpeningPatience.TotalSeconds} s"));
+                        $"the client sent no request within {PrefaceTimeout.TotalSeconds} s"));
                 return;
             }
         }
@@ -60,8 +60,8 @@ internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory
             return;
         }
 
-        var handedOn = new HandedOn(connection);
-        if (_handedOn.Writer.TryWrite(handedOn)) await handedOn.Ended;
+        var handedOff = new HandedOffConnection(connection);
+        if (_handedOff.Writer.TryWrite(handedOff)) await handedOff.Ended;
     };
 
     /// <summary>
@@ -88,15 +88,15 @@ internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory
         {
             var read = await input.ReadAsync(ending);
             var seen = read.Buffer.Length >= Preface.Length ? Preface.Length : (int)read.Buffer.Length;
-            var isAlike = IsAlike(read.Buffer.Slice(0, seen));
-            var isDecided = !isAlike || seen == Preface.Length || read.IsCompleted;
+            var isMatch = MatchesPreface(read.Buffer.Slice(0, seen));
+            var isDecided = !isMatch || seen == Preface.Length || read.IsCompleted;
             // Peek without consuming, because Kestrel reads these bytes again.
             input.AdvanceTo(read.Buffer.Start, isDecided ? read.Buffer.Start : read.Buffer.End);
-            if (isDecided) return isAlike && seen == Preface.Length;
+            if (isDecided) return isMatch && seen == Preface.Length;
         }
     }
 
-    private static bool IsAlike(ReadOnlySequence<byte> opening)
+    private static bool MatchesPreface(ReadOnlySequence<byte> opening)
     {
         Span<byte> bytes = stackalloc byte[Preface.Length];
         opening.CopyTo(bytes);
@@ -105,12 +105,12 @@ internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory
 
     private sealed record DuplexPipe(PipeReader Input, PipeWriter Output) : IDuplexPipe;
 
-    private sealed class HandedOnEndPoint : EndPoint
+    private sealed class HandoffEndPoint : EndPoint
     {
         public override string ToString() => "shared-port";
     }
 
-    private sealed class Listener(EndPoint endpoint, Channel<HandedOn> handedOn) : IConnectionListener
+    private sealed class Listener(EndPoint endpoint, Channel<HandedOffConnection> handedOff) : IConnectionListener
     {
         public EndPoint EndPoint => endpoint;
 
@@ -118,7 +118,7 @@ internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory
         {
             try
             {
-                return await handedOn.Reader.ReadAsync(cancellationToken);
+                return await handedOff.Reader.ReadAsync(cancellationToken);
             }
             catch (Exception closed) when (closed is ChannelClosedException or OperationCanceledException)
             {
@@ -128,7 +128,7 @@ internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory
 
         public ValueTask UnbindAsync(CancellationToken cancellationToken = default)
         {
-            handedOn.Writer.TryComplete();
+            handedOff.Writer.TryComplete();
             return default;
         }
 
@@ -138,7 +138,7 @@ internal sealed class SharedPort(TimeProvider time) : IConnectionListenerFactory
     /// <summary>
     /// A connection handed off to the HTTP/2 endpoint. The original endpoint closes it after it is disposed here.
     /// </summary>
-    private sealed class HandedOn(ConnectionContext connection) : ConnectionContext
+    private sealed class HandedOffConnection(ConnectionContext connection) : ConnectionContext
     {
         private readonly DuplexPipe _transport = new(
             new AuthorityFilter(connection.Transport.Input), connection.Transport.Output);

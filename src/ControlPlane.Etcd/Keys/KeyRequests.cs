@@ -51,13 +51,13 @@ internal static class KeyRequests
     }
 
     /// <summary>Returns the transaction's reads, including nested ones, that specify a revision.</summary>
-    public static IEnumerable<RangeRequest> ReadsOfThePast(TxnRequest request)
+    public static IEnumerable<RangeRequest> HistoricalReads(TxnRequest request)
     {
         foreach (var operation in request.Success.Concat(request.Failure))
         {
             if (operation.RequestRange is { Revision: > 0 } read) yield return read;
             if (operation.RequestTxn is not { } nested) continue;
-            foreach (var inner in ReadsOfThePast(nested)) yield return inner;
+            foreach (var inner in HistoricalReads(nested)) yield return inner;
         }
     }
 

@@ -26,7 +26,7 @@ internal readonly record struct RangeSelection(ReadOnlyMemory<Record> Records, l
     public static int? LimitOf(RangeRequest request)
     {
         if (request.CountOnly) return 0;
-        if (request.Limit <= 0 || IsSorted(request) || IsBounded(request)) return null;
+        if (request.Limit <= 0 || IsSorted(request) || HasRevisionFilter(request)) return null;
         return (int)Math.Min(request.Limit, int.MaxValue);
     }
 
@@ -54,7 +54,7 @@ internal readonly record struct RangeSelection(ReadOnlyMemory<Record> Records, l
     {
         if (request.CountOnly) return new(ReadOnlyMemory<Record>.Empty, count, HasMore: false);
         var chosen = records.AsMemory();
-        if (IsBounded(request)) chosen = chosen[..KeepBounded(chosen.Span, request)];
+        if (HasRevisionFilter(request)) chosen = chosen[..FilterByRevision(chosen.Span, request)];
         if (IsSorted(request)) chosen.Span.Sort(OrderOf(request));
         if (request.Limit <= 0) return new(chosen, count, HasMore: false);
         var hasMore = LimitOf(request) is null ? chosen.Length > request.Limit : count > request.Limit;
@@ -66,10 +66,10 @@ internal readonly record struct RangeSelection(ReadOnlyMemory<Record> Records, l
         request.SortTarget != RangeRequest.Types.SortTarget.Key
             || request.SortOrder == RangeRequest.Types.SortOrder.Descend;
 
-    private static bool IsBounded(RangeRequest request) =>
+    private static bool HasRevisionFilter(RangeRequest request) =>
         (request.MinModRevision | request.MaxModRevision | request.MinCreateRevision | request.MaxCreateRevision) != 0;
 
-    private static int KeepBounded(Span<Record> records, RangeRequest request)
+    private static int FilterByRevision(Span<Record> records, RangeRequest request)
     {
         var kept = 0;
         foreach (var record in records)

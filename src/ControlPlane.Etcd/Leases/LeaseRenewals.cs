@@ -24,18 +24,18 @@ internal sealed class LeaseRenewals(ServedStore store)
             if (_next is null)
             {
                 _next = new Round();
-                _next.Ended = CarryOutAsync(_next, _current);
-                _current = _next.Ended;
+                _next.Completion = ExecuteAsync(_next, _current);
+                _current = _next.Completion;
             }
 
             round = _next;
             round.Leases.Add(lease);
         }
 
-        return !(await round.Ended).Contains(lease);
+        return !(await round.Completion).Contains(lease);
     }
 
-    private async Task<IReadOnlySet<LeaseId>> CarryOutAsync(Round round, Task before)
+    private async Task<IReadOnlySet<LeaseId>> ExecuteAsync(Round round, Task before)
     {
         // Leave the caller's lock first.
         await Task.Yield();
@@ -49,6 +49,6 @@ internal sealed class LeaseRenewals(ServedStore store)
     {
         public HashSet<LeaseId> Leases { get; } = [];
 
-        public Task<IReadOnlySet<LeaseId>> Ended { get; set; } = null!;
+        public Task<IReadOnlySet<LeaseId>> Completion { get; set; } = null!;
     }
 }

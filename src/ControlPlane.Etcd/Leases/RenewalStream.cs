@@ -16,7 +16,7 @@ internal static class RenewalStream
     /// The maximum number of in-flight renewals per stream. At 10 ms per write, 1,000 allow 100,000 renewals per
     /// second. A faster client gets backpressure.
     /// </summary>
-    public const int OpenMax = 1000;
+    public const int InFlightMax = 1000;
 
     /// <summary>Runs until the client completes its stream and all responses are sent.</summary>
     /// <param name="requests">The request stream.</param>
@@ -29,8 +29,8 @@ internal static class RenewalStream
     {
         // The reading loop and the responding loop each hold one more renewal.
         var open = Channel.CreateBounded<Task<LeaseKeepAliveResponse>>(
-            new BoundedChannelOptions(OpenMax - 2) { SingleReader = true, SingleWriter = true });
-        var answering = AnswerAsync();
+            new BoundedChannelOptions(InFlightMax - 2) { SingleReader = true, SingleWriter = true });
+        var responding = RespondAsync();
         try
         {
             while (await requests.MoveNext(ending.Token))
@@ -42,10 +42,10 @@ internal static class RenewalStream
         {
             open.Writer.Complete();
             // If both loops fail, report the responding loop's error, which is the cause.
-            await answering;
+            await responding;
         }
 
-        async Task AnswerAsync()
+        async Task RespondAsync()
         {
             try
             {

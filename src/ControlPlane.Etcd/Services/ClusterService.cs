@@ -64,7 +64,7 @@ internal sealed class ClusterService(ServedStore store, ClientUrls clientUrls) :
     public static async Task<MemberStatus> DoneAsync(Task<MembershipOutcome> changing) => await changing switch
     {
         MembershipOutcome.Done done => done.Member,
-        MembershipOutcome.Refused refused => throw EtcdErrors.Of(refused),
+        MembershipOutcome.Rejected rejected => throw EtcdErrors.Of(rejected),
         MembershipOutcome.Unknown => throw EtcdErrors.Of(EtcdErrors.TimedOut),
         var other => throw new InvariantViolationException($"unexpected membership outcome: {other}"),
     };

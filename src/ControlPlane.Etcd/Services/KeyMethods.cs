@@ -8,14 +8,14 @@ namespace ControlPlane.Etcd.Services;
 
 /// <summary>
 /// Binds the methods of etcd's <c>KV</c> service manually, because generated code cannot return a
-/// <see cref="RangeAnswer"/> from <c>Range</c>.
+/// <see cref="RangeResponseWriter"/> from <c>Range</c>.
 /// </summary>
 internal sealed class KeyMethods : IServiceMethodProvider<KeyService>
 {
     public void OnServiceMethodDiscovery(ServiceMethodProviderContext<KeyService> context)
     {
         AddUnary(
-            context, "Range", RangeRequest.Parser, RangeAnswer.Marshaller,
+            context, "Range", RangeRequest.Parser, RangeResponseWriter.Marshaller,
             static (service, request) => service.RangeAsync(request));
         AddUnary(
             context, "Put", PutRequest.Parser, Marshallers.Of(PutResponse.Parser),
@@ -39,12 +39,12 @@ internal sealed class KeyMethods : IServiceMethodProvider<KeyService>
 
     private static void AddUnary<TRequest, TResponse>(
         ServiceMethodProviderContext<KeyService> context, string name, MessageParser<TRequest> request,
-        Marshaller<TResponse> response, Func<KeyService, TRequest, Task<TResponse>> answer)
+        Marshaller<TResponse> response, Func<KeyService, TRequest, Task<TResponse>> handler)
         where TRequest : class, IMessage<TRequest>
         where TResponse : class
     {
         var method = new Method<TRequest, TResponse>(
             MethodType.Unary, KV.Descriptor.FullName, name, Marshallers.Of(request), response);
-        context.AddUnaryMethod(method, [], (service, message, _) => answer(service, message));
+        context.AddUnaryMethod(method, [], (service, message, _) => handler(service, message));
     }
 }

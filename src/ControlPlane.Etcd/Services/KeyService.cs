@@ -15,13 +15,13 @@ internal sealed class KeyService(ServedStore store)
     // At 1 KB per record, a part is about the size of the largest write.
     private const int RecordsPerPart = 1000;
 
-    private static readonly Dictionary<RangeRequest, StoreView> NoPast = [];
+    private static readonly Dictionary<RangeRequest, StoreView> NoHistoricalViews = [];
 
-    public async Task<RangeAnswer> RangeAsync(RangeRequest request)
+    public async Task<RangeResponseWriter> RangeAsync(RangeRequest request)
     {
         RangeSelection.Check(request);
         var newest = await store.ReadAsync(request.Serializable);
-        return new RangeAnswer(
+        return new RangeResponseWriter(
             store.Header(newest.Revision), RangeSelection.From(ServedStore.At(newest, request.Revision), request),
             request.KeysOnly);
     }
@@ -30,7 +30,7 @@ internal sealed class KeyService(ServedStore store)
     {
         var result = await store.ProposeAsync<TransactionResult>(
             new Transaction([], [KeyRequests.ToOperation(request)], []));
-        return TransactionAnswer.Of(
+        return TxnResponseBuilder.Of(
             request, ((OperationResult.Put)result.Operations[0]).Previous, store.Header(result.Revision));
     }
 
@@ -38,16 +38,16 @@ internal sealed class KeyService(ServedStore store)
     {
         var result = await store.ProposeAsync<TransactionResult>(
             new Transaction([], [KeyRequests.ToOperation(request)], []));
-        return TransactionAnswer.Of(
+        return TxnResponseBuilder.Of(
             request, ((OperationResult.Delete)result.Operations[0]).Deleted, store.Header(result.Revision));
     }
 
     public async Task<TxnResponse> TransactAsync(TxnRequest request)
     {
         var transaction = KeyRequests.ToTransaction(request);
-        var past = await PastAsync(request);
+        var historicalViews = await GetHistoricalViewsAsync(request);
         var result = await store.ProposeAsync<TransactionResult>(transaction);
-        return TransactionAnswer.Of(request, result, store.Header(result.Revision), past);
+        return TxnResponseBuilder.Of(request, result, store.Header(result.Revision), historicalViews);
     }
 
     public async Task<CompactionResponse> CompactAsync(CompactionRequest request)
@@ -63,8 +63,8 @@ internal sealed class KeyService(ServedStore store)
     /// </summary>
     public async Task RangeStreamAsync(RangeRequest request, IServerStreamWriter<RangeStreamResponse> parts)
     {
-        var answer = await RangeAsync(request);
-        var records = answer.Selection.Records;
+        var response = await RangeAsync(request);
+        var records = response.Selection.Records;
         var start = 0;
         do
         {
@@ -72,10 +72,10 @@ internal sealed class KeyService(ServedStore store)
             var isLast = start + length == records.Length;
             var part = Messages.Of(
                 new RangeSelection(
-                    records.Slice(start, length), isLast ? answer.Selection.Count : 0,
-                    isLast && answer.Selection.HasMore),
+                    records.Slice(start, length), isLast ? response.Selection.Count : 0,
+                    isLast && response.Selection.HasMore),
                 request.KeysOnly);
-            if (start == 0) part.Header = answer.Header;
+            if (start == 0) part.Header = response.Header;
             await parts.WriteAsync(new RangeStreamResponse { RangeResponse = part });
             start += length;
         }
@@ -85,14 +85,14 @@ internal sealed class KeyService(ServedStore store)
     /// <summary>
     /// Resolves the views for historical reads before proposing, while the transaction can still be rejected.
     /// </summary>
-    private async ValueTask<IReadOnlyDictionary<RangeRequest, StoreView>> PastAsync(TxnRequest request)
+    private async ValueTask<IReadOnlyDictionary<RangeRequest, StoreView>> GetHistoricalViewsAsync(TxnRequest request)
     {
-        var reads = KeyRequests.ReadsOfThePast(request).ToList();
-        if (reads.Count == 0) return NoPast;
+        var reads = KeyRequests.HistoricalReads(request).ToList();
+        if (reads.Count == 0) return NoHistoricalViews;
         var newest = await store.ReadAsync(isSerializable: false);
         // Compare by reference, because both branches may contain equal requests.
-        var past = new Dictionary<RangeRequest, StoreView>(ReferenceEqualityComparer.Instance);
-        foreach (var read in reads) past.Add(read, ServedStore.At(newest, read.Revision));
-        return past;
+        var historicalViews = new Dictionary<RangeRequest, StoreView>(ReferenceEqualityComparer.Instance);
+        foreach (var read in reads) historicalViews.Add(read, ServedStore.At(newest, read.Revision));
+        return historicalViews;
     }
 }

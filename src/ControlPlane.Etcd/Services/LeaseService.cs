@@ -14,7 +14,7 @@ namespace ControlPlane.Etcd.Services;
 
 /// <summary>etcd's <c>Lease</c> service.</summary>
 internal sealed class LeaseService(
-    ServedStore store, LeaseRenewals renewals, LeaderPresence leader, WatchHub hub) : Protocol.Lease.LeaseBase
+    ServedStore store, LeaseRenewals renewals, LeaderMonitor leader, WatchHub hub) : Protocol.Lease.LeaseBase
 {
     // A lease shorter than an election could expire while it cannot be renewed. etcd has the same minimum.
     private const long TimeToLiveSecondsMin = 2;
@@ -22,7 +22,7 @@ internal sealed class LeaseService(
     public override async Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
     {
         if (request.TTL > StoreLease.TimeToLiveSecondsMax) throw EtcdErrors.Of(EtcdErrors.TimeToLiveTooLarge);
-        var lease = new LeaseId(request.ID != 0 ? request.ID : FreshId());
+        var lease = new LeaseId(request.ID != 0 ? request.ID : NewId());
         var seconds = Math.Max(TimeToLiveSecondsMin, request.TTL);
         var result = await store.ProposeAsync<LeaseResult>(new GrantLease(lease, seconds));
         if (!result.Unknown.IsEmpty) throw EtcdErrors.Of(EtcdErrors.LeaseExists);
@@ -90,6 +90,6 @@ internal sealed class LeaseService(
     }
 
     // Positive, like etcd's IDs. Collisions are negligible with this many random bits.
-    private static long FreshId() =>
+    private static long NewId() =>
         BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue | 1;
 }

@@ -53,7 +53,7 @@ internal sealed class MaintenanceService(ServedStore store) : Maintenance.Mainte
         switch (request.Action)
         {
             case AlarmRequest.Types.AlarmAction.Get:
-                response.Alarms.AddRange(store.Store.Latest.Alarms.Where(alarm => IsMeant(alarm, request)).Select(Of));
+                response.Alarms.AddRange(store.Store.Latest.Alarms.Where(alarm => Matches(alarm, request)).Select(Of));
                 break;
             case AlarmRequest.Types.AlarmAction.Activate when request.Alarm != AlarmType.None:
                 var raised = new Alarm(
@@ -62,7 +62,7 @@ internal sealed class MaintenanceService(ServedStore store) : Maintenance.Mainte
                 response.Alarms.Add(Of(raised));
                 break;
             case AlarmRequest.Types.AlarmAction.Deactivate:
-                foreach (var alarm in store.Store.Latest.Alarms.Where(alarm => IsMeant(alarm, request)).ToList())
+                foreach (var alarm in store.Store.Latest.Alarms.Where(alarm => Matches(alarm, request)).ToList())
                 {
                     await store.ProposeAsync<AlarmResult>(new SetAlarm(alarm, IsRaised: false));
                     response.Alarms.Add(Of(alarm));
@@ -123,7 +123,7 @@ internal sealed class MaintenanceService(ServedStore store) : Maintenance.Mainte
     public override Task<DowngradeResponse> Downgrade(DowngradeRequest request, ServerCallContext context) =>
         throw EtcdErrors.Of(EtcdErrors.NoDowngrade);
 
-    private static bool IsMeant(Alarm alarm, AlarmRequest request) =>
+    private static bool Matches(Alarm alarm, AlarmRequest request) =>
         (request.MemberID == 0 || request.MemberID == alarm.Member)
             && (request.Alarm == AlarmType.None || request.Alarm == Of(alarm.Kind));
 

@@ -10,7 +10,7 @@ namespace ControlPlane.Etcd.Services;
 /// <summary>
 /// etcd's <c>Watch</c> service. Reads the client's requests while the stream's loop writes responses.
 /// </summary>
-internal sealed class WatchService(ServedStore store, WatchHub hub, LeaderPresence leader, ProgressClock clock)
+internal sealed class WatchService(ServedStore store, WatchHub hub, LeaderMonitor leader, ProgressNotifier clock)
 {
     // etcd's request limit, 1.5 MiB, which clients accept by default.
     private const int ResponseBytesMax = 3 << 19;
@@ -19,14 +19,14 @@ internal sealed class WatchService(ServedStore store, WatchHub hub, LeaderPresen
     {
         using var ending = leader.LinkTo(context, hub.Stopping);
         var stream = new WatchStream(hub, store, ResponseBytesMax);
-        using var ticking = clock.Follow(stream);
+        using var ticking = clock.Register(stream);
         // Send the headers now, so that the client sees an open stream before its first request and the body is
         // writable.
         await context.WriteResponseHeadersAsync([]);
         var writing = WriteAsync();
         try
         {
-            while (await requests.MoveNext(ending.Token)) stream.Take(requests.Current);
+            while (await requests.MoveNext(ending.Token)) stream.Handle(requests.Current);
         }
         catch (Exception ended) when (ended is OperationCanceledException or IOException or RpcException
             or InvalidOperationException)
@@ -36,7 +36,7 @@ internal sealed class WatchService(ServedStore store, WatchHub hub, LeaderPresen
             ending.Cancel();
         }
 
-        stream.End();
+        stream.Close();
         ending.Cancel();
         try
         {

@@ -10,17 +10,17 @@ namespace ControlPlane.Etcd.Snapshots;
 /// 32-byte SHA-256. <c>etcdctl snapshot save</c> checks only the length. <c>controlplane snapshot restore</c> verifies
 /// the content.
 /// </summary>
-/// <param name="pieces">Receives the chunks.</param>
+/// <param name="chunks">Receives the chunks.</param>
 /// <param name="header">The header of the first chunk.</param>
 /// <param name="sizeBytesEstimate">The estimated total size, used to report the remaining bytes.</param>
 internal sealed class SnapshotStream(
-    IServerStreamWriter<SnapshotResponse> pieces, ResponseHeader header, long sizeBytesEstimate) : Stream
+    IServerStreamWriter<SnapshotResponse> chunks, ResponseHeader header, long sizeBytesEstimate) : Stream
 {
-    private const int PieceSizeBytes = 32 << 10;
+    private const int ChunkSizeBytes = 32 << 10;
     private const int PaddingBytes = 512;
 
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-    private byte[] _piece = new byte[PieceSizeBytes];
+    private byte[] _chunk = new byte[ChunkSizeBytes];
     private int _filled;
     private long _sizeBytes;
     private ResponseHeader? _header = header;
@@ -88,25 +88,25 @@ internal sealed class SnapshotStream(
     {
         while (!bytes.IsEmpty)
         {
-            var count = Math.Min(bytes.Length, PieceSizeBytes - _filled);
-            bytes[..count].CopyTo(_piece.AsMemory(_filled));
+            var count = Math.Min(bytes.Length, ChunkSizeBytes - _filled);
+            bytes[..count].CopyTo(_chunk.AsMemory(_filled));
             bytes = bytes[count..];
             _filled += count;
             _sizeBytes += count;
-            if (_filled == PieceSizeBytes) await SendAsync(isLast: false);
+            if (_filled == ChunkSizeBytes) await SendAsync(isLast: false);
         }
     }
 
     private async Task SendAsync(bool isLast)
     {
-        var piece = new SnapshotResponse
+        var chunk = new SnapshotResponse
         {
-            Blob = UnsafeByteOperations.UnsafeWrap(_piece.AsMemory(0, _filled)),
+            Blob = UnsafeByteOperations.UnsafeWrap(_chunk.AsMemory(0, _filled)),
             RemainingBytes = isLast ? 0 : (ulong)Math.Max(PaddingBytes, sizeBytesEstimate - _sizeBytes),
         };
-        if (_header is not null) (piece.Header, _header) = (_header, null);
-        await pieces.WriteAsync(piece);
+        if (_header is not null) (chunk.Header, _header) = (_header, null);
+        await chunks.WriteAsync(chunk);
         // The sent message owns its array.
-        (_piece, _filled) = (new byte[PieceSizeBytes], 0);
+        (_chunk, _filled) = (new byte[ChunkSizeBytes], 0);
     }
 }

@@ -18,7 +18,7 @@ internal sealed class ServedStore(IReplicatedStore store, IMemberOperations? ope
     public IReplicatedStore Store => store;
 
     /// <exception cref="RpcException">The store is standalone.</exception>
-    public IMemberOperations Operations => operations ?? throw EtcdErrors.Of(EtcdErrors.NothingToOperate);
+    public IMemberOperations Operations => operations ?? throw EtcdErrors.Of(EtcdErrors.NoMemberOperations);
 
     /// <summary>The member's state, or null for a standalone store.</summary>
     public MemberState? State => operations?.State;
@@ -61,7 +61,7 @@ internal sealed class ServedStore(IReplicatedStore store, IMemberOperations? ope
         where T : Result => await store.ProposeAsync(command, CancellationToken.None) switch
         {
             ProposalOutcome.Committed { Result: T result } => result,
-            ProposalOutcome.Committed { Result: RefusedResult refused } => throw EtcdErrors.Of(refused),
+            ProposalOutcome.Committed { Result: RejectedResult rejected } => throw EtcdErrors.Of(rejected),
             ProposalOutcome.NotLeader => throw EtcdErrors.Of(EtcdErrors.NoLeader),
             ProposalOutcome.Rejected => throw EtcdErrors.Of(EtcdErrors.TooManyRequests),
             ProposalOutcome.Unknown => throw EtcdErrors.Of(EtcdErrors.TimedOut),

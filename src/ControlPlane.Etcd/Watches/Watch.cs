@@ -25,7 +25,7 @@ internal sealed class Watch(WatchStream stream, long id, WatchCreateRequest requ
 
     public bool WantsProgress => request.ProgressNotify;
 
-    public bool TakesFragments => request.Fragment;
+    public bool AllowsFragments => request.Fragment;
 
     /// <summary>
     /// The revision up to which all events were queued, sent or filtered out. Ahead of the store for a watch on a
@@ -34,7 +34,7 @@ internal sealed class Watch(WatchStream stream, long id, WatchCreateRequest requ
     public Revision Cursor { get; set; } = new(start.Value - 1);
 
     /// <summary>True while the hub pushes events to the watch, and false while it catches up from history.</summary>
-    public bool IsFollowing { get; set; }
+    public bool IsSynced { get; set; }
 
     /// <summary>The unsent events, in complete revisions.</summary>
     public List<SharedEvent> Pending { get; private set; } = [];
@@ -47,15 +47,15 @@ internal sealed class Watch(WatchStream stream, long id, WatchCreateRequest requ
     /// <summary>True if events were sent since the last progress notification.</summary>
     public bool HasSent { get; set; }
 
-    public bool Wants(Change change) =>
+    public bool Matches(Change change) =>
         change.Revision > Cursor && range.Contains(change.Key.Span)
             && !(change.Current is null ? _ignoresDeletes : _ignoresPuts);
 
     /// <summary>Returns true if no event up to <paramref name="revision"/> remains to be sent.</summary>
-    public bool HasSeen(Revision revision) =>
-        IsFollowing && (Pending.Count == 0 || Pending[0].Change.Revision > revision);
+    public bool IsSyncedThrough(Revision revision) =>
+        IsSynced && (Pending.Count == 0 || Pending[0].Change.Revision > revision);
 
-    public List<SharedEvent> TakePending()
+    public List<SharedEvent> DrainPending()
     {
         var taken = Pending;
         Pending = [];

@@ -22,7 +22,7 @@ internal sealed class WatchHub : IAsyncDisposable
     private readonly List<Watch> _found = [];
     private readonly Dictionary<Watch, List<SharedEvent>> _offers = [];
     private readonly HashSet<WatchStream> _touched = [];
-    private readonly Task _following;
+    private readonly Task _running;
     private Revision _through;
 
     public WatchHub(IReplicatedStore store)
@@ -30,7 +30,7 @@ internal sealed class WatchHub : IAsyncDisposable
         _store = store;
         _through = store.Latest.Revision;
         Stopping = _stopping.Token;
-        _following = FollowAsync(Stopping);
+        _running = RunAsync(Stopping);
     }
 
     public IReplicatedStore Store => _store;
@@ -51,23 +51,23 @@ internal sealed class WatchHub : IAsyncDisposable
     /// Registers a watch as synced from its cursor. Returns false if the hub is already past the cursor, so that the
     /// watch must keep reading history.
     /// </summary>
-    public bool TryFollow(Watch watch)
+    public bool TrySync(Watch watch)
     {
         lock (_gate)
         {
             var view = _store.Latest;
             if (_index.Count == 0) _through = StartFor(watch, view);
-            if (watch.Cursor < _through || !watch.Stream.TryBeginFollowing(watch)) return false;
+            if (watch.Cursor < _through || !watch.Stream.TryMarkSynced(watch)) return false;
             _index.Add(watch);
             // Dispatch existing changes here, because the loop may be waiting for a write that never comes.
-            while (_through < view.Revision && _index.Count > 0) HandOut(view);
+            while (_through < view.Revision && _index.Count > 0) Dispatch(view);
         }
 
         _hasWatches.Set();
         return true;
     }
 
-    public void Forget(Watch watch)
+    public void Remove(Watch watch)
     {
         lock (_gate) _index.Remove(watch);
     }
@@ -75,11 +75,11 @@ internal sealed class WatchHub : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
-        await _following;
+        await _running;
         _stopping.Dispose();
     }
 
-    private async Task FollowAsync(CancellationToken stopping)
+    private async Task RunAsync(CancellationToken stopping)
     {
         try
         {
@@ -87,7 +87,7 @@ internal sealed class WatchHub : IAsyncDisposable
             {
                 if (IsIdle()) await _hasWatches.WaitAsync(stopping);
                 await _store.WaitForChangeAsync(Through, stopping);
-                lock (_gate) HandOut(_store.Latest);
+                lock (_gate) Dispatch(_store.Latest);
             }
         }
         catch (OperationCanceledException) when (stopping.IsCancellationRequested)
@@ -121,7 +121,7 @@ internal sealed class WatchHub : IAsyncDisposable
     }
 
     /// <summary>Dispatches one batch of changes. The caller must hold the lock.</summary>
-    private void HandOut(StoreView view)
+    private void Dispatch(StoreView view)
     {
         if (_index.Count == 0) return;
         switch (view.ReadChanges(_through, ChangesPerStep))
@@ -131,7 +131,7 @@ internal sealed class WatchHub : IAsyncDisposable
                 {
                     end = start + 1;
                     while (end < changes.Count && changes[end].Revision == changes[start].Revision) end++;
-                    HandOutRevision(changes, start, end);
+                    DispatchRevision(changes, start, end);
                 }
 
                 _through = through;
@@ -141,7 +141,7 @@ internal sealed class WatchHub : IAsyncDisposable
                 // history.
                 foreach (var watch in _index.All)
                 {
-                    watch.Stream.FallBehind(watch, _through);
+                    watch.Stream.MarkUnsynced(watch, _through);
                     _touched.Add(watch.Stream);
                 }
 
@@ -158,7 +158,7 @@ internal sealed class WatchHub : IAsyncDisposable
     /// Offers each watch all its events of one revision atomically. A stream can drain pending events at any time, and
     /// assumes that the last revision is complete.
     /// </summary>
-    private void HandOutRevision(IReadOnlyList<Change> changes, int start, int end)
+    private void DispatchRevision(IReadOnlyList<Change> changes, int start, int end)
     {
         if (end - start == 1)
         {
@@ -192,10 +192,10 @@ internal sealed class WatchHub : IAsyncDisposable
     {
         switch (watch.Stream.Offer(watch, revision))
         {
-            case Offered.Taken:
+            case OfferResult.Queued:
                 _touched.Add(watch.Stream);
                 break;
-            case Offered.Overflown:
+            case OfferResult.Overflowed:
                 _index.Remove(watch);
                 _touched.Add(watch.Stream);
                 break;
@@ -204,11 +204,11 @@ internal sealed class WatchHub : IAsyncDisposable
 }
 
 /// <summary>The result of offering a revision to a watch.</summary>
-internal enum Offered
+internal enum OfferResult
 {
-    NotWanted,
-    Taken,
+    Ignored,
+    Queued,
 
     /// <summary>The watch has too many pending events, and falls back to reading history.</summary>
-    Overflown,
+    Overflowed,
 }

@@ -12,7 +12,7 @@ namespace ControlPlane.Etcd.Watches;
 /// </remarks>
 internal sealed class WatchIndex
 {
-    private readonly Dictionary<ReadOnlyMemory<byte>, HashSet<Watch>> _ofKeys = new(ByteKeys.Comparer);
+    private readonly Dictionary<ReadOnlyMemory<byte>, HashSet<Watch>> _ofKeys = new(ByteKeyComparer.Comparer);
     private readonly Dictionary<ReadOnlyMemory<byte>, HashSet<Watch>>.AlternateLookup<ReadOnlySpan<byte>> _ofKey;
     private readonly List<(KeyRange Range, HashSet<Watch> Watches)> _ofRanges = [];
 
@@ -25,13 +25,13 @@ internal sealed class WatchIndex
 
     public void Add(Watch watch)
     {
-        if (!WatchesLike(watch, isWanted: true)!.Add(watch)) return;
+        if (!GetBucket(watch, create: true)!.Add(watch)) return;
         Count++;
     }
 
     public void Remove(Watch watch)
     {
-        if (WatchesLike(watch, isWanted: false) is not { } watches || !watches.Remove(watch)) return;
+        if (GetBucket(watch, create: false) is not { } watches || !watches.Remove(watch)) return;
         Count--;
         if (watches.Count > 0) return;
         if (watch.Range.End is null) _ofKeys.Remove(watch.Range.Key);
@@ -55,12 +55,12 @@ internal sealed class WatchIndex
         }
     }
 
-    private HashSet<Watch>? WatchesLike(Watch watch, bool isWanted)
+    private HashSet<Watch>? GetBucket(Watch watch, bool create)
     {
         HashSet<Watch>? watches;
         if (watch.Range.End is not { } end)
         {
-            if (!_ofKeys.TryGetValue(watch.Range.Key, out watches) && isWanted)
+            if (!_ofKeys.TryGetValue(watch.Range.Key, out watches) && create)
             {
                 _ofKeys.Add(watch.Range.Key, watches = []);
             }
@@ -76,7 +76,7 @@ internal sealed class WatchIndex
             }
         }
 
-        if (!isWanted) return null;
+        if (!create) return null;
         _ofRanges.Add((watch.Range, watches = []));
         return watches;
     }

@@ -37,13 +37,13 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
     private readonly Queue<WatchResponse> _replies = new();
     private readonly Queue<Watch> _queue = new();
     private long _nextId;
-    private bool _isProgressAsked;
+    private bool _isProgressRequested;
     private bool _isProgressDue;
 
     public void Wake() => _work.Set();
 
     /// <summary>Handles a client request. The loop writes the response before any of the watch's events.</summary>
-    public void Take(WatchRequest request)
+    public void Handle(WatchRequest request)
     {
         switch (request.RequestUnionCase)
         {
@@ -54,14 +54,14 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
                 Cancel(request.CancelRequest.WatchId);
                 break;
             case WatchRequest.RequestUnionOneofCase.ProgressRequest:
-                lock (_gate) _isProgressAsked = true;
+                lock (_gate) _isProgressRequested = true;
                 Wake();
                 break;
         }
     }
 
     /// <summary>Schedules a progress notification for idle watches that requested them.</summary>
-    public void TellProgress()
+    public void NotifyProgress()
     {
         lock (_gate) _isProgressDue = _watches.Values.Any(watch => watch.WantsProgress);
         Wake();
@@ -82,9 +82,9 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
                 // Read this first. All events up to this revision are written below, so the progress reported afterward
                 // is accurate.
                 var through = hub.Through;
-                for (var left = QueuedCount(); left > 0 && TryTake(out var item); left--)
+                for (var left = QueuedCount(); left > 0 && TryDequeue(out var item); left--)
                 {
-                    CarryOut(item, frames);
+                    WriteItem(item, frames);
                     hasWritten = true;
                     if (frames.WrittenBytes > UnsentBytesMax && !await TryFlushAsync(body, frames, cancellationToken))
                     {
@@ -112,12 +112,12 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
     }
 
     /// <summary>Marks the watch as synced, unless it was canceled. Called by the hub.</summary>
-    public bool TryBeginFollowing(Watch watch)
+    public bool TryMarkSynced(Watch watch)
     {
         lock (_gate)
         {
             if (watch.IsCancelled) return false;
-            return watch.IsFollowing = true;
+            return watch.IsSynced = true;
         }
     }
 
@@ -126,28 +126,28 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
     /// <param name="revision">
     /// All events of the revision in the watch's range. Each revision is offered only once.
     /// </param>
-    public Offered Offer(Watch watch, ReadOnlySpan<SharedEvent> revision)
+    public OfferResult Offer(Watch watch, ReadOnlySpan<SharedEvent> revision)
     {
         lock (_gate)
         {
-            if (!watch.IsFollowing) return Offered.NotWanted;
+            if (!watch.IsSynced) return OfferResult.Ignored;
             var pending = watch.Pending;
             var countBefore = pending.Count;
             foreach (var one in revision)
             {
-                if (!watch.Wants(one.Change)) continue;
+                if (!watch.Matches(one.Change)) continue;
                 if (countBefore >= PendingEventsMax)
                 {
-                    FallBehind(watch, new Revision(one.Change.Revision.Value - 1));
-                    return Offered.Overflown;
+                    MarkUnsynced(watch, new Revision(one.Change.Revision.Value - 1));
+                    return OfferResult.Overflowed;
                 }
 
                 pending.Add(one);
             }
 
-            if (pending.Count == countBefore) return Offered.NotWanted;
+            if (pending.Count == countBefore) return OfferResult.Ignored;
             Enqueue(watch);
-            return Offered.Taken;
+            return OfferResult.Queued;
         }
     }
 
@@ -155,18 +155,18 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
     /// Marks the watch as unsynced, so that it reads the changes after <paramref name="offered"/> from history. Called
     /// by the hub.
     /// </summary>
-    public void FallBehind(Watch watch, Revision offered)
+    public void MarkUnsynced(Watch watch, Revision offered)
     {
         lock (_gate)
         {
-            watch.IsFollowing = false;
+            watch.IsSynced = false;
             if (offered > watch.Cursor) watch.Cursor = offered;
             Enqueue(watch);
         }
     }
 
     /// <summary>Cancels all watches after the client has disconnected.</summary>
-    public void End()
+    public void Close()
     {
         List<Watch> watches;
         lock (_gate)
@@ -176,7 +176,7 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
             _watches.Clear();
         }
 
-        foreach (var watch in watches) hub.Forget(watch);
+        foreach (var watch in watches) hub.Remove(watch);
     }
 
     private void Create(WatchCreateRequest request)
@@ -227,7 +227,7 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
             _replies.Enqueue(new WatchResponse { Header = store.Header(), WatchId = id, Canceled = true });
         }
 
-        hub.Forget(watch);
+        hub.Remove(watch);
         Wake();
     }
 
@@ -243,14 +243,14 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
         lock (_gate) return _replies.Count + _queue.Count;
     }
 
-    private bool TryTake(out Item item)
+    private bool TryDequeue(out Item item)
     {
         lock (_gate)
         {
             item = default;
             if (_replies.TryDequeue(out var reply))
             {
-                item = new Item(reply, null!, [], IsFollowing: true);
+                item = new Item(reply, null!, [], IsSynced: true);
                 return true;
             }
 
@@ -258,8 +258,8 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
             {
                 watch.IsQueued = false;
                 if (watch.IsCancelled) continue;
-                item = new Item(null, watch, watch.TakePending(), watch.IsFollowing);
-                if (watch.IsFollowing && item.Events.Count > 0) watch.Cursor = item.Events[^1].Change.Revision;
+                item = new Item(null, watch, watch.DrainPending(), watch.IsSynced);
+                if (watch.IsSynced && item.Events.Count > 0) watch.Cursor = item.Events[^1].Change.Revision;
                 return true;
             }
 
@@ -267,17 +267,17 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
         }
     }
 
-    private void CarryOut(Item item, WatchResponseFrames frames)
+    private void WriteItem(Item item, WatchResponseFrames frames)
     {
         if (item.Reply is not null) frames.Write(item.Reply);
         if (item.Events.Count > 0) Send(item.Watch, item.Events, item.Events[^1].Change.Revision, frames);
-        if (!item.IsFollowing) CatchUp(item.Watch, frames);
+        if (!item.IsSynced) CatchUp(item.Watch, frames);
     }
 
     /// <summary>Reads one batch from history and requeues the watch, or marks it as synced.</summary>
     private void CatchUp(Watch watch, WatchResponseFrames frames)
     {
-        if (hub.TryFollow(watch)) return;
+        if (hub.TrySync(watch)) return;
         var view = hub.Store.Latest;
         var outcome = view.ReadChanges(watch.Cursor, ChangesPerRead);
         if (outcome is ChangesOutcome.Compacted)
@@ -289,7 +289,7 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
         }
 
         var read = (ChangesOutcome.Read)outcome;
-        var events = read.Changes.Where(watch.Wants).Select(change => new SharedEvent(change)).ToList();
+        var events = read.Changes.Where(watch.Matches).Select(change => new SharedEvent(change)).ToList();
         if (events.Count > 0) Send(watch, events, read.Through, frames);
         lock (_gate)
         {
@@ -335,21 +335,22 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
             if (!isLastOfRevision) continue;
             if (size > responseBytesMax && whole > start)
             {
-                SendWhole(watch, encoded.AsSpan(start..whole), wholeSize, events[whole - 1].Change.Revision, frames);
+                SendRevisions(
+                    watch, encoded.AsSpan(start..whole), wholeSize, events[whole - 1].Change.Revision, frames);
                 (start, size) = (whole, size - wholeSize);
             }
 
             (whole, wholeSize) = (index + 1, size);
         }
 
-        SendWhole(watch, encoded.AsSpan(start), size, through, frames);
+        SendRevisions(watch, encoded.AsSpan(start), size, through, frames);
     }
 
-    private void SendWhole(
+    private void SendRevisions(
         Watch watch, ReadOnlySpan<byte[]> events, int size, Revision through, WatchResponseFrames frames)
     {
         var header = store.Header(through);
-        while (watch.TakesFragments && size > responseBytesMax && events.Length > 1)
+        while (watch.AllowsFragments && size > responseBytesMax && events.Length > 1)
         {
             var (count, part) = (1, events[0].Length);
             while (count < events.Length && part + events[count].Length <= responseBytesMax)
@@ -380,14 +381,14 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
                 _isProgressDue = false;
                 foreach (var watch in _watches.Values.Where(watch => watch.WantsProgress))
                 {
-                    if (!watch.HasSent && watch.HasSeen(through)) messages.Add(Of(watch.Id));
+                    if (!watch.HasSent && watch.IsSyncedThrough(through)) messages.Add(Of(watch.Id));
                     watch.HasSent = false;
                 }
             }
 
-            if (_isProgressAsked && _watches.Values.All(watch => watch.HasSeen(through)))
+            if (_isProgressRequested && _watches.Values.All(watch => watch.IsSyncedThrough(through)))
             {
-                _isProgressAsked = false;
+                _isProgressRequested = false;
                 messages.Add(Of(-1));
             }
         }
@@ -398,5 +399,5 @@ internal sealed class WatchStream(WatchHub hub, ServedStore store, int responseB
     }
 
     /// <summary>One item to write: a reply, or a watch's pending events.</summary>
-    private readonly record struct Item(WatchResponse? Reply, Watch Watch, List<SharedEvent> Events, bool IsFollowing);
+    private readonly record struct Item(WatchResponse? Reply, Watch Watch, List<SharedEvent> Events, bool IsSynced);
 }

@@ -12,7 +12,7 @@ internal sealed class EntrySender(RaftNode node)
     /// <summary>Sends the follower's unsent entries until its in-flight window is full.</summary>
     public void SendEntries(Progress peer, Effects effects)
     {
-        while (TrySend(peer, isWorthSendingEmpty: false, effects) && peer.State == ProgressState.Replicate)
+        while (TrySend(peer, sendIfEmpty: false, effects) && peer.State == ProgressState.Replicate)
         {
         }
     }
@@ -23,20 +23,20 @@ internal sealed class EntrySender(RaftNode node)
     /// </summary>
     public void SendCommit(Progress peer, Effects effects)
     {
-        if (peer.State != ProgressState.Replicate || peer.Next <= node.Log.LastIndex || peer.ToldCommit >= node.Commit)
+        if (peer.State != ProgressState.Replicate || peer.Next <= node.Log.LastIndex || peer.SentCommit >= node.Commit)
         {
             return;
         }
 
-        TrySend(peer, isWorthSendingEmpty: true, effects);
+        TrySend(peer, sendIfEmpty: true, effects);
     }
 
     /// <summary>Sends one append, or starts a snapshot if the follower's next entry is compacted.</summary>
-    /// <param name="isWorthSendingEmpty">
+    /// <param name="sendIfEmpty">
     /// True to send an append even without entries, as a probe or to carry the commit index.
     /// </param>
     /// <returns>True if an append was sent.</returns>
-    public bool TrySend(Progress peer, bool isWorthSendingEmpty, Effects effects)
+    public bool TrySend(Progress peer, bool sendIfEmpty, Effects effects)
     {
         if (!peer.MaySend) return false;
         var previous = new LogIndex(peer.Next.Value - 1);
@@ -48,10 +48,10 @@ internal sealed class EntrySender(RaftNode node)
 
         // While the follower's match index is unknown, unsent entries serve as the probe.
         var entries = node.Log.Slice(peer.Next, node.Log.LastIndex, node.Options.AppendSizeBytesMax);
-        if (entries.Count == 0 && !isWorthSendingEmpty) return false;
+        if (entries.Count == 0 && !sendIfEmpty) return false;
         effects.Messages.Add(new Append(node.Self, peer.Peer, node.Term, previous, previousTerm, entries, node.Commit));
-        peer.ToldCommit = node.Commit;
-        peer.Sent(
+        peer.SentCommit = node.Commit;
+        peer.OnSent(
             new LogIndex(previous.Value + (ulong)entries.Count), entries.Count, entries.Sum(entry => entry.SizeBytes));
         return true;
     }
@@ -67,7 +67,7 @@ internal sealed class EntrySender(RaftNode node)
         if (node.Log.TermAt(previous) is { } previousTerm)
         {
             effects.Messages.Add(new Append(node.Self, peer.Peer, node.Term, previous, previousTerm, [], node.Commit));
-            peer.ToldCommit = node.Commit;
+            peer.SentCommit = node.Commit;
         }
         else
         {

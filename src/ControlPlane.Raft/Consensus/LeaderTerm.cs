@@ -28,25 +28,25 @@ internal sealed class LeaderTerm
         (_node, _sender) = (node, new EntrySender(node));
         // Entries of earlier terms are never committed by counting replicas. Committing the no-op commits them (Raft
         // §5.4.2, figure 8).
-        Opening = node.Log.LastIndex.Next;
-        for (var index = node.Applied.Next; index < Opening; index = index.Next)
+        FirstIndex = node.Log.LastIndex.Next;
+        for (var index = node.Applied.Next; index < FirstIndex; index = index.Next)
         {
             _uncommittedBytes += node.Log[index].SizeBytes;
         }
 
-        Follow(node.Configuration);
+        TrackMembers(node.Configuration);
         Append(EntryKind.NoOp, default, null, effects);
         foreach (var peer in _peers.Values) _sender.SendEntries(peer, effects);
     }
 
     /// <summary>The index of the no-op entry that starts the term.</summary>
-    public LogIndex Opening { get; }
+    public LogIndex FirstIndex { get; }
 
     /// <summary>
     /// True once an entry of this term is committed. From then on the commit index is at least that of every earlier
     /// leader.
     /// </summary>
-    public bool HasCommittedInTerm => _node.Commit >= Opening;
+    public bool HasCommittedInTerm => _node.Commit >= FirstIndex;
 
     public ReplicaId? TransferTarget => _transfer?.Target;
 
@@ -66,12 +66,12 @@ internal sealed class LeaderTerm
         }
 
         _transfer?.Tick();
-        if (_transfer is { IsOver: true }) _transfer = null;
+        if (_transfer is { IsExpired: true }) _transfer = null;
 
         LeaveJoint(effects);
         if (++_heartbeatElapsed < _node.Options.HeartbeatTicks) return;
         _heartbeatElapsed = 0;
-        if (HasCommittedInTerm && _reads.HasWaiting) BeginReadRound(effects);
+        if (HasCommittedInTerm && _reads.HasWaiting) StartReadRound(effects);
         else SendHeartbeats(effects);
     }
 
@@ -79,14 +79,14 @@ internal sealed class LeaderTerm
     {
         foreach (var proposal in proposals)
         {
-            if (RefusalNow() is { } reason)
+            if (CurrentRejectionReason() is { } reason)
             {
-                effects.Answers.Add(new Answer.ProposalRefused(proposal.Context, reason, _node.Self));
+                effects.Responses.Add(new Response.ProposalRejected(proposal.Context, reason, _node.Self));
                 continue;
             }
 
             var entry = Append(EntryKind.Command, proposal.Data, null, effects);
-            effects.Answers.Add(new Answer.Proposed(proposal.Context, entry.Term, entry.Index));
+            effects.Responses.Add(new Response.Proposed(proposal.Context, entry.Term, entry.Index));
         }
 
         foreach (var peer in _peers.Values) _sender.SendEntries(peer, effects);
@@ -98,22 +98,22 @@ internal sealed class LeaderTerm
         // disjoint quorums (Ongaro 2015).
         var isPossible = HasCommittedInTerm && !_node.IsChangingConfiguration;
         var step = isPossible ? ConfigurationChange.FirstStep(_node.Configuration, next) : null;
-        var reason = step is null ? RefusalReason.ChangeNotPossible : RefusalNow();
+        var reason = step is null ? RejectionReason.ChangeNotPossible : CurrentRejectionReason();
         if (reason is not null)
         {
-            effects.Answers.Add(new Answer.ProposalRefused(context, reason.Value, _node.Self));
+            effects.Responses.Add(new Response.ProposalRejected(context, reason.Value, _node.Self));
             return;
         }
 
         var entry = AppendConfiguration(step!, effects);
-        effects.Answers.Add(new Answer.Proposed(context, entry.Term, entry.Index));
+        effects.Responses.Add(new Response.Proposed(context, entry.Term, entry.Index));
     }
 
     public void Read(IReadOnlyList<ulong> contexts, Effects effects)
     {
         foreach (var context in contexts) _reads.Add(context);
         // Only one round is in flight. Reads that arrive meanwhile are batched into the next.
-        if (HasCommittedInTerm && !_reads.HasAsked) BeginReadRound(effects);
+        if (HasCommittedInTerm && !_reads.HasInFlight) StartReadRound(effects);
     }
 
     public void Transfer(ReplicaId target, Effects effects)
@@ -126,25 +126,25 @@ internal sealed class LeaderTerm
 
     public void Receive(AppendAccepted message, Effects effects)
     {
-        if (!TryHear(message, out var peer)) return;
-        var isNews = peer.Accepted(message.Match, _node.Commit);
-        if (isNews) AdvanceCommit(effects);
+        if (!TryMarkActive(message, out var peer)) return;
+        var hasAdvanced = peer.OnAccepted(message.Match, _node.Commit);
+        if (hasAdvanced) AdvanceCommit(effects);
         if (_node.LeaderTerm != this) return;
         _sender.SendEntries(peer, effects);
         _sender.SendCommit(peer, effects);
-        if (isNews) TryFinishTransfer(peer, effects);
+        if (hasAdvanced) TryFinishTransfer(peer, effects);
     }
 
     public void Receive(AppendRejected message, Effects effects)
     {
-        if (!TryHear(message, out var peer)) return;
-        var agreement = _node.Log.LastAtOrBelow(message.HintIndex, message.HintTerm).Index;
-        if (peer.Rejected(message.Rejected, agreement)) _sender.TrySend(peer, isWorthSendingEmpty: true, effects);
+        if (!TryMarkActive(message, out var peer)) return;
+        var agreement = _node.Log.FindConflictByTerm(message.HintIndex, message.HintTerm).Index;
+        if (peer.OnRejected(message.Rejected, agreement)) _sender.TrySend(peer, sendIfEmpty: true, effects);
     }
 
     public void Receive(HeartbeatResponse message, Effects effects)
     {
-        if (!TryHear(message, out var peer)) return;
+        if (!TryMarkActive(message, out var peer)) return;
         TryFinishTransfer(peer, effects);
         if (message.Round > peer.ConfirmedRound)
         {
@@ -152,7 +152,7 @@ internal sealed class LeaderTerm
             ConfirmReads(effects);
         }
 
-        if (peer.Match >= _node.Log.LastIndex && peer.ToldCommit >= _node.Commit && peer.State != ProgressState.Probe)
+        if (peer.Match >= _node.Log.LastIndex && peer.SentCommit >= _node.Commit && peer.State != ProgressState.Probe)
         {
             return;
         }
@@ -160,12 +160,12 @@ internal sealed class LeaderTerm
         // The last append may have been lost, so send another. It carries entries only if the window is not full: a
         // follower with a stalled disk still responds to heartbeats, and buffers all that it receives.
         if (!peer.MaySend) _sender.Probe(peer, effects);
-        else if (_sender.TrySend(peer, isWorthSendingEmpty: true, effects)) _sender.SendEntries(peer, effects);
+        else if (_sender.TrySend(peer, sendIfEmpty: true, effects)) _sender.SendEntries(peer, effects);
     }
 
     public void SnapshotSent(ReplicaId target, bool delivered) => ProgressOf(target)?.EndSnapshot(delivered);
 
-    public void Unreachable(ReplicaId target) => ProgressOf(target)?.Lost();
+    public void Unreachable(ReplicaId target) => ProgressOf(target)?.OnUnreachable();
 
     /// <summary>
     /// Advances the commit index to the highest index that is durable on a quorum. The leader counts only after its own
@@ -176,16 +176,16 @@ internal sealed class LeaderTerm
         var reached = new LogIndex(Quorum.Reached(_node.Log.Configuration, MatchOf));
         if (reached <= _node.Commit || _node.Log.TermAt(reached) != _node.Term) return;
         var hadCommitted = HasCommittedInTerm;
-        var isChangeThrough = _node.ConfigurationIndex > _node.Commit && _node.ConfigurationIndex <= reached;
+        var isChangeCommitted = _node.ConfigurationIndex > _node.Commit && _node.ConfigurationIndex <= reached;
         _node.CommitTo(reached);
-        if (isChangeThrough)
+        if (isChangeCommitted)
         {
-            ForgetRemoved(effects);
+            UntrackRemovedMembers(effects);
             if (!_node.Configuration.IsVoter(_node.Self))
             {
                 // The leader's own removal is committed. Send TimeoutNow to the voter with the longest log, so that the
                 // cluster does not wait for an election timeout.
-                foreach (var peer in _peers.Values) _sender.TrySend(peer, isWorthSendingEmpty: true, effects);
+                foreach (var peer in _peers.Values) _sender.TrySend(peer, sendIfEmpty: true, effects);
                 var successor = _node.Configuration.Voters.Select(voter => _peers[voter.Id]).MaxBy(peer => peer.Match)!;
                 effects.Messages.Add(new TimeoutNow(_node.Self, successor.Peer, _node.Term));
                 _node.StepDown(effects);
@@ -194,7 +194,7 @@ internal sealed class LeaderTerm
         }
 
         LeaveJoint(effects);
-        if (!hadCommitted && HasCommittedInTerm && _reads.HasWaiting) BeginReadRound(effects);
+        if (!hadCommitted && HasCommittedInTerm && _reads.HasWaiting) StartReadRound(effects);
         foreach (var peer in _peers.Values) _sender.SendCommit(peer, effects);
     }
 
@@ -215,14 +215,14 @@ internal sealed class LeaderTerm
     }
 
     /// <summary>Called for each entry that is both committed and durable on this member.</summary>
-    public void Committed(Entry entry) => _uncommittedBytes -= entry.SizeBytes;
+    public void OnCommitted(Entry entry) => _uncommittedBytes -= entry.SizeBytes;
 
-    public void End(Effects effects, ReplicaId? leader) => _reads.RefuseAll(effects.Answers, leader);
+    public void OnStepDown(Effects effects, ReplicaId? leader) => _reads.RejectAll(effects.Responses, leader);
 
-    private RefusalReason? RefusalNow()
+    private RejectionReason? CurrentRejectionReason()
     {
-        if (_transfer is not null) return RefusalReason.Transferring;
-        return _uncommittedBytes >= _node.Options.UncommittedBytesMax ? RefusalReason.TooMuchInFlight : null;
+        if (_transfer is not null) return RejectionReason.Transferring;
+        return _uncommittedBytes >= _node.Options.UncommittedBytesMax ? RejectionReason.TooMuchInFlight : null;
     }
 
     private Entry Append(EntryKind kind, ReadOnlyMemory<byte> data, Configuration? configuration, Effects effects)
@@ -236,7 +236,7 @@ internal sealed class LeaderTerm
     private Entry AppendConfiguration(Configuration configuration, Effects effects)
     {
         // Track new members before appending, so that they are sent the entry immediately.
-        Follow(configuration);
+        TrackMembers(configuration);
         var entry = Append(EntryKind.Configuration, default, configuration, effects);
         foreach (var peer in _peers.Values) _sender.SendEntries(peer, effects);
         return entry;
@@ -247,11 +247,11 @@ internal sealed class LeaderTerm
     private void LeaveJoint(Effects effects)
     {
         var isDue = _node.Configuration.IsJoint && _node.ConfigurationIndex <= _node.Commit && HasCommittedInTerm;
-        if (isDue && _transfer is null) AppendConfiguration(_node.Configuration.Left, effects);
+        if (isDue && _transfer is null) AppendConfiguration(_node.Configuration.AfterJoint, effects);
     }
 
     // A member that is being removed still receives entries, so that it learns of its removal and stops campaigning.
-    private void Follow(Configuration configuration)
+    private void TrackMembers(Configuration configuration)
     {
         foreach (var member in configuration.Members)
         {
@@ -263,21 +263,21 @@ internal sealed class LeaderTerm
     }
 
     // Sends one last append without waiting for a response, because a removed member may be down permanently.
-    private void ForgetRemoved(Effects effects)
+    private void UntrackRemovedMembers(Effects effects)
     {
         var members = _node.Configuration.Members.Select(member => member.Id).ToHashSet();
         foreach (var gone in _peers.Values.Where(peer => !members.Contains(peer.Peer)).ToList())
         {
-            _sender.TrySend(gone, isWorthSendingEmpty: true, effects);
+            _sender.TrySend(gone, sendIfEmpty: true, effects);
             _peers.Remove(gone.Peer);
         }
     }
 
-    private bool TryHear(Message message, out Progress peer)
+    private bool TryMarkActive(Message message, out Progress peer)
     {
         // A removed member may still send messages.
         if (!_peers.TryGetValue(message.From, out peer!)) return false;
-        peer.Hear();
+        peer.MarkActive();
         return true;
     }
 
@@ -286,13 +286,14 @@ internal sealed class LeaderTerm
 
     private bool HasActiveQuorum()
     {
-        return Quorum.Decide(
-            _node.Log.Configuration, id => id == _node.Self || ProgressOf(id)?.IsRecentlyActive == true) == Verdict.Won;
+        return Quorum.Tally(
+            _node.Log.Configuration, id =>
+                id == _node.Self || ProgressOf(id)?.IsRecentlyActive == true) == VoteResult.Won;
     }
 
-    private void BeginReadRound(Effects effects)
+    private void StartReadRound(Effects effects)
     {
-        _reads.Begin(_node.Commit);
+        _reads.StartRound(_node.Commit);
         SendHeartbeats(effects);
         ConfirmReads(effects);
     }
@@ -301,8 +302,8 @@ internal sealed class LeaderTerm
     {
         var confirmed = Quorum.Reached(
             _node.Log.Configuration, id => id == _node.Self ? _reads.Round : ProgressOf(id)?.ConfirmedRound ?? 0);
-        _reads.Confirm(confirmed, effects.Answers);
-        if (_reads.HasWaiting && !_reads.HasAsked && HasCommittedInTerm) BeginReadRound(effects);
+        _reads.Confirm(confirmed, effects.Responses);
+        if (_reads.HasWaiting && !_reads.HasInFlight && HasCommittedInTerm) StartReadRound(effects);
     }
 
     private void SendHeartbeats(Effects effects)

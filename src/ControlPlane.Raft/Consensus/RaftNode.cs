@@ -28,8 +28,8 @@ public enum Role
 /// </remarks>
 public sealed class RaftNode
 {
-    private readonly ElectionClock _clock;
-    private Ballot? _ballot;
+    private readonly ElectionTimer _electionTimer;
+    private VoteTally? _votes;
 
     /// <param name="options">This member's settings.</param>
     /// <param name="hardState">The last persisted term and vote.</param>
@@ -42,8 +42,8 @@ public sealed class RaftNode
     /// The start of the log if it precedes the snapshot. Null if the log starts at the snapshot.
     /// </param>
     public RaftNode(
-        RaftOptions options, HardState hardState, SnapshotMark snapshot, IEnumerable<Entry> entries,
-        SnapshotMark? logBase = null)
+        RaftOptions options, HardState hardState, SnapshotMetadata snapshot, IEnumerable<Entry> entries,
+        SnapshotMetadata? logBase = null)
     {
         Options = options;
         HardState = hardState;
@@ -53,10 +53,10 @@ public sealed class RaftNode
         Log = new RaftLog(start.Index, start.Term, start.Configuration);
         foreach (var entry in entries) Log.Append(entry);
         Invariant.That(Log.LastIndex >= snapshot.Index);
-        Writes = new WriteLedger(Log.LastIndex);
+        Writes = new WriteTracker(Log.LastIndex);
         Commit = snapshot.Index;
         Applied = snapshot.Index;
-        _clock = new ElectionClock(options.ElectionTicks, options.Seed);
+        _electionTimer = new ElectionTimer(options.ElectionTicks, options.Seed);
     }
 
     public ReplicaId Self => Options.Self;
@@ -90,7 +90,7 @@ public sealed class RaftNode
     public long LogSizeBytes => Log.SizeBytes;
 
     /// <summary>The latest snapshot. It is sent to followers that are too far behind.</summary>
-    public SnapshotMark Snapshot { get; private set; }
+    public SnapshotMetadata Snapshot { get; private set; }
 
     /// <summary>The latest configuration in the log, committed or not.</summary>
     public Configuration Configuration => Log.Configuration;
@@ -120,20 +120,20 @@ public sealed class RaftNode
     /// <summary>
     /// True on a leader that has applied an entry of its own term, and therefore every earlier committed entry.
     /// </summary>
-    public bool IsReady => LeaderTerm is not null && Applied >= LeaderTerm.Opening;
+    public bool IsReady => LeaderTerm is not null && Applied >= LeaderTerm.FirstIndex;
 
     internal RaftOptions Options { get; }
 
     internal RaftLog Log { get; }
 
-    internal WriteLedger Writes { get; }
+    internal WriteTracker Writes { get; }
 
     internal LeaderTerm? LeaderTerm { get; private set; }
 
     /// <summary>
     /// Returns the metadata for a snapshot taken after <paramref name="index"/>, which must not be compacted.
     /// </summary>
-    public SnapshotMark MarkAt(LogIndex index) => new(index, Log.TermAt(index)!.Value, Log.ConfigurationAt(index));
+    public SnapshotMetadata MarkAt(LogIndex index) => new(index, Log.TermAt(index)!.Value, Log.ConfigurationAt(index));
 
     /// <summary>Returns the term of an entry, or null if the entry is compacted or past the end of the log.</summary>
     public Term? TermAt(LogIndex index) => Log.TermAt(index);
@@ -159,13 +159,15 @@ public sealed class RaftNode
                 if (LeaderTerm is not null) LeaderTerm.Propose(proposals, effects);
                 else foreach (var proposal in proposals)
                 {
-                    effects.Answers.Add(new Answer.ProposalRefused(proposal.Context, RefusalReason.NotLeader, Leader));
+                    effects.Responses.Add(
+                        new Response.ProposalRejected(proposal.Context, RejectionReason.NotLeader, Leader));
                 }
 
                 break;
             case Input.Read(var contexts):
                 if (LeaderTerm is not null) LeaderTerm.Read(contexts, effects);
-                else foreach (var context in contexts) effects.Answers.Add(new Answer.ReadRefused(context, Leader));
+                else foreach (var context in contexts) effects.Responses.Add(
+                    new Response.ReadRejected(context, Leader));
                 break;
             case Input.Persisted(var writeNumber):
                 Writes.Complete(writeNumber);
@@ -185,20 +187,20 @@ public sealed class RaftNode
                 break;
             case Input.ChangeConfiguration(var context, var next):
                 if (LeaderTerm is not null) LeaderTerm.ChangeConfiguration(context, next, effects);
-                else effects.Answers.Add(new Answer.ProposalRefused(context, RefusalReason.NotLeader, Leader));
+                else effects.Responses.Add(new Response.ProposalRejected(context, RejectionReason.NotLeader, Leader));
                 break;
             case Input.ForgetLeader:
                 ForgetLeader();
                 break;
             case Input.Campaign:
-                if (LeaderTerm is null) CampaignIfPromising(effects);
+                if (LeaderTerm is null) StartPreVote(effects);
                 break;
             default:
                 throw new ArgumentOutOfRangeException(nameof(input), input, null);
         }
 
-        Release(effects);
-        HandOutCommitted(effects);
+        ReleaseDurableMessages(effects);
+        EmitCommitted(effects);
     }
 
     internal void Append(Entry entry, Effects effects)
@@ -229,24 +231,24 @@ public sealed class RaftNode
             return;
         }
 
-        _clock.Tick();
-        if (_clock.IsExpired) CampaignIfPromising(effects);
+        _electionTimer.Tick();
+        if (_electionTimer.IsExpired) StartPreVote(effects);
     }
 
     private void ForgetLeader()
     {
         if (Role != Role.Follower) return;
         Leader = null;
-        _clock.Forget();
+        _electionTimer.ForgetLeader();
     }
 
-    private void CampaignIfPromising(Effects effects)
+    private void StartPreVote(Effects effects)
     {
         // A member whose removal is not known to be committed may have the only log that can win an election. It
         // campaigns without counting its own vote (thesis §4.2.2).
         if (!Log.ConfigurationsFrom(Commit).Any(configuration => configuration.IsVoter(Self)))
         {
-            _clock.Redraw();
+            _electionTimer.ResetRandomized();
             return;
         }
 
@@ -258,9 +260,9 @@ public sealed class RaftNode
 
         Role = Role.PreCandidate;
         Leader = null;
-        _clock.Redraw();
-        _ballot = new Ballot();
-        _ballot.Record(Self, granted: true);
+        _electionTimer.ResetRandomized();
+        _votes = new VoteTally();
+        _votes.Record(Self, granted: true);
         foreach (var peer in OtherVoters())
         {
             effects.Messages.Add(new PreVoteRequest(Self, peer, Term.Next, Log.LastIndex, Log.LastTerm));
@@ -271,8 +273,8 @@ public sealed class RaftNode
     {
         Role = Role.Candidate;
         Leader = null;
-        _clock.Redraw();
-        _ballot = new Ballot();
+        _electionTimer.ResetRandomized();
+        _votes = new VoteTally();
         Persist(new HardState(Term.Next, Self), effects);
         // Vote requests also wait for the fsync. A candidate that lost its term and the tail of its log in a crash
         // could otherwise count votes that were granted to the longer log.
@@ -287,7 +289,7 @@ public sealed class RaftNode
     private void Receive(Message message, Effects effects)
     {
         Invariant.That(message.To == Self);
-        if (IsToBeIgnored(message)) return;
+        if (ShouldIgnore(message)) return;
         if (message.Term > Term)
         {
             if (message is not (PreVoteRequest or PreVoteResponse { Granted: true }))
@@ -299,7 +301,7 @@ public sealed class RaftNode
         }
         else if (message.Term < Term)
         {
-            AnswerEarlierTerm(message, effects);
+            RespondToStaleTerm(message, effects);
             return;
         }
 
@@ -351,19 +353,19 @@ public sealed class RaftNode
     /// Returns true for vote requests that arrive while a leader is active, which prevents disruption by members that
     /// cannot reach it (thesis §4.2.3).
     /// </summary>
-    private bool IsToBeIgnored(Message message) => message switch
+    private bool ShouldIgnore(Message message) => message switch
     {
         // The candidate that has this member's vote in the current term may retry, because the response may have been
         // lost. This exception does not extend to the next term.
         VoteRequest { IsTransfer: false } => message.Term >= Term
             && (
                 LeaderTerm is not null
-                    || (_clock.IsLeaderFresh && !(message.Term == Term && HardState.Vote == message.From))),
-        PreVoteRequest => message.Term > Term && (LeaderTerm is not null || _clock.IsLeaderFresh),
+                    || (_electionTimer.HasRecentLeader && !(message.Term == Term && HardState.Vote == message.From))),
+        PreVoteRequest => message.Term > Term && (LeaderTerm is not null || _electionTimer.HasRecentLeader),
         _ => false,
     };
 
-    private void AnswerEarlierTerm(Message message, Effects effects)
+    private void RespondToStaleTerm(Message message, Effects effects)
     {
         switch (message)
         {
@@ -380,24 +382,24 @@ public sealed class RaftNode
 
     private void Receive(PreVoteRequest request, Effects effects)
     {
-        var isGranted = request.Term > Term && Log.IsNoNewerThan(request.LastTerm, request.LastIndex);
+        var isGranted = request.Term > Term && Log.IsUpToDate(request.LastTerm, request.LastIndex);
         effects.Messages.Add(new PreVoteResponse(Self, request.From, isGranted ? request.Term : Term, isGranted));
     }
 
     private void Receive(PreVoteResponse response, Effects effects)
     {
         if (Role != Role.PreCandidate || response.Term != (response.Granted ? Term.Next : Term)) return;
-        _ballot!.Record(response.From, response.Granted);
-        var verdict = _ballot.Count(Log.Configuration);
-        if (verdict == Verdict.Won) Campaign(isTransfer: false, effects);
-        if (verdict == Verdict.Lost) BecomeFollower(Term, null, effects);
+        _votes!.Record(response.From, response.Granted);
+        var verdict = _votes.Count(Log.Configuration);
+        if (verdict == VoteResult.Won) Campaign(isTransfer: false, effects);
+        if (verdict == VoteResult.Lost) BecomeFollower(Term, null, effects);
     }
 
     private void Receive(VoteRequest request, Effects effects)
     {
         // Do not check that the candidate is in the configuration: this member's may be older than the candidate's.
         var isFree = HardState.Vote == request.From || (HardState.Vote is null && Leader is null);
-        var isGranted = isFree && Log.IsNoNewerThan(request.LastTerm, request.LastIndex);
+        var isGranted = isFree && Log.IsUpToDate(request.LastTerm, request.LastIndex);
         if (!isGranted)
         {
             effects.Messages.Add(new VoteResponse(Self, request.From, Term, Granted: false));
@@ -406,17 +408,17 @@ public sealed class RaftNode
 
         // Persist before responding: a vote lost in a crash could elect two leaders in one term (Raft §5.2).
         if (HardState.Vote is null) Persist(HardState with { Vote = request.From }, effects);
-        _clock.Restart();
+        _electionTimer.Restart();
         Writes.SendWhenDurable(new VoteResponse(Self, request.From, Term, Granted: true));
     }
 
     private void Receive(VoteResponse response, Effects effects)
     {
         if (Role != Role.Candidate) return;
-        _ballot!.Record(response.From, response.Granted);
-        var verdict = _ballot.Count(Log.Configuration);
-        if (verdict == Verdict.Won) BecomeLeader(effects);
-        if (verdict == Verdict.Lost) BecomeFollower(Term, null, effects);
+        _votes!.Record(response.From, response.Granted);
+        var verdict = _votes.Count(Log.Configuration);
+        if (verdict == VoteResult.Won) BecomeLeader(effects);
+        if (verdict == VoteResult.Lost) BecomeFollower(Term, null, effects);
     }
 
     /// <summary>Recognizes the sender as the leader of the current term.</summary>
@@ -426,8 +428,8 @@ public sealed class RaftNode
         Invariant.That(Leader is null || Leader == fromLeader.From);
         Role = Role.Follower;
         Leader = fromLeader.From;
-        _ballot = null;
-        _clock.Hear();
+        _votes = null;
+        _electionTimer.OnLeaderContact();
     }
 
     private void Receive(Append append, Effects effects)
@@ -441,7 +443,7 @@ public sealed class RaftNode
 
         if (Log.TermAt(append.PreviousIndex) != append.PreviousTerm)
         {
-            var (hintIndex, hintTerm) = Log.LastAtOrBelow(append.PreviousIndex, append.PreviousTerm);
+            var (hintIndex, hintTerm) = Log.FindConflictByTerm(append.PreviousIndex, append.PreviousTerm);
             // A rejection makes no durability claim, so it does not wait for the fsync.
             effects.Messages.Add(
                 new AppendRejected(Self, append.From, Term, append.PreviousIndex, hintIndex, hintTerm));
@@ -453,7 +455,7 @@ public sealed class RaftNode
             // Truncate only on a real conflict: a delayed, shorter append must not remove entries that a later one
             // added (Raft §5.3).
             if (Log.TermAt(entry.Index) == entry.Term) continue;
-            if (entry.Index <= Log.LastIndex) CutFrom(entry.Index, effects);
+            if (entry.Index <= Log.LastIndex) TruncateFrom(entry.Index, effects);
             Append(entry, effects);
         }
 
@@ -491,12 +493,12 @@ public sealed class RaftNode
         Writes.SendWhenDurable(new AppendAccepted(Self, install.From, Term, snapshot.Index));
     }
 
-    private void CutFrom(LogIndex index, Effects effects)
+    private void TruncateFrom(LogIndex index, Effects effects)
     {
         Invariant.That(index > Commit);
-        Log.CutFrom(index);
+        Log.TruncateFrom(index);
         Writes.Open(effects);
-        Writes.Cut(index);
+        Writes.Truncate(index);
         effects.Entries.RemoveAll(entry => entry.Index >= index);
     }
 
@@ -506,23 +508,23 @@ public sealed class RaftNode
         if (term > Term) Persist(new HardState(term, null), effects);
         Role = Role.Follower;
         Leader = leader;
-        _ballot = null;
-        _clock.Redraw();
+        _votes = null;
+        _electionTimer.ResetRandomized();
         var ended = LeaderTerm;
         LeaderTerm = null;
-        ended?.End(effects, leader);
+        ended?.OnStepDown(effects, leader);
     }
 
     private void BecomeLeader(Effects effects)
     {
         Role = Role.Leader;
         Leader = Self;
-        _ballot = null;
-        _clock.Forget();
+        _votes = null;
+        _electionTimer.ForgetLeader();
         LeaderTerm = new LeaderTerm(this, effects);
     }
 
-    private void Compact(SnapshotMark snapshot, LogIndex compactTo)
+    private void Compact(SnapshotMetadata snapshot, LogIndex compactTo)
     {
         Invariant.That(snapshot.Index <= Applied);
         if (snapshot.Index > Snapshot.Index) Snapshot = snapshot;
@@ -537,7 +539,7 @@ public sealed class RaftNode
         Writes.Open(effects);
     }
 
-    private void Release(Effects effects)
+    private void ReleaseDurableMessages(Effects effects)
     {
         while (Writes.TryRelease(out var message))
         {
@@ -546,7 +548,7 @@ public sealed class RaftNode
         }
     }
 
-    private void HandOutCommitted(Effects effects)
+    private void EmitCommitted(Effects effects)
     {
         // Apply only entries that are durable locally. "Applied" then means the same on every member, and a restart
         // never rolls back past an acknowledged write.
@@ -556,7 +558,7 @@ public sealed class RaftNode
             Applied = Applied.Next;
             var entry = Log[Applied];
             effects.Committed.Add(entry);
-            LeaderTerm?.Committed(entry);
+            LeaderTerm?.OnCommitted(entry);
         }
     }
 

@@ -11,7 +11,7 @@ internal sealed class LeadershipTransfer(ReplicaId target, int timeoutTicks)
     public ReplicaId Target { get; } = target;
 
     /// <summary>True once the transfer has timed out.</summary>
-    public bool IsOver => _elapsed >= timeoutTicks;
+    public bool IsExpired => _elapsed >= timeoutTicks;
 
     public void Tick() => _elapsed++;
 }

@@ -77,7 +77,7 @@ internal sealed class RaftLog
     /// <summary>
     /// Returns true if a log with this last term and index is at least as up-to-date as this log (Raft §5.4.1).
     /// </summary>
-    public bool IsNoNewerThan(Term lastTerm, LogIndex lastIndex) =>
+    public bool IsUpToDate(Term lastTerm, LogIndex lastIndex) =>
         lastTerm > LastTerm || (lastTerm == LastTerm && lastIndex >= LastIndex);
 
     public void Append(Entry entry)
@@ -92,7 +92,7 @@ internal sealed class RaftLog
     /// <summary>
     /// Removes the entry at <paramref name="index"/> and all later ones, including their configurations.
     /// </summary>
-    public void CutFrom(LogIndex index)
+    public void TruncateFrom(LogIndex index)
     {
         Invariant.That(index > Base);
         if (index > LastIndex) return;
@@ -114,7 +114,7 @@ internal sealed class RaftLog
     }
 
     /// <summary>Discards all entries and restarts the log after a snapshot.</summary>
-    public void ResetTo(SnapshotMark snapshot)
+    public void ResetTo(SnapshotMetadata snapshot)
     {
         _entries.Clear();
         SizeBytes = 0;
@@ -153,7 +153,7 @@ internal sealed class RaftLog
     /// Returns the greatest index at or below <paramref name="index"/> whose term is at most <paramref name="term"/>.
     /// This skips a whole conflicting term in one round trip (Raft §5.3). The search stops at the base.
     /// </summary>
-    public (LogIndex Index, Term Term) LastAtOrBelow(LogIndex index, Term term)
+    public (LogIndex Index, Term Term) FindConflictByTerm(LogIndex index, Term term)
     {
         var candidate = index > LastIndex ? LastIndex : index;
         while (candidate > Base && this[candidate].Term > term) candidate = new(candidate.Value - 1);

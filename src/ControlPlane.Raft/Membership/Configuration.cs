@@ -51,18 +51,18 @@ public sealed record Configuration(
         Voters.Any(voter => voter.Id == id) || OutgoingVoters.Any(voter => voter.Id == id);
 
     /// <summary>
-    /// True during joint consensus. Once this configuration is committed, the leader appends <see cref="Left"/>.
+    /// True during joint consensus. Once this configuration is committed, the leader appends <see cref="AfterJoint"/>.
     /// </summary>
     public bool IsJoint => !OutgoingVoters.IsEmpty;
 
     /// <summary>The configuration after leaving joint consensus.</summary>
-    public Configuration Left => this with { OutgoingVoters = [] };
+    public Configuration AfterJoint => this with { OutgoingVoters = [] };
 
     /// <summary>
     /// True if this is a valid target of a change: it is not joint, has a voter, and lists no duplicate or removed
     /// member.
     /// </summary>
-    public bool IsTarget
+    public bool IsValidTarget
     {
         get
         {

@@ -13,7 +13,8 @@ internal static class ConfigurationChange
     /// </summary>
     public static Configuration? FirstStep(Configuration present, Configuration target)
     {
-        if (present.IsJoint || !target.IsTarget || target.Members.Any(member => present.Removed.Contains(member.Id)))
+        if (present.IsJoint || !target.IsValidTarget
+            || target.Members.Any(member => present.Removed.Contains(member.Id)))
         {
             return null;
         }

@@ -2,9 +2,9 @@ using System.Collections.Immutable;
 
 namespace ControlPlane.Raft.Membership;
 
-internal enum Verdict
+internal enum VoteResult
 {
-    Open,
+    Pending,
     Won,
     Lost,
 }
@@ -22,13 +22,13 @@ internal static class Quorum
     }
 
     /// <summary>Tallies a vote. A null vote means that the voter has not responded.</summary>
-    public static Verdict Decide(Configuration configuration, Func<ReplicaId, bool?> voteOf)
+    public static VoteResult Tally(Configuration configuration, Func<ReplicaId, bool?> voteOf)
     {
-        var verdict = Decide(configuration.Voters, voteOf);
+        var verdict = Tally(configuration.Voters, voteOf);
         if (configuration.OutgoingVoters.IsEmpty) return verdict;
-        var outgoing = Decide(configuration.OutgoingVoters, voteOf);
-        if (verdict == Verdict.Lost || outgoing == Verdict.Lost) return Verdict.Lost;
-        return verdict == Verdict.Won && outgoing == Verdict.Won ? Verdict.Won : Verdict.Open;
+        var outgoing = Tally(configuration.OutgoingVoters, voteOf);
+        if (verdict == VoteResult.Lost || outgoing == VoteResult.Lost) return VoteResult.Lost;
+        return verdict == VoteResult.Won && outgoing == VoteResult.Won ? VoteResult.Won : VoteResult.Pending;
     }
 
     private static ulong Reached(ImmutableArray<Member> voters, Func<ReplicaId, ulong> valueOf)
@@ -41,19 +41,19 @@ internal static class Quorum
         return values[values.Length - majorityCount];
     }
 
-    private static Verdict Decide(ImmutableArray<Member> voters, Func<ReplicaId, bool?> voteOf)
+    private static VoteResult Tally(ImmutableArray<Member> voters, Func<ReplicaId, bool?> voteOf)
     {
         var majorityCount = voters.Length / 2 + 1;
         var granted = 0;
-        var refused = 0;
+        var rejected = 0;
         foreach (var voter in voters)
         {
             var vote = voteOf(voter.Id);
             if (vote == true) granted++;
-            if (vote == false) refused++;
+            if (vote == false) rejected++;
         }
 
-        if (granted >= majorityCount) return Verdict.Won;
-        return refused > voters.Length - majorityCount ? Verdict.Lost : Verdict.Open;
+        if (granted >= majorityCount) return VoteResult.Won;
+        return rejected > voters.Length - majorityCount ? VoteResult.Lost : VoteResult.Pending;
     }
 }

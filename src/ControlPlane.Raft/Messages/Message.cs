@@ -68,7 +68,7 @@ public sealed record HeartbeatResponse(ReplicaId From, ReplicaId To, Term Term, 
 /// message once the transfer is complete.
 /// </summary>
 public sealed record InstallSnapshot(
-    ReplicaId From, ReplicaId To, Term Term, SnapshotMark Snapshot) : Message(From, To, Term);
+    ReplicaId From, ReplicaId To, Term Term, SnapshotMetadata Snapshot) : Message(From, To, Term);
 
 /// <summary>Makes the target of a leadership transfer start an election immediately.</summary>
 public sealed record TimeoutNow(ReplicaId From, ReplicaId To, Term Term) : Message(From, To, Term);

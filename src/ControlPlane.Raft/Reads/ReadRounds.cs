@@ -13,42 +13,42 @@ namespace ControlPlane.Raft.Reads;
 internal sealed class ReadRounds
 {
     private readonly List<ulong> _waiting = [];
-    private readonly Queue<(ulong Round, LogIndex Index, ulong Context)> _asked = new();
+    private readonly Queue<(ulong Round, LogIndex Index, ulong Context)> _inFlight = new();
 
     /// <summary>The latest round number. Every heartbeat carries it.</summary>
     public ulong Round { get; private set; }
 
     public bool HasWaiting => _waiting.Count > 0;
 
-    public bool HasAsked => _asked.Count > 0;
+    public bool HasInFlight => _inFlight.Count > 0;
 
     public void Add(ulong context) => _waiting.Add(context);
 
     /// <summary>Starts a round for all waiting reads at the current commit index.</summary>
-    public void Begin(LogIndex commit)
+    public void StartRound(LogIndex commit)
     {
         Round++;
-        foreach (var context in _waiting) _asked.Enqueue((Round, commit, context));
+        foreach (var context in _waiting) _inFlight.Enqueue((Round, commit, context));
         _waiting.Clear();
     }
 
     /// <summary>
     /// Completes the reads of <paramref name="round"/> and earlier rounds, after a quorum has acknowledged it.
     /// </summary>
-    public void Confirm(ulong round, List<Answer> answers)
+    public void Confirm(ulong round, List<Response> responses)
     {
-        while (_asked.TryPeek(out var read) && read.Round <= round)
+        while (_inFlight.TryPeek(out var read) && read.Round <= round)
         {
-            answers.Add(new Answer.ReadReady(read.Context, read.Index));
-            _asked.Dequeue();
+            responses.Add(new Response.ReadReady(read.Context, read.Index));
+            _inFlight.Dequeue();
         }
     }
 
-    public void RefuseAll(List<Answer> answers, ReplicaId? leader)
+    public void RejectAll(List<Response> responses, ReplicaId? leader)
     {
-        foreach (var read in _asked) answers.Add(new Answer.ReadRefused(read.Context, leader));
-        foreach (var context in _waiting) answers.Add(new Answer.ReadRefused(context, leader));
-        _asked.Clear();
+        foreach (var read in _inFlight) responses.Add(new Response.ReadRejected(read.Context, leader));
+        foreach (var context in _waiting) responses.Add(new Response.ReadRejected(context, leader));
+        _inFlight.Clear();
         _waiting.Clear();
     }
 }

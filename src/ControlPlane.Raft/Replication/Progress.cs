@@ -20,7 +20,7 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
     private readonly Queue<(LogIndex Last, int SizeBytes)> _window = new();
     private long _windowBytes;
     private bool _isProbeSent;
-    private int _silentTicks = options.ElectionTicks;
+    private int _inactiveTicks = options.ElectionTicks;
 
     public ReplicaId Peer { get; } = peer;
 
@@ -33,13 +33,13 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
     public LogIndex Next { get; private set; } = lastIndex.Next;
 
     /// <summary>True if the follower sent any message within the last election timeout.</summary>
-    public bool IsRecentlyActive => _silentTicks < options.ElectionTicks;
+    public bool IsRecentlyActive => _inactiveTicks < options.ElectionTicks;
 
     /// <summary>The latest read round that the follower acknowledged.</summary>
     public ulong ConfirmedRound { get; set; }
 
     /// <summary>The last commit index sent to the follower.</summary>
-    public LogIndex ToldCommit { get; set; }
+    public LogIndex SentCommit { get; set; }
 
     /// <summary>The index of the in-flight snapshot. Set only in the <c>Snapshot</c> state.</summary>
     public LogIndex PendingSnapshot { get; private set; }
@@ -50,9 +50,9 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
     /// </summary>
     public LogIndex? CatchUpFrom { get; private set; }
 
-    public void Tick() => _silentTicks = Math.Min(_silentTicks + 1, options.ElectionTicks);
+    public void Tick() => _inactiveTicks = Math.Min(_inactiveTicks + 1, options.ElectionTicks);
 
-    public void Hear() => _silentTicks = 0;
+    public void MarkActive() => _inactiveTicks = 0;
 
     public bool MaySend => State switch
     {
@@ -65,7 +65,7 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
     /// <summary>
     /// Records an append that ends at <paramref name="last"/>. A probe or a commit update has no entries.
     /// </summary>
-    public void Sent(LogIndex last, int entryCount, int sizeBytes)
+    public void OnSent(LogIndex last, int entryCount, int sizeBytes)
     {
         if (State == ProgressState.Probe)
         {
@@ -84,10 +84,10 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
     /// Records that the follower's log matches up to <paramref name="match"/>. Returns true if the match index
     /// advanced.
     /// </summary>
-    public bool Accepted(LogIndex match, LogIndex commit)
+    public bool OnAccepted(LogIndex match, LogIndex commit)
     {
-        var isNews = match > Match;
-        if (isNews) Match = match;
+        var hasAdvanced = match > Match;
+        if (hasAdvanced) Match = match;
         if (CatchUpFrom <= Match) CatchUpFrom = Match < commit ? Match : null;
         if (Next <= Match) Next = Match.Next;
         while (_window.TryPeek(out var first) && first.Last <= match)
@@ -103,13 +103,13 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
             Become(ProgressState.Replicate, Match.Next);
         }
 
-        return isNews;
+        return hasAdvanced;
     }
 
     /// <summary>
     /// Handles a rejected append. Returns true if the rejection is not stale and another probe should be sent.
     /// </summary>
-    public bool Rejected(LogIndex rejected, LogIndex agreement)
+    public bool OnRejected(LogIndex rejected, LogIndex agreement)
     {
         switch (State)
         {
@@ -146,7 +146,7 @@ internal sealed class Progress(ReplicaId peer, LogIndex lastIndex, RaftOptions o
     }
 
     /// <summary>Falls back to probing, because in-flight appends may have been lost.</summary>
-    public void Lost()
+    public void OnUnreachable()
     {
         if (State == ProgressState.Replicate) Become(ProgressState.Probe, Match.Next);
     }

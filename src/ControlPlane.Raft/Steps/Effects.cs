@@ -21,7 +21,7 @@ public sealed class Effects
     /// <summary>
     /// The snapshot to install before appending <see cref="Entries"/>. It replaces both the state and the log.
     /// </summary>
-    public SnapshotMark? Install { get; internal set; }
+    public SnapshotMetadata? Install { get; internal set; }
 
     /// <summary>
     /// The entries to append. If the first index already exists in the log, truncate the log there first.
@@ -34,9 +34,9 @@ public sealed class Effects
     /// <summary>The entries to apply, in order. They are committed and locally durable.</summary>
     public List<Entry> Committed { get; } = [];
 
-    public List<Answer> Answers { get; } = [];
+    public List<Response> Responses { get; } = [];
 
-    public bool IsEmpty => WriteNumber == 0 && Messages.Count == 0 && Committed.Count == 0 && Answers.Count == 0;
+    public bool IsEmpty => WriteNumber == 0 && Messages.Count == 0 && Committed.Count == 0 && Responses.Count == 0;
 
     public void Clear()
     {
@@ -46,6 +46,6 @@ public sealed class Effects
         Entries.Clear();
         Messages.Clear();
         Committed.Clear();
-        Answers.Clear();
+        Responses.Clear();
     }
 }

@@ -20,14 +20,14 @@ public abstract record Input
     public sealed record Receive(Message Message) : Input;
 
     /// <summary>
-    /// Appends proposals to the log, in order. Each yields <see cref="Answer.Proposed"/> or
-    /// <see cref="Answer.ProposalRefused"/>.
+    /// Appends proposals to the log, in order. Each yields <see cref="Response.Proposed"/> or
+    /// <see cref="Response.ProposalRejected"/>.
     /// </summary>
     public sealed record Propose(IReadOnlyList<Proposal> Proposals) : Input;
 
     /// <summary>
-    /// Requests the read index for linearizable reads. Each yields <see cref="Answer.ReadReady"/> or
-    /// <see cref="Answer.ReadRefused"/>.
+    /// Requests the read index for linearizable reads. Each yields <see cref="Response.ReadReady"/> or
+    /// <see cref="Response.ReadRejected"/>.
     /// </summary>
     /// <param name="Contexts">Request IDs chosen by the caller. Must not be reused.</param>
     public sealed record Read(IReadOnlyList<ulong> Contexts) : Input;
@@ -38,7 +38,7 @@ public abstract record Input
     /// <summary>
     /// Reports that a snapshot is durable, and that entries up to <paramref name="CompactTo"/> can be compacted.
     /// </summary>
-    public sealed record SnapshotTaken(SnapshotMark Snapshot, LogIndex CompactTo) : Input;
+    public sealed record SnapshotTaken(SnapshotMetadata Snapshot, LogIndex CompactTo) : Input;
 
     /// <summary>Reports that the snapshot transfer to <paramref name="Peer"/> has finished or failed.</summary>
     public sealed record SnapshotSent(ReplicaId Peer, bool Delivered) : Input;

@@ -52,10 +52,10 @@ internal static class CommandCodec
             case ExpireLeases expire:
                 writer.WriteArrayHeader(2);
                 writer.Write(7);
-                Pack.WriteList(ref writer, expire.Leases, static (ref MessagePackWriter w, LeaseSighting sighting) =>
+                Pack.WriteList(ref writer, expire.Leases, static (ref MessagePackWriter w, ObservedLease sighting) =>
                 {
                     w.WriteArrayHeader(2);
-                    WriteSighting(ref w, sighting);
+                    WriteObservedLease(ref w, sighting);
                 });
                 break;
             case CheckpointLeases checkpoint:
@@ -64,7 +64,7 @@ internal static class CommandCodec
                 Pack.WriteList(ref writer, checkpoint.Leases, static (ref MessagePackWriter w, LeaseCheckpoint seen) =>
                 {
                     w.WriteArrayHeader(3);
-                    WriteSighting(ref w, seen.Lease);
+                    WriteObservedLease(ref w, seen.Lease);
                     w.Write(seen.RemainingSeconds);
                 });
                 break;
@@ -113,14 +113,14 @@ internal static class CommandCodec
                 return new ExpireLeases(Pack.ReadList(ref reader, static (ref MessagePackReader r) =>
                 {
                     Pack.Expect(ref r, 2);
-                    return ReadSighting(ref r);
+                    return ReadObservedLease(ref r);
                 }));
             case 8:
                 Pack.ExpectFields(tag, count, 1);
                 return new CheckpointLeases(Pack.ReadList(ref reader, static (ref MessagePackReader r) =>
                 {
                     Pack.Expect(ref r, 3);
-                    return new LeaseCheckpoint(ReadSighting(ref r), r.ReadInt64());
+                    return new LeaseCheckpoint(ReadObservedLease(ref r), r.ReadInt64());
                 }));
             case 9:
                 Pack.ExpectFields(tag, count, 1);
@@ -147,13 +147,13 @@ internal static class CommandCodec
         return Enum.IsDefined(alarm.Kind) ? alarm : throw Pack.Unknown("alarm", (int)alarm.Kind);
     }
 
-    private static void WriteSighting(ref MessagePackWriter writer, LeaseSighting sighting)
+    private static void WriteObservedLease(ref MessagePackWriter writer, ObservedLease sighting)
     {
         writer.Write(sighting.Lease.Value);
         writer.Write(sighting.Renewal);
     }
 
-    private static LeaseSighting ReadSighting(ref MessagePackReader reader) =>
+    private static ObservedLease ReadObservedLease(ref MessagePackReader reader) =>
         new(new LeaseId(reader.ReadInt64()), reader.ReadInt64());
 
     private static void WriteTransaction(ref MessagePackWriter writer, Transaction transaction)
@@ -294,7 +294,7 @@ internal static class CommandCodec
         {
             case 1:
                 Pack.ExpectFields(tag, count, 3);
-                var (ownKey, ownValue) = Own(
+                var (ownKey, ownValue) = CopyIfSmallSlice(
                     Pack.ReadBytes(ref reader), Pack.ReadBytes(ref reader), reader.Sequence.Length);
                 return new Operation.Put(ownKey, ownValue, new LeaseId(reader.ReadInt64()));
             case 2:
@@ -335,7 +335,7 @@ internal static class CommandCodec
     /// Copies a key and value out of a large entry. A record outlives its entry and would otherwise keep all of it in
     /// memory.
     /// </summary>
-    private static (ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) Own(
+    private static (ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value) CopyIfSmallSlice(
         ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, long inputSizeBytes)
     {
         if (inputSizeBytes < 2 * (key.Length + value.Length)) return (key, value);

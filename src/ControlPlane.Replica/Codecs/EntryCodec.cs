@@ -71,7 +71,7 @@ internal static class EntryCodec
         }
     }
 
-    public static void Write(ref MessagePackWriter writer, SnapshotMark mark)
+    public static void Write(ref MessagePackWriter writer, SnapshotMetadata mark)
     {
         writer.WriteArrayHeader(3);
         writer.Write(mark.Index.Value);
@@ -79,10 +79,10 @@ internal static class EntryCodec
         Write(ref writer, mark.Configuration);
     }
 
-    public static SnapshotMark ReadMark(ref MessagePackReader reader)
+    public static SnapshotMetadata ReadSnapshotMetadata(ref MessagePackReader reader)
     {
         Pack.Expect(ref reader, 3);
-        return new SnapshotMark(
+        return new SnapshotMetadata(
             new LogIndex(reader.ReadUInt64()), new Term(reader.ReadUInt64()), ReadConfiguration(ref reader));
     }
 

@@ -38,17 +38,17 @@ internal sealed class FrameBuffer(int capacity) : IBufferWriter<byte>
 
     public Memory<byte> GetMemory(int sizeHint = 0)
     {
-        MakeRoomFor(sizeHint);
+        EnsureCapacity(sizeHint);
         return _bytes.AsMemory(Count);
     }
 
     public Span<byte> GetSpan(int sizeHint = 0)
     {
-        MakeRoomFor(sizeHint);
+        EnsureCapacity(sizeHint);
         return _bytes.AsSpan(Count);
     }
 
-    private void MakeRoomFor(int sizeHint)
+    private void EnsureCapacity(int sizeHint)
     {
         var needed = Count + Math.Max(sizeHint, 1);
         if (needed > _bytes.Length) Array.Resize(ref _bytes, Math.Max(needed, 2 * _bytes.Length));

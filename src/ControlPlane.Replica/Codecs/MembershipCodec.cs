@@ -12,25 +12,25 @@ internal static class MembershipCodec
         switch (request)
         {
             case MembershipRequest.AddLearner(var name, var address):
-                Begin(ref writer, 1, 2);
+                WriteHeader(ref writer, 1, 2);
                 writer.Write(name);
                 writer.Write(address);
                 break;
             case MembershipRequest.Promote(var member):
-                Begin(ref writer, 2, 1);
+                WriteHeader(ref writer, 2, 1);
                 writer.Write(member.Value);
                 break;
             case MembershipRequest.Remove(var member):
-                Begin(ref writer, 3, 1);
+                WriteHeader(ref writer, 3, 1);
                 writer.Write(member.Value);
                 break;
             case MembershipRequest.UpdateAddress(var member, var address):
-                Begin(ref writer, 4, 2);
+                WriteHeader(ref writer, 4, 2);
                 writer.Write(member.Value);
                 writer.Write(address);
                 break;
             case MembershipRequest.MoveLeader(var target):
-                Begin(ref writer, 5, 1);
+                WriteHeader(ref writer, 5, 1);
                 if (target is { } wanted) writer.Write(wanted.Value);
                 else writer.WriteNil();
                 break;
@@ -59,20 +59,20 @@ internal static class MembershipCodec
         switch (outcome)
         {
             case MembershipOutcome.Done(var member):
-                Begin(ref writer, 1, 5);
+                WriteHeader(ref writer, 1, 5);
                 writer.Write(member.Id.Value);
                 writer.Write(member.Name);
                 writer.Write(member.PeerAddress);
                 writer.Write((int)member.Role);
                 writer.Write(member.MatchIndex ?? -1);
                 break;
-            case MembershipOutcome.Refused(var problem, var reason):
-                Begin(ref writer, 2, 2);
+            case MembershipOutcome.Rejected(var problem, var reason):
+                WriteHeader(ref writer, 2, 2);
                 writer.Write((int)problem);
                 writer.Write(reason);
                 break;
             case MembershipOutcome.Unknown(var reason):
-                Begin(ref writer, 3, 1);
+                WriteHeader(ref writer, 3, 1);
                 writer.Write(reason);
                 break;
             default:
@@ -97,7 +97,7 @@ internal static class MembershipCodec
                 Pack.ExpectFields(tag, count, 2);
                 var problem = (MembershipProblem)reader.ReadInt32();
                 if (!Enum.IsDefined(problem)) throw Pack.Unknown("problem", (int)problem);
-                return new MembershipOutcome.Refused(problem, Pack.ReadString(ref reader));
+                return new MembershipOutcome.Rejected(problem, Pack.ReadString(ref reader));
             case 3:
                 Pack.ExpectFields(tag, count, 1);
                 return new MembershipOutcome.Unknown(Pack.ReadString(ref reader));
@@ -106,7 +106,7 @@ internal static class MembershipCodec
         }
     }
 
-    private static void Begin(ref MessagePackWriter writer, int tag, int fieldCount)
+    private static void WriteHeader(ref MessagePackWriter writer, int tag, int fieldCount)
     {
         writer.WriteArrayHeader(fieldCount + 1);
         writer.Write(tag);

@@ -29,63 +29,63 @@ internal static class PeerCodec
                 WriteConsensus(ref writer, consensus.Message);
                 break;
             case PeerMessage.Forward forward:
-                Begin(ref writer, 20, message, 3);
+                WriteHeader(ref writer, 20, message, 3);
                 writer.Write(forward.Incarnation);
                 Pack.WriteList(
                     ref writer, forward.Sequences,
                     static (ref MessagePackWriter w, ulong sequence) => w.Write(sequence));
                 writer.Write(forward.Payload.Span);
                 break;
-            case PeerMessage.ForwardRefused refused:
-                Begin(ref writer, 21, message, 2);
-                writer.Write(refused.Incarnation);
+            case PeerMessage.ForwardRejected rejected:
+                WriteHeader(ref writer, 21, message, 2);
+                writer.Write(rejected.Incarnation);
                 Pack.WriteList(
-                    ref writer, refused.Sequences,
+                    ref writer, rejected.Sequences,
                     static (ref MessagePackWriter w, ulong sequence) => w.Write(sequence));
                 break;
-            case PeerMessage.AskRead ask:
-                Begin(ref writer, 22, message, 2);
-                writer.Write(ask.Incarnation);
-                writer.Write(ask.Ask);
+            case PeerMessage.ReadIndexRequest request:
+                WriteHeader(ref writer, 22, message, 2);
+                writer.Write(request.Incarnation);
+                writer.Write(request.RequestNumber);
                 break;
-            case PeerMessage.AnswerRead answer:
-                Begin(ref writer, 23, message, 3);
-                writer.Write(answer.Incarnation);
-                writer.Write(answer.Ask);
-                if (answer.Index is { } index) writer.Write(index.Value);
+            case PeerMessage.ReadIndexResponse response:
+                WriteHeader(ref writer, 23, message, 3);
+                writer.Write(response.Incarnation);
+                writer.Write(response.RequestNumber);
+                if (response.Index is { } index) writer.Write(index.Value);
                 else writer.WriteNil();
                 break;
-            case PeerMessage.AskChange ask:
-                Begin(ref writer, 24, message, 3);
-                writer.Write(ask.Incarnation);
-                writer.Write(ask.Ask);
-                MembershipCodec.Write(ref writer, ask.Request);
+            case PeerMessage.MembershipChangeRequest request:
+                WriteHeader(ref writer, 24, message, 3);
+                writer.Write(request.Incarnation);
+                writer.Write(request.RequestNumber);
+                MembershipCodec.Write(ref writer, request.Request);
                 break;
-            case PeerMessage.AnswerChange answer:
-                Begin(ref writer, 25, message, 3);
-                writer.Write(answer.Incarnation);
-                writer.Write(answer.Ask);
-                if (answer.Outcome is { } outcome) MembershipCodec.Write(ref writer, outcome);
+            case PeerMessage.MembershipChangeResponse response:
+                WriteHeader(ref writer, 25, message, 3);
+                writer.Write(response.Incarnation);
+                writer.Write(response.RequestNumber);
+                if (response.Outcome is { } outcome) MembershipCodec.Write(ref writer, outcome);
                 else writer.WriteNil();
                 break;
             case PeerMessage.Ping:
-                Begin(ref writer, 26, message, 0);
+                WriteHeader(ref writer, 26, message, 0);
                 break;
             case PeerMessage.DiskFull full:
-                Begin(ref writer, 43, message, 1);
+                WriteHeader(ref writer, 43, message, 1);
                 writer.Write(full.Problem);
                 break;
-            case PeerMessage.AskHash ask:
-                Begin(ref writer, 40, message, 1);
-                writer.Write(ask.Index.Value);
+            case PeerMessage.HashRequest request:
+                WriteHeader(ref writer, 40, message, 1);
+                writer.Write(request.Index.Value);
                 break;
-            case PeerMessage.AnswerHash answer:
-                Begin(ref writer, 41, message, 2);
-                writer.Write(answer.Index.Value);
-                writer.Write(answer.Hash);
+            case PeerMessage.HashResponse response:
+                WriteHeader(ref writer, 41, message, 2);
+                writer.Write(response.Index.Value);
+                writer.Write(response.Hash);
                 break;
-            case PeerMessage.HashDiffers differs:
-                Begin(ref writer, 42, message, 2);
+            case PeerMessage.HashMismatch differs:
+                WriteHeader(ref writer, 42, message, 2);
                 writer.Write(differs.Index.Value);
                 writer.Write(differs.Hash);
                 break;
@@ -99,56 +99,56 @@ internal static class PeerCodec
         switch (message)
         {
             case PreVoteRequest m:
-                Begin(ref writer, 1, m, 2);
+                WriteHeader(ref writer, 1, m, 2);
                 writer.Write(m.LastIndex.Value);
                 writer.Write(m.LastTerm.Value);
                 break;
             case PreVoteResponse m:
-                Begin(ref writer, 2, m, 1);
+                WriteHeader(ref writer, 2, m, 1);
                 writer.Write(m.Granted);
                 break;
             case VoteRequest m:
-                Begin(ref writer, 3, m, 3);
+                WriteHeader(ref writer, 3, m, 3);
                 writer.Write(m.LastIndex.Value);
                 writer.Write(m.LastTerm.Value);
                 writer.Write(m.IsTransfer);
                 break;
             case VoteResponse m:
-                Begin(ref writer, 4, m, 1);
+                WriteHeader(ref writer, 4, m, 1);
                 writer.Write(m.Granted);
                 break;
             case Append m:
-                Begin(ref writer, 5, m, 4);
+                WriteHeader(ref writer, 5, m, 4);
                 writer.Write(m.PreviousIndex.Value);
                 writer.Write(m.PreviousTerm.Value);
                 Pack.WriteList(ref writer, m.Entries, EntryCodec.Write);
                 writer.Write(m.Commit.Value);
                 break;
             case AppendAccepted m:
-                Begin(ref writer, 6, m, 1);
+                WriteHeader(ref writer, 6, m, 1);
                 writer.Write(m.Match.Value);
                 break;
             case AppendRejected m:
-                Begin(ref writer, 7, m, 3);
+                WriteHeader(ref writer, 7, m, 3);
                 writer.Write(m.Rejected.Value);
                 writer.Write(m.HintIndex.Value);
                 writer.Write(m.HintTerm.Value);
                 break;
             case Heartbeat m:
-                Begin(ref writer, 8, m, 2);
+                WriteHeader(ref writer, 8, m, 2);
                 writer.Write(m.Commit.Value);
                 writer.Write(m.Round);
                 break;
             case HeartbeatResponse m:
-                Begin(ref writer, 9, m, 1);
+                WriteHeader(ref writer, 9, m, 1);
                 writer.Write(m.Round);
                 break;
             case InstallSnapshot m:
-                Begin(ref writer, 10, m, 1);
+                WriteHeader(ref writer, 10, m, 1);
                 EntryCodec.Write(ref writer, m.Snapshot);
                 break;
             case TimeoutNow m:
-                Begin(ref writer, 11, m, 0);
+                WriteHeader(ref writer, 11, m, 0);
                 break;
             default:
                 throw new ArgumentOutOfRangeException(nameof(message), message, null);
@@ -171,22 +171,22 @@ internal static class PeerCodec
                     Pack.ReadBytes(ref reader));
             case 21:
                 Pack.ExpectFields(tag, count, 4);
-                return new PeerMessage.ForwardRefused(from, to, reader.ReadUInt64(),
+                return new PeerMessage.ForwardRejected(from, to, reader.ReadUInt64(),
                     Pack.ReadList(ref reader, static (ref MessagePackReader r) => r.ReadUInt64()));
             case 22:
                 Pack.ExpectFields(tag, count, 4);
-                return new PeerMessage.AskRead(from, to, reader.ReadUInt64(), reader.ReadUInt64());
+                return new PeerMessage.ReadIndexRequest(from, to, reader.ReadUInt64(), reader.ReadUInt64());
             case 23:
                 Pack.ExpectFields(tag, count, 5);
-                return new PeerMessage.AnswerRead(from, to, reader.ReadUInt64(), reader.ReadUInt64(),
+                return new PeerMessage.ReadIndexResponse(from, to, reader.ReadUInt64(), reader.ReadUInt64(),
                     reader.TryReadNil() ? null : new LogIndex(reader.ReadUInt64()));
             case 24:
                 Pack.ExpectFields(tag, count, 5);
-                return new PeerMessage.AskChange(
+                return new PeerMessage.MembershipChangeRequest(
                     from, to, reader.ReadUInt64(), reader.ReadUInt64(), MembershipCodec.ReadRequest(ref reader));
             case 25:
                 Pack.ExpectFields(tag, count, 5);
-                return new PeerMessage.AnswerChange(from, to, reader.ReadUInt64(), reader.ReadUInt64(),
+                return new PeerMessage.MembershipChangeResponse(from, to, reader.ReadUInt64(), reader.ReadUInt64(),
                     reader.TryReadNil() ? null : MembershipCodec.ReadOutcome(ref reader));
             case 26:
                 Pack.ExpectFields(tag, count, 2);
@@ -196,13 +196,13 @@ internal static class PeerCodec
                 return new PeerMessage.DiskFull(from, to, Pack.ReadString(ref reader));
             case 40:
                 Pack.ExpectFields(tag, count, 3);
-                return new PeerMessage.AskHash(from, to, ReadIndex(ref reader));
+                return new PeerMessage.HashRequest(from, to, ReadIndex(ref reader));
             case 41:
                 Pack.ExpectFields(tag, count, 4);
-                return new PeerMessage.AnswerHash(from, to, ReadIndex(ref reader), reader.ReadUInt64());
+                return new PeerMessage.HashResponse(from, to, ReadIndex(ref reader), reader.ReadUInt64());
             case 42:
                 Pack.ExpectFields(tag, count, 4);
-                return new PeerMessage.HashDiffers(from, to, ReadIndex(ref reader), reader.ReadUInt64());
+                return new PeerMessage.HashMismatch(from, to, ReadIndex(ref reader), reader.ReadUInt64());
             default:
                 throw Pack.Unknown("message", tag);
         }
@@ -240,7 +240,7 @@ internal static class PeerCodec
             7 => new AppendRejected(from, to, term, ReadIndex(ref reader), ReadIndex(ref reader), ReadTerm(ref reader)),
             8 => new Heartbeat(from, to, term, ReadIndex(ref reader), reader.ReadUInt64()),
             9 => new HeartbeatResponse(from, to, term, reader.ReadUInt64()),
-            10 => new InstallSnapshot(from, to, term, EntryCodec.ReadMark(ref reader)),
+            10 => new InstallSnapshot(from, to, term, EntryCodec.ReadSnapshotMetadata(ref reader)),
             _ => new TimeoutNow(from, to, term),
         };
     }
@@ -249,7 +249,7 @@ internal static class PeerCodec
 
     private static Term ReadTerm(ref MessagePackReader reader) => new(reader.ReadUInt64());
 
-    private static void Begin(ref MessagePackWriter writer, int tag, PeerMessage message, int fieldCount)
+    private static void WriteHeader(ref MessagePackWriter writer, int tag, PeerMessage message, int fieldCount)
     {
         writer.WriteArrayHeader(fieldCount + 3);
         writer.Write(tag);
@@ -257,7 +257,7 @@ internal static class PeerCodec
         writer.Write(message.To.Value);
     }
 
-    private static void Begin(ref MessagePackWriter writer, int tag, Message message, int fieldCount)
+    private static void WriteHeader(ref MessagePackWriter writer, int tag, Message message, int fieldCount)
     {
         writer.WriteArrayHeader(fieldCount + 4);
         writer.Write(tag);

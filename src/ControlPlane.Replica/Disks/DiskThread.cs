@@ -9,7 +9,7 @@ namespace ControlPlane.Replica.Disks;
 /// </summary>
 internal sealed class DiskThread : IDisposable
 {
-    private static readonly TimeSpan FullDiskPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan FullDiskRetryDelay = TimeSpan.FromSeconds(1);
 
     // Unbounded, because the replica loop must never block. The Raft core limits the bytes that are not yet durable.
     private readonly Queue<Work> _work = [];
@@ -17,17 +17,17 @@ internal sealed class DiskThread : IDisposable
     private readonly MemberDisk _disk;
     private readonly Action<ulong> _durable;
     private readonly Action<Exception> _fatal;
-    private readonly Action<string?> _fullness;
+    private readonly Action<string?> _onDiskFull;
     private readonly Thread _thread;
 
     /// <param name="durable">Called with the number of the latest durable write.</param>
     /// <param name="fatal">Called once if the thread fails and exits.</param>
-    /// <param name="fullness">
+    /// <param name="onDiskFull">
     /// Called with the error when the disk is full, and with null when space is available again.
     /// </param>
-    public DiskThread(MemberDisk disk, Action<ulong> durable, Action<Exception> fatal, Action<string?> fullness)
+    public DiskThread(MemberDisk disk, Action<ulong> durable, Action<Exception> fatal, Action<string?> onDiskFull)
     {
-        (_disk, _durable, _fatal, _fullness) = (disk, durable, fatal, fullness);
+        (_disk, _durable, _fatal, _onDiskFull) = (disk, durable, fatal, onDiskFull);
         _thread = new Thread(Run) { Name = "log writer", IsBackground = true };
         _thread.Start();
     }
@@ -51,13 +51,13 @@ internal sealed class DiskThread : IDisposable
         {
             while (true)
             {
-                if (!TryTake(out var work, waits: true)) return;
+                if (!TryDequeue(out var work, waits: true)) return;
                 ulong written = 0;
                 do
                 {
                     if (work.Write is { } write)
                     {
-                        WriteWhenThereIsRoom(write, written);
+                        WriteWithRetry(write, written);
                         written = write.Number;
                     }
                     else
@@ -65,7 +65,7 @@ internal sealed class DiskThread : IDisposable
                         Compact(work);
                     }
                 }
-                while (TryTake(out work, waits: false));
+                while (TryDequeue(out work, waits: false));
                 Sync(written);
             }
         }
@@ -89,7 +89,7 @@ internal sealed class DiskThread : IDisposable
         }
     }
 
-    private bool TryTake(out Work work, bool waits)
+    private bool TryDequeue(out Work work, bool waits)
     {
         lock (_work)
         {
@@ -106,14 +106,14 @@ internal sealed class DiskThread : IDisposable
         _durable(written);
     }
 
-    private void WriteWhenThereIsRoom(LogWrite write, ulong written)
+    private void WriteWithRetry(LogWrite write, ulong written)
     {
         for (var isFirst = true; ; isFirst = false)
         {
             try
             {
                 _disk.Write(write);
-                if (!isFirst) _fullness(null);
+                if (!isFirst) _onDiskFull(null);
                 return;
             }
             catch (StorageFullException full)
@@ -121,8 +121,11 @@ internal sealed class DiskThread : IDisposable
                 // Nothing is lost: earlier writes are synced, and this one is retried until there is space. New
                 // proposals are rejected meanwhile.
                 if (isFirst) Sync(written);
-                _fullness(full.Message);
-                if (_stopping.Token.WaitHandle.WaitOne(FullDiskPause)) _stopping.Token.ThrowIfCancellationRequested();
+                _onDiskFull(full.Message);
+                if (_stopping.Token.WaitHandle.WaitOne(FullDiskRetryDelay))
+                {
+                    _stopping.Token.ThrowIfCancellationRequested();
+                }
             }
         }
     }
@@ -136,8 +139,8 @@ internal sealed class DiskThread : IDisposable
         catch (StorageFullException full)
         {
             // Compaction is retried after the next snapshot.
-            _fullness(full.Message);
-            _fullness(null);
+            _onDiskFull(full.Message);
+            _onDiskFull(null);
         }
     }
 

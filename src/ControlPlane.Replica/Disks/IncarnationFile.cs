@@ -15,7 +15,7 @@ internal static class IncarnationFile
     /// earlier count, because the cluster drops requests from a lower incarnation as duplicates.
     /// </param>
     /// <exception cref="DamagedException">The file is corrupt.</exception>
-    public static ulong Raise(IStorageDirectory directory, ulong ifMissing)
+    public static ulong Increment(IStorageDirectory directory, ulong ifMissing)
     {
         var next = (Read(directory) ?? ifMissing) + 1;
         Span<byte> bytes = stackalloc byte[12];

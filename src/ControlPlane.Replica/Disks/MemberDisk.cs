@@ -18,7 +18,7 @@ namespace ControlPlane.Replica.Disks;
 /// calls it from the disk thread, and the simulator from its own.
 /// </summary>
 /// <param name="historyBytesMax">The history size limit of the states that it creates.</param>
-internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = StoreState.HistoryBytesMaxUsual)
+internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = StoreState.DefaultHistoryBytesMax)
 {
     private const long ReadSizeBytesMax = 4 << 20;
 
@@ -30,16 +30,16 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
     /// </param>
     /// <param name="keptBytes">The size limit for those entries.</param>
     /// <exception cref="InvalidDataException">The checksums match, but this binary cannot decode the data.</exception>
-    public Remembered Recall(Configuration initial, long keptEntries = 0, long keptBytes = 0)
+    public RecoveredState Recover(Configuration initial, long keptEntries = 0, long keptBytes = 0)
     {
-        var (mark, state) = RecallSnapshot()
+        var (mark, state) = RecoverSnapshot()
             ?? (
-                new SnapshotMark(LogIndex.Zero, Term.Zero, initial),
+                new SnapshotMetadata(LogIndex.Zero, Term.Zero, initial),
                 new ReplicaState(new StoreState(historyBytesMax), new SessionTable()));
         var log = storage.Log;
         // Configurations are looked up only for entries after the snapshot, so the one at the log's base is never used.
         var start = log.PointBefore(mark.Index.Value, keptEntries, keptBytes);
-        var logBase = new SnapshotMark(new LogIndex(start.Index), new Term(start.Term), mark.Configuration);
+        var logBase = new SnapshotMetadata(new LogIndex(start.Index), new Term(start.Term), mark.Configuration);
         var entries = new List<Entry>();
         for (var next = start.Index + 1; next <= log.Last.Index;)
         {
@@ -54,7 +54,7 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
 
         var hardState = new Raft.HardState(
             new Term(log.HardState.Term), log.HardState.Vote == 0 ? null : new ReplicaId(log.HardState.Vote));
-        return new Remembered(hardState, mark, logBase, entries, state);
+        return new RecoveredState(hardState, mark, logBase, entries, state);
     }
 
     /// <summary>Appends to the WAL without syncing.</summary>
@@ -104,7 +104,7 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
 
     /// <summary>Opens a durable snapshot for sending.</summary>
     /// <exception cref="IOException">A newer snapshot has replaced it.</exception>
-    public SnapshotReader OpenSnapshot(SnapshotMark mark) => storage.Snapshots.Open(PointOf(mark));
+    public SnapshotReader OpenSnapshot(SnapshotMetadata mark) => storage.Snapshots.Open(PointOf(mark));
 
     public SnapshotReceiver ReceiveSnapshot() => storage.Snapshots.Receive();
 
@@ -116,7 +116,8 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
     /// The snapshot does not match <paramref name="mark"/>, or this binary cannot read it.
     /// </exception>
     /// <exception cref="DamagedException">The snapshot is incomplete or corrupt.</exception>
-    public ReplicaState Take(SnapshotReceiver received, SnapshotMark mark) => received.Complete(reader =>
+    public ReplicaState CommitReceivedSnapshot(SnapshotReceiver received, SnapshotMetadata mark) =>
+        received.Complete(reader =>
     {
         if (reader.Info.Point != PointOf(mark))
         {
@@ -127,10 +128,10 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
         return ReadState(reader);
     });
 
-    private (SnapshotMark, ReplicaState)? RecallSnapshot()
+    private (SnapshotMetadata, ReplicaState)? RecoverSnapshot()
     {
         if (storage.Snapshot is not { } info) return null;
-        var mark = new SnapshotMark(
+        var mark = new SnapshotMetadata(
             new LogIndex(info.Point.Index), new Term(info.Point.Term),
             EntryCodec.DecodeConfiguration(info.Configuration));
         using var reader = OpenSnapshot(mark);
@@ -144,12 +145,12 @@ internal sealed class MemberDisk(MemberStorage storage, long historyBytesMax = S
         return reader.Read(stackalloc byte[1]) == 0 ? state : throw new InvalidDataException("bytes follow the state");
     }
 
-    private static LogPoint PointOf(SnapshotMark mark) => new(mark.Index.Value, mark.Term.Value);
+    private static LogPoint PointOf(SnapshotMetadata mark) => new(mark.Index.Value, mark.Term.Value);
 }
 
 /// <summary>The state that a member recovers from disk at startup.</summary>
-internal sealed record Remembered(
-    Raft.HardState HardState, SnapshotMark Snapshot, SnapshotMark LogBase, IReadOnlyList<Entry> Entries,
+internal sealed record RecoveredState(
+    Raft.HardState HardState, SnapshotMetadata Snapshot, SnapshotMetadata LogBase, IReadOnlyList<Entry> Entries,
     ReplicaState State)
 {
     public RaftNode ToNode(RaftOptions options) => new(options, HardState, Snapshot, Entries, LogBase);

@@ -24,7 +24,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
 {
     // The maximum number of inputs per iteration. Large enough to amortize an fsync, and small enough that heartbeats
     // are handled in time.
-    private const int TurnInputsMax = 1024;
+    private const int IterationInputsMax = 1024;
 
     // The capacity of the input queue. When it is full, callers and peers wait.
     private const int QueuedInputsMax = 16_384;
@@ -32,7 +32,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
     // With synchronous continuations, the thread that posts to an idle loop runs the iteration itself. The disk thread
     // thus completes a durable write's caller without waking another thread. The loop keeps a borrowed thread for at
     // most one iteration.
-    private readonly Channel<TurnInput> _inputs = Channel.CreateBounded<TurnInput>(
+    private readonly Channel<ReplicaInput> _inputs = Channel.CreateBounded<ReplicaInput>(
         new BoundedChannelOptions(QueuedInputsMax) { SingleReader = true, AllowSynchronousContinuations = true });
 
     private readonly CancellationTokenSource _stopping = new();
@@ -40,23 +40,23 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
     private readonly ClusterIdentity _identity;
     private readonly DirectoryLock _lock;
     private readonly MemberStorage _storage;
-    private readonly HostRim _rim;
+    private readonly HostIO _io;
     private readonly ReplicaCore _core;
     private readonly DiskThread _disk;
     private readonly PeerListener? _listener;
-    private readonly GuestList _guests;
-    private readonly MemberDesk _desk;
+    private readonly PeerAllowList _allowList;
+    private readonly MemberOperations _operations;
     private readonly TaskCompletionSource<string> _expelled = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly Task _introduced;
-    private readonly Task _turning;
+    private readonly Task _firstConnections;
+    private readonly Task _loop;
     private readonly Task _ticking;
     private volatile string? _diskFull;
 
     // The pending read that callers share until an iteration dequeues it. A later caller may have observed a newer
     // write, and needs a new read.
-    private TaskCompletionSource<StoreView?>? _openRead;
+    private TaskCompletionSource<StoreView?>? _pendingRead;
     private int _hasFailed;
-    private int _isEnding;
+    private int _isDisposing;
     private int _isTickQueued;
 
     private ReplicaHost(
@@ -66,28 +66,28 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         (_options, _identity, _lock, _storage) = (options, identity, directoryLock, storage);
         var self = new ReplicaId(identity.Self.MemberId);
         var disk = new MemberDisk(storage, options.HistoryBytes);
-        var remembered = disk.Recall(identity.Initial, options.KeptEntries, options.KeptBytes);
-        var node = remembered.ToNode(new RaftOptions
+        var recovered = disk.Recover(identity.Initial, options.KeptEntries, options.KeptBytes);
+        var node = recovered.ToNode(new RaftOptions
         {
             Self = self,
             // Mix in the start time, so that members with similar IDs still get different election timeouts.
             Seed = self.Value ^ (ulong)options.TimeProvider.GetUtcNow().Ticks,
             ElectionTicks = options.ElectionTicks,
         });
-        CheckFloor(node.Configuration, options);
-        var own = new Introduction(identity.Self.Name, identity.Self.DiskId, options.Level);
-        _guests = new GuestList(identity.Self, node.Configuration, new PeerBook(directory));
+        CheckVersionFloor(node.Configuration, options);
+        var own = new PeerInfo(identity.Self.Name, identity.Self.DiskId, options.Level);
+        _allowList = new PeerAllowList(identity.Self, node.Configuration, new PeerDiskIds(directory));
         var connector = new PeerConnector(
-            identity.Self, own, options.PeerAdvertise ?? options.PeerListen ?? "", options.Tls, _guests);
-        _desk = new MemberDesk(TryPostAsync, this, identity.Self.ClusterId);
-        _disk = new DiskThread(disk, number => Post(new TurnInput.Durable(number)), Fail, SetDiskFull);
-        _rim = new HostRim(
-            options, node, connector, _guests, disk, _disk, Post, input => _inputs.Writer.TryWrite(input), Expel,
-            remembered.State.View);
+            identity.Self, own, options.PeerAdvertise ?? options.PeerListen ?? "", options.Tls, _allowList);
+        _operations = new MemberOperations(TryPostAsync, this, identity.Self.ClusterId);
+        _disk = new DiskThread(disk, number => Post(new ReplicaInput.Durable(number)), Fail, SetDiskFull);
+        _io = new HostIO(
+            options, node, connector, _allowList, disk, _disk, Post, input => _inputs.Writer.TryWrite(input), Expel,
+            recovered.State.View);
         // The Unix time in seconds exceeds any member's number of starts.
-        var incarnation = IncarnationFile.Raise(
+        var incarnation = IncarnationFile.Increment(
             directory, identity.IsNew ? 0 : (ulong)options.TimeProvider.GetUtcNow().ToUnixTimeSeconds());
-        _core = new ReplicaCore(TurnOptions.Of(options), node, remembered.State, incarnation, _rim, own);
+        _core = new ReplicaCore(ReplicaCoreOptions.Of(options), node, recovered.State, incarnation, _io, own);
         if (options.PeerListen is not null || node.Configuration.Members.Any(member => member.Id != self))
         {
             _listener = new PeerListener(connector, ListenAddress(node), options.Logger, ServePeerAsync);
@@ -95,19 +95,19 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
 
         // A new disk may belong to a wiped member. Contact the peers first, so that any that know its old disk ID
         // reject it before it can vote.
-        _introduced = identity.IsNew ? _rim.FirstCallsAsync() : Task.CompletedTask;
-        _turning = Task.Run(TurnAsync);
+        _firstConnections = identity.IsNew ? _io.WaitForFirstConnectionsAsync() : Task.CompletedTask;
+        _loop = Task.Run(RunLoopAsync);
         _ticking = Task.Run(TickAsync);
         // A sole voter need not wait for an election timeout.
-        IsAlone = node.Configuration.IsSoleVoter(self);
-        if (IsAlone) Post(new TurnInput.Campaign());
+        IsSoleVoter = node.Configuration.IsSoleVoter(self);
+        if (IsSoleVoter) Post(new ReplicaInput.Campaign());
     }
 
-    public StoreView Latest => _rim.View.Value;
+    public StoreView Latest => _io.View.Value;
 
-    public Leadership Leadership => _rim.Leadership.Value;
+    public Leadership Leadership => _io.Leadership.Value;
 
-    public IReadOnlyList<MemberStatus> Members => _rim.Members;
+    public IReadOnlyList<MemberStatus> Members => _io.Members;
 
     /// <summary>
     /// Completes with the reason if the cluster rejects this member permanently: it was removed, it lost its data, or
@@ -116,7 +116,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
     public Task<string> Expelled => _expelled.Task;
 
     /// <summary>The minimum version level that a member's binary must support.</summary>
-    public int VersionFloor => _guests.Committed.VersionFloor;
+    public int VersionFloor => _allowList.Committed.VersionFloor;
 
     /// <summary>The size of the in-memory log entries. It grows until a snapshot is saved.</summary>
     public long LogSizeBytes => _core.LogSizeBytes;
@@ -127,7 +127,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         {
             var (progress, view) = (_core.Progress, Latest);
             return new MemberState(
-                _desk.ClusterId, Leadership.Self, Leadership, progress.LastIndex, progress.CommitIndex,
+                _operations.ClusterId, Leadership.Self, Leadership, progress.LastIndex, progress.CommitIndex,
                 progress.AppliedIndex, progress.IsLearner,
                 DiskSizeBytes(), view.LiveBytes, view.QuotaBytes,
                 [.. view.Alarms.Select(alarm => new MemberAlarm(new MemberId(alarm.Member), alarm.Kind))])
@@ -139,7 +139,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
     }
 
     // True if this member was the sole voter when it was opened.
-    private bool IsAlone { get; }
+    private bool IsSoleVoter { get; }
 
     /// <summary>
     /// Opens the member. On return, a single member is the leader and has applied its log. A member of a larger cluster
@@ -155,14 +155,14 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         // Validate before creating the directory.
         if (options.InitialCluster.Count > 0) ClusterIdentity.Of(options.Name, options.InitialCluster);
         // Recovering a large WAL is slow, so do not block the caller's thread.
-        var host = await Task.Run(() => OpenHereAsync(options, cancellationToken), cancellationToken);
+        var host = await Task.Run(() => OpenCoreAsync(options, cancellationToken), cancellationToken);
         try
         {
-            if (host.IsAlone)
+            if (host.IsSoleVoter)
             {
-                await host._rim.Leadership.WaitAsync(
+                await host._io.Leadership.WaitAsync(
                     leadership => leadership is { IsLeader: true, IsReady: true }, cancellationToken);
-                await host.TellOwnAddressAsync(cancellationToken);
+                await host.PublishOwnAddressAsync(cancellationToken);
             }
 
             return host;
@@ -176,7 +176,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
 
     public async ValueTask<StoreView> ReadAsync(CancellationToken cancellationToken)
     {
-        var read = Volatile.Read(ref _openRead) ?? OpenRead();
+        var read = Volatile.Read(ref _pendingRead) ?? StartRead();
         return await read.Task.WaitAsync(cancellationToken)
             ?? throw new StoreUnavailableException(
                 "no quorum confirmed the leader in time; retry when the members can reach each other");
@@ -186,7 +186,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
     {
         if (_diskFull is { } full) return new ProposalOutcome.Rejected($"this member's disk is full: {full}");
         var completion = new TaskCompletionSource<ProposalOutcome>(TaskCreationOptions.RunContinuationsAsynchronously);
-        if (!await TryPostAsync(new TurnInput.Propose(CommandCodec.Encode(command), completion.SetResult),
+        if (!await TryPostAsync(new ReplicaInput.Propose(CommandCodec.Encode(command), completion.SetResult),
             cancellationToken))
         {
             return new ProposalOutcome.NotLeader(null);
@@ -196,10 +196,10 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
     }
 
     public async ValueTask WaitForChangeAsync(Revision after, CancellationToken cancellationToken) =>
-        await _rim.View.WaitAsync(view => view.Revision > after, cancellationToken);
+        await _io.View.WaitAsync(view => view.Revision > after, cancellationToken);
 
     public ValueTask<Leadership> WaitForLeadershipChangeAsync(Leadership seen, CancellationToken cancellationToken) =>
-        _rim.Leadership.WaitAsync(leadership => leadership != seen, cancellationToken);
+        _io.Leadership.WaitAsync(leadership => leadership != seen, cancellationToken);
 
     /// <summary>The replica core, for tests that inspect or corrupt its state.</summary>
     internal ReplicaCore Core => _core;
@@ -210,31 +210,31 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
     /// <exception cref="FormatException">The name or address is invalid.</exception>
     public Task<MembershipOutcome> AddLearnerAsync(
         string? name, string peerAddress, CancellationToken cancellationToken) =>
-        _desk.AddLearnerAsync(name, peerAddress, cancellationToken);
+        _operations.AddLearnerAsync(name, peerAddress, cancellationToken);
 
     public Task<MembershipOutcome> PromoteAsync(MemberId member, CancellationToken cancellationToken) =>
-        _desk.PromoteAsync(member, cancellationToken);
+        _operations.PromoteAsync(member, cancellationToken);
 
     public Task<MembershipOutcome> RemoveAsync(MemberId member, CancellationToken cancellationToken) =>
-        _desk.RemoveAsync(member, cancellationToken);
+        _operations.RemoveAsync(member, cancellationToken);
 
     /// <inheritdoc/>
     /// <exception cref="FormatException">The address is invalid.</exception>
     public Task<MembershipOutcome> UpdateAddressAsync(
         MemberId member, string peerAddress, CancellationToken cancellationToken) =>
-        _desk.UpdateAddressAsync(member, peerAddress, cancellationToken);
+        _operations.UpdateAddressAsync(member, peerAddress, cancellationToken);
 
     public Task<MembershipOutcome> MoveLeaderAsync(MemberId? target, CancellationToken cancellationToken) =>
-        _desk.MoveLeaderAsync(target, cancellationToken);
+        _operations.MoveLeaderAsync(target, cancellationToken);
 
     public Task WriteSnapshotAsync(Stream destination, CancellationToken cancellationToken) =>
-        _desk.WriteSnapshotAsync(destination, cancellationToken);
+        _operations.WriteSnapshotAsync(destination, cancellationToken);
 
     /// <summary>
     /// Requests a leadership transfer. Observe <see cref="Leadership"/> for the result. Does nothing if this member is
     /// not the leader.
     /// </summary>
-    public void TransferLeadership(MemberId target) => Post(new TurnInput.Transfer(new ReplicaId(target.Value)));
+    public void TransferLeadership(MemberId target) => Post(new ReplicaInput.Transfer(new ReplicaId(target.Value)));
 
     /// <summary>
     /// Stops the member. A leader first transfers leadership to the most up-to-date voter, which spares the others an
@@ -243,30 +243,30 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
     /// </summary>
     public async ValueTask DisposeAsync()
     {
-        if (Interlocked.Exchange(ref _isEnding, 1) != 0) return;
-        await HandOverAsync();
+        if (Interlocked.Exchange(ref _isDisposing, 1) != 0) return;
+        await TransferLeadershipOnStopAsync();
         await _stopping.CancelAsync();
         _inputs.Writer.TryComplete();
         await _ticking;
-        await _turning;
+        await _loop;
         if (_listener is not null) await _listener.DisposeAsync();
-        await _rim.DisposeAsync();
+        await _io.DisposeAsync();
         _disk.Dispose();
         _storage.Dispose();
         _lock.Dispose();
         _stopping.Dispose();
     }
 
-    private async Task HandOverAsync()
+    private async Task TransferLeadershipOnStopAsync()
     {
         if (!Leadership.IsLeader) return;
         // Bound the wait: the last running member has no successor, but must still stop.
         var elections = 3 * _options.ElectionTicks * _options.Tick;
-        using var patience = new CancellationTokenSource(
+        using var timeout = new CancellationTokenSource(
             elections < _options.RequestTimeout ? elections : _options.RequestTimeout, _options.TimeProvider);
         try
         {
-            if (await MoveLeaderAsync(null, patience.Token) is MembershipOutcome.Done moved)
+            if (await MoveLeaderAsync(null, timeout.Token) is MembershipOutcome.Done moved)
             {
                 _options.Logger.LogInformation("stopping; transferred leadership to {Leader}", moved.Member.Name);
             }
@@ -277,14 +277,14 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         }
     }
 
-    private static async Task<ReplicaHost> OpenHereAsync(ReplicaOptions options, CancellationToken cancellationToken)
+    private static async Task<ReplicaHost> OpenCoreAsync(ReplicaOptions options, CancellationToken cancellationToken)
     {
         DirectoryLock? directoryLock = null;
         MemberStorage? storage = null;
         try
         {
             var directory = new DiskDirectory(options.DataDirectory);
-            directoryLock = DirectoryLock.Take(options.DataDirectory);
+            directoryLock = DirectoryLock.Acquire(options.DataDirectory);
             storage = MemberStorage.Open(directory);
             foreach (var damage in storage.SnapshotDamage)
             {
@@ -294,24 +294,24 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
             }
 
 
-            var identity = await StartingIdentity.FindAsync(options, storage, directory, cancellationToken);
+            var identity = await IdentityResolver.FindAsync(options, storage, directory, cancellationToken);
             return new ReplicaHost(options, identity, directoryLock, storage, directory);
         }
-        catch (Exception refused)
+        catch (Exception rejected)
         {
             storage?.Dispose();
             directoryLock?.Dispose();
-            if (refused is DirectoryInUseException or DamagedException or StorageFullException
+            if (rejected is DirectoryInUseException or DamagedException or StorageFullException
                 or StorageFailedException)
             {
-                throw new UnusableDataDirectoryException(refused.Message, refused);
+                throw new UnusableDataDirectoryException(rejected.Message, rejected);
             }
 
             throw;
         }
     }
 
-    private static void CheckFloor(Raft.Membership.Configuration newest, ReplicaOptions options)
+    private static void CheckVersionFloor(Raft.Membership.Configuration newest, ReplicaOptions options)
     {
         if (options.Level >= newest.VersionFloor) return;
         throw new UnusableDataDirectoryException(
@@ -326,7 +326,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
 
     // A single-member cluster created without a peer address has port 0 in its configuration. Once an address is
     // configured, publish it so that new members can connect.
-    private async Task TellOwnAddressAsync(CancellationToken cancellationToken)
+    private async Task PublishOwnAddressAsync(CancellationToken cancellationToken)
     {
         if ((_options.PeerAdvertise ?? _options.PeerListen) is not { } address
             || Members.SingleOrDefault(member => member.Id == Leadership.Self) is not { } self)
@@ -360,25 +360,25 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         _inputs.Writer.TryComplete();
     }
 
-    private TaskCompletionSource<StoreView?> OpenRead()
+    private TaskCompletionSource<StoreView?> StartRead()
     {
         var opened = new TaskCompletionSource<StoreView?>(TaskCreationOptions.RunContinuationsAsynchronously);
-        if (Interlocked.CompareExchange(ref _openRead, opened, null) is { } other) return other;
+        if (Interlocked.CompareExchange(ref _pendingRead, opened, null) is { } other) return other;
         _ = PostAsync();
         return opened;
 
         async Task PostAsync()
         {
-            if (!await TryPostAsync(new TurnInput.Read(opened.SetResult), CancellationToken.None))
+            if (!await TryPostAsync(new ReplicaInput.Read(opened.SetResult), CancellationToken.None))
             {
                 opened.SetResult(null);
             }
         }
     }
 
-    private async Task TurnAsync()
+    private async Task RunLoopAsync()
     {
-        var batch = new List<TurnInput>(TurnInputsMax);
+        var batch = new List<ReplicaInput>(IterationInputsMax);
         try
         {
             while (true)
@@ -387,30 +387,31 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
                 var isBorrowedThread = !waiting.IsCompleted;
                 if (!await waiting) break;
                 var hasTick = false;
-                while (batch.Count < TurnInputsMax && _inputs.Reader.TryRead(out var input))
+                while (batch.Count < IterationInputsMax && _inputs.Reader.TryRead(out var input))
                 {
                     // Coalesce late ticks into one, and process it after the messages that arrived while this process
                     // was paused.
-                    if (input is not TurnInput.Tick) batch.Add(input);
+                    if (input is not ReplicaInput.Tick) batch.Add(input);
                     else (hasTick, _isTickQueued) = (true, 0);
                 }
 
-                if (hasTick) batch.Add(TurnInput.Tick.One);
-                if (!_introduced.IsCompleted)
+                if (hasTick) batch.Add(ReplicaInput.Tick.One);
+                if (!_firstConnections.IsCompleted)
                 {
                     batch.RemoveAll(
-                        static input => input is TurnInput.FromPeer or TurnInput.SnapshotReceived or TurnInput.Tick);
+                        static input =>
+                            input is ReplicaInput.FromPeer or ReplicaInput.SnapshotReceived or ReplicaInput.Tick);
                 }
 
-                Interlocked.Exchange(ref _openRead, null);
+                Interlocked.Exchange(ref _pendingRead, null);
                 if (_stopping.IsCancellationRequested || _expelled.Task.IsCompleted)
                 {
-                    AbandonNew(batch);
+                    FailUnprocessed(batch);
                 }
                 else
                 {
-                    _core.Turn(batch);
-                    if (hasTick) _rim.Tick();
+                    _core.RunIteration(batch);
+                    if (hasTick) _io.Tick();
                 }
 
                 batch.Clear();
@@ -424,23 +425,23 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         finally
         {
             _core.Abandon();
-            while (_inputs.Reader.TryRead(out var late)) AbandonNew([late]);
+            while (_inputs.Reader.TryRead(out var late)) FailUnprocessed([late]);
         }
     }
 
     // Fails inputs that were queued while the member was stopping. None of them was proposed or sent.
-    private static void AbandonNew(IReadOnlyList<TurnInput> inputs)
+    private static void FailUnprocessed(IReadOnlyList<ReplicaInput> inputs)
     {
         foreach (var input in inputs)
         {
-            if (input is TurnInput.Propose propose) propose.Complete(new ProposalOutcome.NotLeader(null));
-            if (input is TurnInput.Read read) read.Complete(null);
-            if (input is TurnInput.ChangeMembers change)
+            if (input is ReplicaInput.Propose propose) propose.Complete(new ProposalOutcome.NotLeader(null));
+            if (input is ReplicaInput.Read read) read.Complete(null);
+            if (input is ReplicaInput.ChangeMembers change)
             {
-                change.Complete(new MembershipOutcome.Refused(MembershipProblem.NoLeader, "the member is stopping"));
+                change.Complete(new MembershipOutcome.Rejected(MembershipProblem.NoLeader, "the member is stopping"));
             }
 
-            if (input is TurnInput.TakeImage image) image.Complete(null);
+            if (input is ReplicaInput.CaptureImage image) image.Complete(null);
         }
     }
 
@@ -454,7 +455,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
                 // Queue at most one tick, so that a lagging loop does not mistake old ticks for elapsed time.
                 if (Interlocked.Exchange(ref _isTickQueued, 1) == 0)
                 {
-                    await _inputs.Writer.WriteAsync(TurnInput.Tick.One, _stopping.Token);
+                    await _inputs.Writer.WriteAsync(ReplicaInput.Tick.One, _stopping.Token);
                 }
             }
         }
@@ -466,13 +467,14 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
 
     private async Task ServePeerAsync(Stream stream, Hello hello, CancellationToken cancellationToken)
     {
-        _rim.Meet(hello.From, hello.Address);
+        _io.RecordPeerAddress(hello.From, hello.Address);
         // Posting fails if this member is stopping or was expelled. There is then no need to read further.
-        if (!await TryPostAsync(new TurnInput.PeerIntroduced(hello.From, hello.Caller), cancellationToken)) return;
+        if (!await TryPostAsync(new ReplicaInput.PeerConnected(hello.From, hello.Caller), cancellationToken)) return;
         if (hello.Kind == ConnectionKind.Snapshot)
         {
-            var received = await SnapshotTransfer.ReceiveAsync(stream, _rim.Disk, _rim.Reception, cancellationToken);
-            if (!await TryPostAsync(new TurnInput.SnapshotReceived(received), cancellationToken)) return;
+            var received = await SnapshotTransfer.ReceiveAsync(
+                stream, _io.Disk, _io.PartialSnapshots, cancellationToken);
+            if (!await TryPostAsync(new ReplicaInput.SnapshotReceived(received), cancellationToken)) return;
             await SnapshotTransfer.ConfirmAsync(stream, cancellationToken);
             return;
         }
@@ -489,13 +491,13 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
             }
 
             // Disconnect a member that was removed while connected. It learns of the removal when it reconnects.
-            if (_guests.Committed.Removed.Contains(hello.From)) return;
-            if (!await TryPostAsync(new TurnInput.FromPeer(message), cancellationToken)) return;
+            if (_allowList.Committed.Removed.Contains(hello.From)) return;
+            if (!await TryPostAsync(new ReplicaInput.FromPeer(message), cancellationToken)) return;
         }
     }
 
     /// <summary>Enqueues an input that must not be dropped. Blocks if the queue is full.</summary>
-    private void Post(TurnInput input)
+    private void Post(ReplicaInput input)
     {
         if (_inputs.Writer.TryWrite(input)) return;
         var waiting = _inputs.Writer.WriteAsync(input).AsTask();
@@ -503,7 +505,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         waiting.ContinueWith(static ended => _ = ended.Exception, TaskScheduler.Default).Wait();
     }
 
-    private async ValueTask<bool> TryPostAsync(TurnInput input, CancellationToken cancellationToken)
+    private async ValueTask<bool> TryPostAsync(ReplicaInput input, CancellationToken cancellationToken)
     {
         if (_inputs.Writer.TryWrite(input)) return true;
         try
@@ -526,7 +528,7 @@ public sealed class ReplicaHost : IReplicatedStore, IMemberOperations, IAsyncDis
         }
 
         _diskFull = problem;
-        Post(new TurnInput.DiskFull(problem));
+        Post(new ReplicaInput.DiskFull(problem));
     }
 
     private void Fail(Exception exception)

@@ -52,7 +52,7 @@ internal static class SnapshotArchive
             encoder.Begin(
                 new SnapshotInfo(
                     new LogPoint(image.Mark.Index.Value, image.Mark.Term.Value),
-                    new ArchiveHead(image.Mark.Configuration, clusterId).Encode()));
+                    new ArchiveHeader(image.Mark.Configuration, clusterId).Encode()));
             SnapshotCodec.Write(image, encoder.Write);
             encoder.End();
         }

@@ -24,25 +24,28 @@ internal abstract record PeerMessage(ReplicaId From, ReplicaId To)
         ReadOnlyMemory<byte> Payload) : PeerMessage(From, To);
 
     /// <summary>Reports that forwarded proposals were not accepted and can be resent.</summary>
-    public sealed record ForwardRefused(
+    public sealed record ForwardRejected(
         ReplicaId From, ReplicaId To, ulong Incarnation, IReadOnlyList<ulong> Sequences) : PeerMessage(From, To);
 
     /// <summary>
-    /// Requests the read index for a linearizable read. The sender never reuses <paramref name="Ask"/>.
+    /// Requests the read index for a linearizable read. The sender never reuses <paramref name="RequestNumber"/>.
     /// </summary>
-    public sealed record AskRead(ReplicaId From, ReplicaId To, ulong Incarnation, ulong Ask) : PeerMessage(From, To);
+    public sealed record ReadIndexRequest(ReplicaId From, ReplicaId To, ulong Incarnation, ulong RequestNumber)
+        : PeerMessage(From, To);
 
     /// <param name="Index">The read index, or null if the responder could not confirm its leadership.</param>
-    public sealed record AnswerRead(
-        ReplicaId From, ReplicaId To, ulong Incarnation, ulong Ask, LogIndex? Index) : PeerMessage(From, To);
+    public sealed record ReadIndexResponse(
+        ReplicaId From, ReplicaId To, ulong Incarnation, ulong RequestNumber, LogIndex? Index) : PeerMessage(From, To);
 
-    /// <summary>A membership change forwarded to the leader. The sender never reuses <paramref name="Ask"/>.</summary>
-    public sealed record AskChange(
-        ReplicaId From, ReplicaId To, ulong Incarnation, ulong Ask, MembershipRequest Request) : PeerMessage(From, To);
+    /// <summary>A membership change forwarded to the leader. The sender never reuses <paramref name="RequestNumber"/>.</summary>
+    public sealed record MembershipChangeRequest(
+        ReplicaId From, ReplicaId To, ulong Incarnation, ulong RequestNumber, MembershipRequest Request)
+            : PeerMessage(From, To);
 
     /// <param name="Outcome">Null if the responder is not the leader and did nothing.</param>
-    public sealed record AnswerChange(
-        ReplicaId From, ReplicaId To, ulong Incarnation, ulong Ask, MembershipOutcome? Outcome) : PeerMessage(From, To);
+    public sealed record MembershipChangeResponse(
+        ReplicaId From, ReplicaId To, ulong Incarnation, ulong RequestNumber, MembershipOutcome? Outcome)
+            : PeerMessage(From, To);
 
     /// <summary>A keepalive sent on an idle link, so that silence indicates an unreachable peer.</summary>
     public sealed record Ping(ReplicaId From, ReplicaId To) : PeerMessage(From, To);
@@ -54,12 +57,12 @@ internal abstract record PeerMessage(ReplicaId From, ReplicaId To)
     public sealed record DiskFull(ReplicaId From, ReplicaId To, string Problem) : PeerMessage(From, To);
 
     /// <summary>Requests the hash of the receiver's state after this entry.</summary>
-    public sealed record AskHash(ReplicaId From, ReplicaId To, LogIndex Index) : PeerMessage(From, To);
+    public sealed record HashRequest(ReplicaId From, ReplicaId To, LogIndex Index) : PeerMessage(From, To);
 
-    public sealed record AnswerHash(ReplicaId From, ReplicaId To, LogIndex Index, ulong Hash) : PeerMessage(From, To);
+    public sealed record HashResponse(ReplicaId From, ReplicaId To, LogIndex Index, ulong Hash) : PeerMessage(From, To);
 
     /// <summary>
     /// Reports that the receiver's hash after this entry differs from the majority's hash, which is included.
     /// </summary>
-    public sealed record HashDiffers(ReplicaId From, ReplicaId To, LogIndex Index, ulong Hash) : PeerMessage(From, To);
+    public sealed record HashMismatch(ReplicaId From, ReplicaId To, LogIndex Index, ulong Hash) : PeerMessage(From, To);
 }

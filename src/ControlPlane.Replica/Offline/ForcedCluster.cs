@@ -21,7 +21,7 @@ public static class ForcedCluster
     /// The directory does not belong to that member, is in use, or is corrupt. Nothing was changed.
     /// </exception>
     /// <exception cref="IOException">Writing failed. The old directory is intact.</exception>
-    public static ForcedReport Make(string dataDirectory, string name, string? peerAddress, DateTimeOffset now)
+    public static ForcedReport Create(string dataDirectory, string name, string? peerAddress, DateTimeOffset now)
     {
         if (!Directory.Exists(dataDirectory))
         {
@@ -31,19 +31,19 @@ public static class ForcedCluster
 
         try
         {
-            return MakeLocked(Path.GetFullPath(dataDirectory), name, peerAddress, now);
+            return CreateLocked(Path.GetFullPath(dataDirectory), name, peerAddress, now);
         }
-        catch (Exception refused) when (refused is DirectoryInUseException or DamagedException or StorageFullException
+        catch (Exception rejected) when (rejected is DirectoryInUseException or DamagedException or StorageFullException
             or StorageFailedException)
         {
-            throw new UnusableDataDirectoryException(refused.Message, refused);
+            throw new UnusableDataDirectoryException(rejected.Message, rejected);
         }
     }
 
-    private static ForcedReport MakeLocked(string path, string name, string? peerAddress, DateTimeOffset now)
+    private static ForcedReport CreateLocked(string path, string name, string? peerAddress, DateTimeOffset now)
     {
-        using var directoryLock = DirectoryLock.Take(path);
-        Remembered remembered;
+        using var directoryLock = DirectoryLock.Acquire(path);
+        RecoveredState recovered;
         MemberIdentity found;
         var directory = new DiskDirectory(path);
         using (var storage = MemberStorage.Open(directory))
@@ -54,18 +54,18 @@ public static class ForcedCluster
                 throw new UnusableDataDirectoryException($"{path} belongs to member '{found.Name}', not to '{name}'");
             }
 
-            remembered = new MemberDisk(storage)
-                .Recall(
-                    InitialFile.Read(directory)
+            recovered = new MemberDisk(storage)
+                .Recover(
+                    InitialConfigurationFile.Read(directory)
                         ?? Configuration.Of(
                             [new Member(new ReplicaId(found.MemberId), name, peerAddress ?? "127.0.0.1:0")]));
         }
 
-        var (state, configuration) = (remembered.State, remembered.Snapshot.Configuration);
-        var (last, term) = (remembered.Snapshot.Index, remembered.Snapshot.Term);
+        var (state, configuration) = (recovered.State, recovered.Snapshot.Configuration);
+        var (last, term) = (recovered.Snapshot.Index, recovered.Snapshot.Term);
         // Apply uncommitted entries too: a quorum that included this member may have committed them without this member
         // learning of it.
-        foreach (var entry in remembered.Entries.Where(entry => entry.Index > remembered.Snapshot.Index))
+        foreach (var entry in recovered.Entries.Where(entry => entry.Index > recovered.Snapshot.Index))
         {
             state.Apply(entry);
             if (entry.Kind == EntryKind.Configuration) configuration = entry.Configuration!;
@@ -84,13 +84,13 @@ public static class ForcedCluster
             VersionFloor = configuration.VersionFloor,
         };
         var (revision, keyCount) = (state.View.Revision, state.View.KeyCount);
-        var image = NewDirectory.ImageOf(state, new SnapshotMark(last, term, alone), clusterId);
+        var image = DataDirectoryWriter.ImageOf(state, new SnapshotMetadata(last, term, alone), clusterId);
         var kept = $"{path}.before-{now.UtcDateTime.ToString("yyyyMMdd-HHmmss", CultureInfo.InvariantCulture)}";
-        var beside = path + ".forced";
-        if (Directory.Exists(beside)) Directory.Delete(beside, recursive: true);
-        NewDirectory.Write(beside, new MemberIdentity(clusterId, id.Value, name), image);
+        var temporary = path + ".forced";
+        if (Directory.Exists(temporary)) Directory.Delete(temporary, recursive: true);
+        DataDirectoryWriter.Write(temporary, new MemberIdentity(clusterId, id.Value, name), image);
         Directory.Move(path, kept);
-        Directory.Move(beside, path);
+        Directory.Move(temporary, path);
         new DiskDirectory(Path.GetDirectoryName(path)!).Sync();
         return new ForcedReport(
             clusterId, new MemberId(id.Value), address, (long)last.Value, (long)term.Value, revision.Value, keyCount,

@@ -72,19 +72,19 @@ public sealed class RestorePlan
             ClusterIdentity.IdOf(clusterId, member.Name), member.Name, member.Address));
         var configuration = Configuration.Of(voters) with { VersionFloor = source.VersionFloor };
         var (_, point, state, _) = SnapshotFile.Read(file);
-        var mark = new SnapshotMark(new LogIndex(point.Index), new Term(point.Term), configuration);
+        var mark = new SnapshotMetadata(new LogIndex(point.Index), new Term(point.Term), configuration);
         return new RestorePlan(
-            source, NewDirectory.ImageOf(state, mark, clusterId),
+            source, DataDirectoryWriter.ImageOf(state, mark, clusterId),
             new MemberIdentity(clusterId, ClusterIdentity.IdOf(clusterId, name).Value, name));
     }
 
     /// <summary>Writes the member's data directory atomically.</summary>
     /// <exception cref="UnusableDataDirectoryException">The directory is not empty.</exception>
     /// <exception cref="IOException">The directory cannot be written.</exception>
-    public void CarryOut(string dataDirectory)
+    public void Execute(string dataDirectory)
     {
         CheckEmpty(dataDirectory);
-        NewDirectory.Write(dataDirectory, _identity, _image);
+        DataDirectoryWriter.Write(dataDirectory, _identity, _image);
     }
 
     /// <exception cref="UnusableDataDirectoryException">The directory is not empty.</exception>

@@ -40,7 +40,7 @@ public static class SnapshotFile
     /// </summary>
     /// <exception cref="IOException">The file cannot be read or renamed.</exception>
     /// <exception cref="InvalidDataException">The file is not a valid snapshot, and was not renamed.</exception>
-    public static SnapshotReport Admit(string path, string name)
+    public static SnapshotReport VerifyAndRename(string path, string name)
     {
         var report = Inspect(path);
         File.Move(path, name, overwrite: true);
@@ -48,7 +48,7 @@ public static class SnapshotFile
         return report;
     }
 
-    internal static (ArchiveHead Head, LogPoint Point, ReplicaState State, long SizeBytes) Read(string path)
+    internal static (ArchiveHeader Head, LogPoint Point, ReplicaState State, long SizeBytes) Read(string path)
     {
         try
         {
@@ -56,7 +56,7 @@ public static class SnapshotFile
             var state = SnapshotCodec.Read(reader.Read);
             // The trailer follows the state, and is verified only by reading past it.
             if (reader.Read(new byte[1]) != 0) throw new InvalidDataException("bytes follow the state");
-            return (ArchiveHead.Decode(reader.Info.Configuration), reader.Info.Point, state, reader.FileLength);
+            return (ArchiveHeader.Decode(reader.Info.Configuration), reader.Info.Point, state, reader.FileLength);
         }
         catch (Exception problem) when (problem is DamagedException or InvalidDataException)
         {

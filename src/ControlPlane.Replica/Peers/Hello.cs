@@ -10,7 +10,7 @@ internal enum ConnectionKind
     Messages = 0,
     Snapshot = 1,
 
-    /// <summary>A newly added server without data requests its identity. See <see cref="JoinAnswer"/>.</summary>
+    /// <summary>A newly added server without data requests its identity. See <see cref="JoinResponse"/>.</summary>
     Join = 2,
 }
 
@@ -19,7 +19,7 @@ internal enum ConnectionKind
 /// <param name="Caller">The sender's name, disk ID and version level.</param>
 /// <param name="Address">The sender's peer address. Empty if none is configured.</param>
 internal sealed record Hello(
-    int Version, Guid ClusterId, ReplicaId From, ReplicaId To, ConnectionKind Kind, Introduction Caller, string Address)
+    int Version, Guid ClusterId, ReplicaId From, ReplicaId To, ConnectionKind Kind, PeerInfo Caller, string Address)
 {
     public const int CurrentVersion = 2;
 
@@ -48,8 +48,8 @@ internal sealed record Hello(
         var (from, to, kind) = (
             new ReplicaId(reader.ReadUInt64()), new ReplicaId(reader.ReadUInt64()), (ConnectionKind)reader.ReadInt32());
         var caller = isOld
-            ? new Introduction("", 0, 0)
-            : new Introduction(Pack.ReadString(ref reader), reader.ReadUInt64(), reader.ReadInt32());
+            ? new PeerInfo("", 0, 0)
+            : new PeerInfo(Pack.ReadString(ref reader), reader.ReadUInt64(), reader.ReadInt32());
         return new Hello(
             version, new Guid(cluster.Span, bigEndian: true), from, to, kind, caller,
             isOld ? "" : Pack.ReadString(ref reader));

@@ -14,16 +14,16 @@ namespace ControlPlane.Replica.Peers;
 /// <param name="self">This member. Its cluster and member IDs are empty while it joins.</param>
 /// <param name="own">This member's name, disk ID and version level.</param>
 /// <param name="address">This member's peer address. Empty if none is configured.</param>
-/// <param name="guests">Decides which members may connect. Null if this member has no identity yet.</param>
+/// <param name="allowList">Decides which members may connect. Null if this member has no identity yet.</param>
 internal sealed class PeerConnector(
-    MemberIdentity self, Introduction own, string address, PeerTls? tls, GuestList? guests)
+    MemberIdentity self, PeerInfo own, string address, PeerTls? tls, PeerAllowList? allowList)
 {
     private const string ServerAuthentication = "1.3.6.1.5.5.7.3.1";
 
     /// <summary>The response to every handshake if there is no allow list.</summary>
-    public Welcome? Rejection { get; init; }
+    public HelloResponse? Rejection { get; init; }
 
-    /// <exception cref="RefusedException">The peer rejected this member. The message has the reason.</exception>
+    /// <exception cref="RejectedException">The peer rejected this member. The message has the reason.</exception>
     /// <exception cref="IOException">The peer is unreachable.</exception>
     public async Task<Stream> ConnectAsync(
         string target, ReplicaId peer, ConnectionKind kind, CancellationToken cancellationToken)
@@ -33,7 +33,7 @@ internal sealed class PeerConnector(
         Stream? stream = null;
         try
         {
-            SocketPatience.Apply(socket);
+            TcpKeepAlive.Apply(socket);
             await socket.ConnectAsync(host, port, cancellationToken);
             stream = new NetworkStream(socket, ownsSocket: true);
             if (tls is not null) stream = await SecureAsync(stream, host, tls, cancellationToken);
@@ -44,12 +44,13 @@ internal sealed class PeerConnector(
                     address).Encode(),
                 cancellationToken);
             await stream.FlushAsync(cancellationToken);
-            var answer = await Frame.ReadAsync(stream, cancellationToken)
+            var response = await Frame.ReadAsync(stream, cancellationToken)
                 ?? throw new IOException($"{target} closed the connection without a response");
-            var welcome = Welcome.Decode(answer);
-            if (welcome.Refusal != ConnectionRefusal.None)
+            var handshake = HelloResponse.Decode(response);
+            if (handshake.Rejection != ConnectionRejection.None)
             {
-                throw new RefusedException(welcome.Refusal, $"{target} rejected the connection: {welcome.Reason}");
+                throw new RejectedException(
+                    handshake.Rejection, $"{target} rejected the connection: {handshake.Reason}");
             }
 
             return stream;
@@ -88,20 +89,24 @@ internal sealed class PeerConnector(
             }
 
             var hello = Hello.Decode(first);
-            var welcome = guests?.Judge(hello) ?? Rejection!;
-            await Frame.WriteAsync(stream, welcome.Encode(), cancellationToken);
-            if (welcome.Refusal == ConnectionRefusal.None && guests?.AnswerTo(hello) is { } answer
+            var handshake = allowList?.Authorize(hello) ?? Rejection!;
+            await Frame.WriteAsync(stream, handshake.Encode(), cancellationToken);
+            if (handshake.Rejection == ConnectionRejection.None && allowList?.FindJoinResponse(hello) is { } response
                 && hello.Kind == ConnectionKind.Join)
             {
-                await Frame.WriteAsync(stream, answer.Encode(), cancellationToken);
+                await Frame.WriteAsync(stream, response.Encode(), cancellationToken);
             }
 
             await stream.FlushAsync(cancellationToken);
-            if (welcome.Refusal == ConnectionRefusal.None && hello.Kind != ConnectionKind.Join) return (stream, hello);
-            if (welcome.Refusal is ConnectionRefusal.Removed or ConnectionRefusal.DataGone
-                or ConnectionRefusal.ProgramTooOld)
+            if (handshake.Rejection == ConnectionRejection.None && hello.Kind != ConnectionKind.Join)
             {
-                logger.LogWarning("{Reason}", welcome.Reason);
+                return (stream, hello);
+            }
+
+            if (handshake.Rejection is ConnectionRejection.Removed or ConnectionRejection.DataLost
+                or ConnectionRejection.BinaryTooOld)
+            {
+                logger.LogWarning("{Reason}", handshake.Reason);
             }
 
             // Wait for the peer to close first, so that it reads the response before the connection is torn down.
@@ -125,7 +130,7 @@ internal sealed class PeerConnector(
             {
                 TargetHost = host,
                 ClientCertificateContext = tls.Certificate.Context,
-                CertificateChainPolicy = ServersOfOurs(tls),
+                CertificateChainPolicy = PeerChainPolicy(tls),
                 // A member identifies itself in the handshake, so its certificate need not match the dialed address.
                 RemoteCertificateValidationCallback = (_, _, _, errors) =>
                     errors is SslPolicyErrors.None or SslPolicyErrors.RemoteCertificateNameMismatch,
@@ -143,7 +148,7 @@ internal sealed class PeerConnector(
             {
                 ServerCertificateContext = tls.Certificate.Context,
                 ClientCertificateRequired = true,
-                CertificateChainPolicy = ServersOfOurs(tls),
+                CertificateChainPolicy = PeerChainPolicy(tls),
                 EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
             },
             cancellationToken);
@@ -151,7 +156,7 @@ internal sealed class PeerConnector(
     }
 
     // Both ends of a peer connection must present a server certificate.
-    private static X509ChainPolicy ServersOfOurs(PeerTls tls)
+    private static X509ChainPolicy PeerChainPolicy(PeerTls tls)
     {
         var policy = Trust.Only(tls.Authorities);
         policy.ApplicationPolicy.Add(new(ServerAuthentication));

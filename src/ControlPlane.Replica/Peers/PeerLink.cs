@@ -31,22 +31,22 @@ internal sealed class PeerLink : IAsyncDisposable
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly Action _lost;
-    private readonly Action<RefusedException> _refused;
+    private readonly Action<RejectedException> _rejected;
     private readonly Task _running;
     private volatile bool _isConnected;
-    private readonly TaskCompletionSource _firstCall = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private bool _wasSilent;
+    private readonly TaskCompletionSource _firstAttempt = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private bool _wasIdle;
 
     /// <param name="lost">
     /// Called when the connection breaks or the queue overflows, so recent messages may be lost.
     /// </param>
-    /// <param name="refused">Called when the peer rejects this member.</param>
+    /// <param name="rejected">Called when the peer rejects this member.</param>
     public PeerLink(
         PeerConnector connector, ReplicaId peer, string address, TimeProvider time, ILogger logger, Action lost,
-        Action<RefusedException> refused)
+        Action<RejectedException> rejected)
     {
-        (_connector, _peer, Address, _time, _logger, _lost, _refused) =
-            (connector, peer, address, time, logger, lost, refused);
+        (_connector, _peer, Address, _time, _logger, _lost, _rejected) =
+            (connector, peer, address, time, logger, lost, rejected);
         _running = Task.Run(RunAsync);
     }
 
@@ -55,18 +55,18 @@ internal sealed class PeerLink : IAsyncDisposable
     /// <summary>Queues the message, or drops it if the link is down or the queue is full.</summary>
     public void Send(PeerMessage message)
     {
-        _wasSilent = false;
+        _wasIdle = false;
         if (_isConnected && !_queue.Writer.TryWrite(message)) _lost();
     }
 
     /// <summary>Completes when the first connection attempt has succeeded, been rejected or timed out.</summary>
-    public Task FirstCall => _firstCall.Task;
+    public Task FirstAttempt => _firstAttempt.Task;
 
     /// <summary>Sends <paramref name="ping"/> if nothing was sent since the previous call.</summary>
-    public void BreakSilence(PeerMessage.Ping ping)
+    public void PingIfIdle(PeerMessage.Ping ping)
     {
-        if (_wasSilent) Send(ping);
-        _wasSilent = true;
+        if (_wasIdle) Send(ping);
+        _wasIdle = true;
     }
 
     public async ValueTask DisposeAsync()
@@ -92,7 +92,7 @@ internal sealed class PeerLink : IAsyncDisposable
 
                 (backOff, lastProblem) = (BackOffBase, "");
                 _isConnected = true;
-                _firstCall.TrySetResult();
+                _firstAttempt.TrySetResult();
                 await SendAsync(stream);
             }
             catch (Exception problem) when (problem is IOException or OperationCanceledException)
@@ -105,7 +105,7 @@ internal sealed class PeerLink : IAsyncDisposable
                 }
 
                 lastProblem = problem.Message;
-                if (problem is RefusedException refusal) _refused(refusal);
+                if (problem is RejectedException rejection) _rejected(rejection);
             }
             finally
             {
@@ -114,7 +114,7 @@ internal sealed class PeerLink : IAsyncDisposable
                 while (_queue.Reader.TryRead(out _)) continue;
             }
 
-            _firstCall.TrySetResult();
+            _firstAttempt.TrySetResult();
             await PauseAsync(backOff);
             backOff = backOff * 2 > BackOffMax ? BackOffMax : backOff * 2;
         }
@@ -132,7 +132,7 @@ internal sealed class PeerLink : IAsyncDisposable
         var buffer = new FrameBuffer(BufferSizeBytes);
         using var broken = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
         // The peer never writes to this connection, so a read detects its close as early as possible.
-        var closing = WatchForEndAsync(stream, broken);
+        var closing = WaitForCloseAsync(stream, broken);
         try
         {
             while (await _queue.Reader.WaitToReadAsync(broken.Token))
@@ -154,7 +154,7 @@ internal sealed class PeerLink : IAsyncDisposable
         }
     }
 
-    private static async Task WatchForEndAsync(Stream stream, CancellationTokenSource broken)
+    private static async Task WaitForCloseAsync(Stream stream, CancellationTokenSource broken)
     {
         try
         {

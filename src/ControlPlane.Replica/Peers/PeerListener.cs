@@ -76,7 +76,7 @@ internal sealed class PeerListener : IAsyncDisposable
                 continue;
             }
 
-            SocketPatience.Apply(socket);
+            TcpKeepAlive.Apply(socket);
             var connection = ServeAsync(socket);
             lock (_connections) _connections.Add(connection);
             _ = connection.ContinueWith(
@@ -93,9 +93,9 @@ internal sealed class PeerListener : IAsyncDisposable
         var remote = socket.RemoteEndPoint;
         try
         {
-            if (await GreetAsync(socket) is not { } greeted) return;
-            await using var stream = greeted.Stream;
-            await _serve(stream, greeted.Hello, _stopping.Token);
+            if (await HandshakeAsync(socket) is not { } accepted) return;
+            await using var stream = accepted.Stream;
+            await _serve(stream, accepted.Hello, _stopping.Token);
         }
         catch (Exception problem) when (problem is IOException or InvalidDataException or AuthenticationException
             or SocketException or OperationCanceledException)
@@ -111,7 +111,7 @@ internal sealed class PeerListener : IAsyncDisposable
         }
     }
 
-    private async Task<(Stream Stream, Hello Hello)?> GreetAsync(Socket socket)
+    private async Task<(Stream Stream, Hello Hello)?> HandshakeAsync(Socket socket)
     {
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
         timeout.CancelAfter(HelloTimeout);

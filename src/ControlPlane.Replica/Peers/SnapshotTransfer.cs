@@ -17,76 +17,77 @@ namespace ControlPlane.Replica.Peers;
 internal static class SnapshotTransfer
 {
     // Small enough to arrive within the timeout at 2 KB/s, and large enough that framing costs 0.05%.
-    private const int PieceSizeBytes = 16 << 10;
+    private const int ChunkSizeBytes = 16 << 10;
 
     private const byte StillChecking = 0;
-    private const byte Whole = 1;
+    private const byte Completed = 1;
 
     // The timeout is per chunk, because a large snapshot on a slow link can take arbitrarily long.
-    private static readonly TimeSpan PieceTimeout = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan ChunkTimeout = TimeSpan.FromSeconds(10);
 
     private static readonly TimeSpan CheckingInterval = TimeSpan.FromSeconds(2);
 
-    /// <param name="stands">Called with the receiver's resume offset when the transfer starts.</param>
+    /// <param name="onResumeOffset">Called with the receiver's resume offset when the transfer starts.</param>
     /// <exception cref="IOException">The transfer failed.</exception>
     public static async Task SendAsync(
-        Stream stream, InstallSnapshot message, SnapshotReader snapshot, Action<long> stands,
+        Stream stream, InstallSnapshot message, SnapshotReader snapshot, Action<long> onResumeOffset,
         CancellationToken cancellationToken)
     {
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        patience.CancelAfter(PieceTimeout);
-        await Frame.WriteAsync(stream, PeerCodec.Encode(new PeerMessage.Consensus(message)), patience.Token);
-        await Frame.WriteAsync(stream, SnapshotLabel.Of(snapshot).Encode(), patience.Token);
-        await stream.FlushAsync(patience.Token);
-        var known = await Frame.ReadAsync(stream, patience.Token)
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        timeout.CancelAfter(ChunkTimeout);
+        await Frame.WriteAsync(stream, PeerCodec.Encode(new PeerMessage.Consensus(message)), timeout.Token);
+        await Frame.WriteAsync(stream, SnapshotFingerprint.Of(snapshot).Encode(), timeout.Token);
+        await stream.FlushAsync(timeout.Token);
+        var known = await Frame.ReadAsync(stream, timeout.Token)
             ?? throw new IOException("the receiver did not send a resume offset");
         if (known.Length != sizeof(long)) throw new InvalidDataException($"an offset has 8 bytes, not {known.Length}");
-        var piece = new byte[PieceSizeBytes];
+        var chunk = new byte[ChunkSizeBytes];
         var offset = BinaryPrimitives.ReadInt64LittleEndian(known);
-        stands(offset);
+        onResumeOffset(offset);
         while (offset < snapshot.FileLength)
         {
-            patience.CancelAfter(PieceTimeout);
-            var read = snapshot.ReadFile(offset, piece);
+            timeout.CancelAfter(ChunkTimeout);
+            var read = snapshot.ReadFile(offset, chunk);
             if (read == 0) throw new IOException("the snapshot file was truncated");
-            await Frame.WriteAsync(stream, piece.AsMemory(0, read), patience.Token);
+            await Frame.WriteAsync(stream, chunk.AsMemory(0, read), timeout.Token);
             offset += read;
         }
 
-        await stream.FlushAsync(patience.Token);
+        await stream.FlushAsync(timeout.Token);
         // The receiver verifies and decodes the whole file before it confirms, and sends keepalives meanwhile.
         while (true)
         {
-            patience.CancelAfter(PieceTimeout);
-            var word = await Frame.ReadAsync(stream, patience.Token)
+            timeout.CancelAfter(ChunkTimeout);
+            var status = await Frame.ReadAsync(stream, timeout.Token)
                 ?? throw new IOException("the receiver did not confirm the snapshot");
-            if (word is [Whole]) return;
+            if (status is [Completed]) return;
         }
     }
 
     /// <summary>Receives, verifies and decodes a snapshot. Durable on return.</summary>
     /// <exception cref="InvalidDataException">The received data is not a valid snapshot transfer.</exception>
     public static async Task<ReceivedSnapshot> ReceiveAsync(
-        Stream stream, MemberDisk disk, SnapshotReception reception, CancellationToken cancellationToken)
+        Stream stream, MemberDisk disk, PartialSnapshotCache reception, CancellationToken cancellationToken)
     {
-        using var patience = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        patience.CancelAfter(PieceTimeout);
-        var first = PeerCodec.Decode(await NextAsync(stream, patience.Token));
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        timeout.CancelAfter(ChunkTimeout);
+        var first = PeerCodec.Decode(await NextAsync(stream, timeout.Token));
         if (first is not PeerMessage.Consensus { Message: InstallSnapshot message })
         {
             throw new InvalidDataException("a snapshot transfer must start with InstallSnapshot");
         }
 
-        var label = SnapshotLabel.Decode(await NextAsync(stream, patience.Token));
+        var label = SnapshotFingerprint.Decode(await NextAsync(stream, timeout.Token));
         try
         {
-            using var receiver = await FillAsync(stream, reception, label, patience);
+            using var receiver = await ReceiveChunksAsync(stream, reception, label, timeout);
             // Verifying a large file takes longer than the sender's timeout, so send keepalives.
             var completing = Task.Run(
-                () => new ReceivedSnapshot(message, disk.Take(receiver, message.Snapshot)), CancellationToken.None);
+                () => new ReceivedSnapshot(
+                    message, disk.CommitReceivedSnapshot(receiver, message.Snapshot)), CancellationToken.None);
             while (await Task.WhenAny(completing, Task.Delay(CheckingInterval, CancellationToken.None)) != completing)
             {
-                await SayAsync(stream, StillChecking, completing, cancellationToken);
+                await SendStatusAsync(stream, StillChecking, completing, cancellationToken);
             }
 
             return await completing;
@@ -99,17 +100,18 @@ internal static class SnapshotTransfer
 
     public static async Task ConfirmAsync(Stream stream, CancellationToken cancellationToken)
     {
-        await Frame.WriteAsync(stream, new[] { Whole }, cancellationToken);
+        await Frame.WriteAsync(stream, new[] { Completed }, cancellationToken);
         await stream.FlushAsync(cancellationToken);
     }
 
     // If the sender has disconnected, still wait for the work: the file is complete, and its receiver must not be
     // disposed while in use.
-    private static async Task SayAsync(Stream stream, byte word, Task work, CancellationToken cancellationToken)
+    private static async Task SendStatusAsync(
+        Stream stream, byte status, Task work, CancellationToken cancellationToken)
     {
         try
         {
-            await Frame.WriteAsync(stream, new[] { word }, cancellationToken);
+            await Frame.WriteAsync(stream, new[] { status }, cancellationToken);
             await stream.FlushAsync(cancellationToken);
         }
         catch (Exception gone) when (gone is IOException or OperationCanceledException)
@@ -118,21 +120,21 @@ internal static class SnapshotTransfer
         }
     }
 
-    private static async Task<SnapshotReceiver> FillAsync(
-        Stream stream, SnapshotReception reception, SnapshotLabel label, CancellationTokenSource patience)
+    private static async Task<SnapshotReceiver> ReceiveChunksAsync(
+        Stream stream, PartialSnapshotCache reception, SnapshotFingerprint label, CancellationTokenSource timeout)
     {
-        var receiver = reception.Take(label);
+        var receiver = reception.ResumeOrStart(label);
         try
         {
             var known = new byte[sizeof(long)];
             BinaryPrimitives.WriteInt64LittleEndian(known, receiver.Received);
-            await Frame.WriteAsync(stream, known, patience.Token);
-            await stream.FlushAsync(patience.Token);
+            await Frame.WriteAsync(stream, known, timeout.Token);
+            await stream.FlushAsync(timeout.Token);
             while (receiver.Received < label.LengthBytes)
             {
-                patience.CancelAfter(PieceTimeout);
-                var piece = await NextAsync(stream, patience.Token);
-                Invariant.That(receiver.TryWrite(receiver.Received, piece));
+                timeout.CancelAfter(ChunkTimeout);
+                var chunk = await NextAsync(stream, timeout.Token);
+                Invariant.That(receiver.TryWrite(receiver.Received, chunk));
             }
 
             return receiver;
@@ -145,7 +147,7 @@ internal static class SnapshotTransfer
         }
         catch
         {
-            reception.Keep(label, receiver);
+            reception.Retain(label, receiver);
             throw;
         }
     }

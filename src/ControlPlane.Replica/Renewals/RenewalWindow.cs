@@ -17,11 +17,11 @@ public sealed class RenewalWindow(IReplicatedStore store, TimeProvider time)
     /// </summary>
     public static readonly TimeSpan Length = TimeSpan.FromMilliseconds(20);
 
-    private readonly Window<Transaction> _transactions = new(
+    private readonly RequestBatcher<Transaction> _transactions = new(
         store, time, static transactions => new Batch(transactions),
         static (result, index, _) => ((BatchResult)result).Transactions[index]);
 
-    private readonly Window<LeaseId> _leases = new(
+    private readonly RequestBatcher<LeaseId> _leases = new(
         store, time, static leases => new RenewLeases(leases), static (result, _, lease) =>
     {
         var renewed = (LeaseResult)result;

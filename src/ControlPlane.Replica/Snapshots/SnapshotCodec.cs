@@ -86,7 +86,7 @@ internal static class SnapshotCodec
     /// <exception cref="InvalidDataException">
     /// The data is invalid, or does not match the recorded key count and hash.
     /// </exception>
-    public static ReplicaState Read(Source source, long historyBytesMax = StoreState.HistoryBytesMaxUsual)
+    public static ReplicaState Read(Source source, long historyBytesMax = StoreState.DefaultHistoryBytesMax)
     {
         var head = Pack.Read(
             ReadPart(source, HeadSizeBytesMax) ?? throw new InvalidDataException("the snapshot has no head"), ReadHead);
@@ -245,7 +245,7 @@ internal static class SnapshotCodec
         var store = new StoreHead(revision, floor)
         {
             LeaseRenewals = renewals,
-            QuotaBytes = version == 1 ? StoreState.QuotaBytesUsual : reader.ReadInt64(),
+            QuotaBytes = version == 1 ? StoreState.DefaultQuotaBytes : reader.ReadInt64(),
             CountsOverhead = version >= 3 && reader.ReadBoolean(),
             Alarms = version == 1 ? [] : Pack.ReadList(ref reader, CommandCodec.ReadAlarm),
         };

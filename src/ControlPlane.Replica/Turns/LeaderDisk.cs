@@ -9,50 +9,52 @@ namespace ControlPlane.Replica.Turns;
 /// Transfers leadership when the leader's disk is slow or full. While it is full, notifies all members, so that they
 /// reject new writes instead of forwarding them.
 /// </summary>
-internal sealed class LeaderDisk(RaftNode node, TurnOptions options, IReplicaRim rim)
+internal sealed class LeaderDisk(RaftNode node, ReplicaCoreOptions options, IReplicaIO io)
 {
-    private readonly DiskWatch _watch = new(options.ElectionTicks);
-    private (ReplicaId Leader, string Problem, long Tick)? _told;
+    private readonly DiskMonitor _monitor = new(options.ElectionTicks);
+    private (ReplicaId Leader, string Problem, long Tick)? _reported;
     private long _nowTick;
 
     // The notification is repeated well before it expires, so that one lost message has no effect.
     private int RepeatTicks => Math.Max(1, options.ElectionTicks / 2);
 
-    private int ForgetTicks => 2 * options.ElectionTicks;
+    private int ExpiryTicks => 2 * options.ElectionTicks;
 
     /// <summary>The leader's disk-full error, or null if none is known.</summary>
     public string? Problem
     {
         get
         {
-            if (node.Leader == node.Self) return _watch.Full;
-            return _told is { } told && told.Leader == node.Leader && _nowTick - told.Tick <= ForgetTicks
-                ? told.Problem
+            if (node.Leader == node.Self) return _monitor.Full;
+            return _reported is { } reported && reported.Leader == node.Leader
+                && _nowTick - reported.Tick <= ExpiryTicks
+                ? reported.Problem
                 : null;
         }
     }
 
-    public void Written(ulong number) => _watch.Written(number, node.LastIndex, _nowTick);
+    public void Written(ulong number) => _monitor.Written(number, node.LastIndex, _nowTick);
 
-    public void Durable(ulong number) => _watch.Durable(number, Furthest().Match, _nowTick);
+    public void Durable(ulong number) => _monitor.Durable(number, MostUpToDateVoter().Match, _nowTick);
 
     /// <param name="problem">This member's disk-full error, or null if space is available again.</param>
     public void SetFull(string? problem)
     {
-        _watch.Full = problem;
+        _monitor.Full = problem;
         BroadcastDiskFull();
     }
 
-    public void Heard(PeerMessage.DiskFull full) =>
-        _told = full.Problem.Length == 0 ? null : (full.From, full.Problem, _nowTick);
+    public void OnDiskFull(PeerMessage.DiskFull full) =>
+        _reported = full.Problem.Length == 0 ? null : (full.From, full.Problem, _nowTick);
 
     public void Tick(Effects effects)
     {
         _nowTick++;
         if (node.Role != Role.Leader) return;
-        if (_watch.Full is not null && _nowTick % RepeatTicks == 0) BroadcastDiskFull();
-        var (peer, match) = Furthest();
-        if (peer is { } target && node.TransferTarget is null && _watch.IsHandOverDue(match, node.Commit, _nowTick))
+        if (_monitor.Full is not null && _nowTick % RepeatTicks == 0) BroadcastDiskFull();
+        var (peer, match) = MostUpToDateVoter();
+        if (peer is { } target && node.TransferTarget is null
+            && _monitor.ShouldTransferLeadership(match, node.Commit, _nowTick))
         {
             node.Step(new Input.Transfer(target), effects);
         }
@@ -63,14 +65,14 @@ internal sealed class LeaderDisk(RaftNode node, TurnOptions options, IReplicaRim
         if (node.Role != Role.Leader) return;
         foreach (var member in node.Configuration.Members)
         {
-            if (member.Id != node.Self) rim.Send(new PeerMessage.DiskFull(node.Self, member.Id, _watch.Full ?? ""));
+            if (member.Id != node.Self) io.Send(new PeerMessage.DiskFull(node.Self, member.Id, _monitor.Full ?? ""));
         }
     }
 
     /// <summary>
     /// Returns the other voter with the highest match index. Returns none if this member is not the leader.
     /// </summary>
-    private (ReplicaId? Peer, LogIndex Match) Furthest()
+    private (ReplicaId? Peer, LogIndex Match) MostUpToDateVoter()
     {
         (ReplicaId? Peer, LogIndex Match) furthest = (null, LogIndex.Zero);
         if (node.Role != Role.Leader) return furthest;

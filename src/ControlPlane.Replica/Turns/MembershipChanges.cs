@@ -11,40 +11,40 @@ namespace ControlPlane.Replica.Turns;
 /// Tracks pending membership changes and proposes them one at a time. Also proposes the member metadata updates that
 /// the leader makes on its own.
 /// </summary>
-internal sealed class MembershipChanges : IGroupFacts
+internal sealed class MembershipChanges : IFollowerStatus
 {
     // Raft request contexts are shared with proposals and reads, whose counters never reach this bit.
     private const ulong ContextBit = 1UL << 63;
 
     // The number of forwarded requests whose outcomes are cached for retries. Operators issue only a few per minute.
-    private const int HeardMax = 256;
+    private const int CachedOutcomesMax = 256;
 
-    private readonly List<OpenChange> _waiting = [];
-    private readonly Dictionary<ulong, OpenChange> _asked = [];
-    private readonly List<(OpenChange Change, MembershipOutcome Outcome)> _outcomes = [];
-    private readonly Dictionary<(ReplicaId, ulong, ulong), MembershipOutcome?> _heard = [];
-    private readonly Queue<(ReplicaId, ulong, ulong)> _heardInOrder = new();
+    private readonly List<PendingChange> _waiting = [];
+    private readonly Dictionary<ulong, PendingChange> _forwarded = [];
+    private readonly List<(PendingChange Change, MembershipOutcome Outcome)> _outcomes = [];
+    private readonly Dictionary<(ReplicaId, ulong, ulong), MembershipOutcome?> _cachedOutcomes = [];
+    private readonly Queue<(ReplicaId, ulong, ulong)> _cacheOrder = new();
     private readonly Queue<LogIndex> _commits = new();
     private readonly RaftNode _node;
-    private readonly TurnOptions _options;
+    private readonly ReplicaCoreOptions _options;
     private readonly PeerContacts _contacts;
-    private readonly IReplicaRim _rim;
+    private readonly IReplicaIO _io;
     private readonly ulong _incarnation;
-    private readonly bool _knowsDisks;
-    private OpenChange? _current;
-    private OpenChange? _transfer;
+    private readonly bool _tracksDiskIds;
+    private PendingChange? _current;
+    private PendingChange? _transfer;
     private long _transferDeadlineTick;
     private ulong _currentContext = ContextBit;
-    private ulong _nextAsk = 1;
+    private ulong _nextRequestNumber = 1;
     private long _nowTick;
     private bool _mayStart = true;
 
     /// <param name="own">
     /// This member's name, disk ID and version level. Null if members have none, as in the simulator.
     /// </param>
-    public MembershipChanges(RaftNode node, TurnOptions options, Introduction? own, ulong incarnation, IReplicaRim rim)
+    public MembershipChanges(RaftNode node, ReplicaCoreOptions options, PeerInfo? own, ulong incarnation, IReplicaIO io)
     {
-        (_node, _options, _rim, _incarnation, _knowsDisks) = (node, options, rim, incarnation, own is not null);
+        (_node, _options, _io, _incarnation, _tracksDiskIds) = (node, options, io, incarnation, own is not null);
         _contacts = new PeerContacts(node.Self, own);
         Committed = node.MarkAt(node.Applied).Configuration;
     }
@@ -54,7 +54,7 @@ internal sealed class MembershipChanges : IGroupFacts
 
     public (Term Term, LogIndex Index) NextEntry => (_node.Term, _node.LastIndex.Next);
 
-    public bool KnowsDisks => _knowsDisks;
+    public bool TracksDiskIds => _tracksDiskIds;
 
     public IReadOnlyList<MemberStatus> Members => [.. _node.Configuration.Members.Select(StatusOf)];
 
@@ -70,52 +70,53 @@ internal sealed class MembershipChanges : IGroupFacts
 
     public LogIndex MatchOf(ReplicaId member) => _node.MatchOf(member) ?? LogIndex.Zero;
 
-    public void Heard(ReplicaId peer) => _contacts.Heard(peer, _nowTick);
+    public void RecordContact(ReplicaId peer) => _contacts.RecordContact(peer, _nowTick);
 
-    public void Introduced(ReplicaId peer, Introduction introduction) => _contacts.Introduced(peer, introduction);
+    public void RecordPeerInfo(ReplicaId peer, PeerInfo peerInfo) => _contacts.RecordPeerInfo(peer, peerInfo);
 
     /// <summary>Queues a change requested by a local caller.</summary>
     public void Request(MembershipRequest request, Action<MembershipOutcome> complete) =>
-        _waiting.Add(new OpenChange(request, complete, _nowTick + _options.RequestTicks));
+        _waiting.Add(new PendingChange(request, complete, _nowTick + _options.RequestTicks));
 
     /// <summary>Handles a change forwarded by another member.</summary>
-    public void Receive(PeerMessage.AskChange ask)
+    public void Receive(PeerMessage.MembershipChangeRequest forwardRequest)
     {
-        void Answer(MembershipOutcome? outcome) =>
-            _rim.Send(new PeerMessage.AnswerChange(_node.Self, ask.From, ask.Incarnation, ask.Ask, outcome));
-        var number = (ask.From, ask.Incarnation, ask.Ask);
-        if (_heard.TryGetValue(number, out var known))
+        void Respond(MembershipOutcome? outcome) =>
+            _io.Send(new PeerMessage.MembershipChangeResponse(
+                _node.Self, forwardRequest.From, forwardRequest.Incarnation, forwardRequest.RequestNumber, outcome));
+        var number = (forwardRequest.From, forwardRequest.Incarnation, forwardRequest.RequestNumber);
+        if (_cachedOutcomes.TryGetValue(number, out var known))
         {
             // A retry, because the response may have been lost. If there is no outcome yet, it is sent later.
-            if (known is not null) Answer(known);
+            if (known is not null) Respond(known);
         }
         else if (_node.Role == Role.Leader)
         {
-            Remember(number);
-            Request(ask.Request, outcome =>
+            CacheRequest(number);
+            Request(forwardRequest.Request, outcome =>
             {
-                _heard[number] = outcome;
-                Answer(outcome);
+                _cachedOutcomes[number] = outcome;
+                Respond(outcome);
             });
         }
         else
         {
-            Answer(null);
+            Respond(null);
         }
     }
 
-    public void Receive(PeerMessage.AnswerChange answer)
+    public void Receive(PeerMessage.MembershipChangeResponse response)
     {
-        if (answer.Incarnation != _incarnation || !_asked.Remove(answer.Ask, out var change)) return;
-        if (answer.Outcome is { } outcome)
+        if (response.Incarnation != _incarnation || !_forwarded.Remove(response.RequestNumber, out var change)) return;
+        if (response.Outcome is { } outcome)
         {
-            Settle(change, outcome);
+            Resolve(change, outcome);
             return;
         }
 
         // That member is not the leader. Wait for the next tick, or two members that each consider the other the leader
         // would forward the request endlessly.
-        change.AskedOf = null;
+        change.ForwardedTo = null;
         _waiting.Add(change);
         _mayStart = false;
     }
@@ -127,24 +128,25 @@ internal sealed class MembershipChanges : IGroupFacts
         _commits.Enqueue(_node.Commit);
         if (_commits.Count > _options.ElectionTicks) _commits.Dequeue();
         foreach (var late in _waiting.Where(change => change.DeadlineTick <= _nowTick).ToList()) GiveUp(late);
-        foreach (var (ask, late) in _asked.Where(asked => asked.Value.DeadlineTick <= _nowTick).ToList())
+        foreach (var (forwardRequest, late) in _forwarded.Where(asked => asked.Value.DeadlineTick <= _nowTick).ToList())
         {
-            _asked.Remove(ask);
-            Settle(
+            _forwarded.Remove(forwardRequest);
+            Resolve(
                 late,
                 new MembershipOutcome.Unknown(
                     "the leader did not respond in time; list the members before trying again"));
         }
 
-        foreach (var (ask, change) in _asked.Where(asked => _nowTick - asked.Value.AskedAtTick >= _options.ResendTicks))
+        foreach (var (forwardRequest, change) in _forwarded.Where(
+            asked => _nowTick - asked.Value.ForwardedAtTick >= _options.ResendTicks))
         {
-            Ask(ask, change);
+            SendToLeader(forwardRequest, change);
         }
 
         if (_current is { } current && current.DeadlineTick <= _nowTick)
         {
             _current = null;
-            Settle(
+            Resolve(
                 current,
                 new MembershipOutcome.Unknown(
                     "no quorum confirmed the change in time; list the members before trying again"));
@@ -154,19 +156,19 @@ internal sealed class MembershipChanges : IGroupFacts
     /// <summary>Starts any change that can start. Called once per iteration, after its inputs.</summary>
     public void Advance(Effects effects)
     {
-        FollowTransfer();
+        CheckTransfer();
         if (!_mayStart) return;
         if (_node.Role == Role.Leader) Start(effects);
-        else AskLeader();
+        else ForwardToLeader();
     }
 
     /// <summary>Handles the Raft core's response to a change that this member proposed.</summary>
-    public void Answered(Answer answer)
+    public void OnRaftResponse(Response response)
     {
-        if (_current is null || answer.Context != _currentContext) return;
-        if (answer is Answer.Proposed(_, var term, var index))
+        if (_current is null || response.Context != _currentContext) return;
+        if (response is Response.Proposed(_, var term, var index))
         {
-            _current.Place = (term, index);
+            _current.Position = (term, index);
             return;
         }
 
@@ -177,34 +179,34 @@ internal sealed class MembershipChanges : IGroupFacts
     }
 
     /// <summary>Called for each applied entry.</summary>
-    public void Applied(Entry entry)
+    public void OnApplied(Entry entry)
     {
-        if (entry.Kind == EntryKind.Configuration) Adopt(entry.Configuration!);
-        if (_current?.Place is not { } place || entry.Index < place.Index) return;
+        if (entry.Kind == EntryKind.Configuration) OnConfigurationCommitted(entry.Configuration!);
+        if (_current?.Position is not { } place || entry.Index < place.Index) return;
         var current = _current;
         _current = null;
         if (entry.Index == place.Index && entry.Term == place.Term)
         {
-            Settle(current, new MembershipOutcome.Done(StatusOf(current.Subject!)));
+            Resolve(current, new MembershipOutcome.Done(StatusOf(current.Subject!)));
         }
         else
         {
-            Settle(
+            Resolve(
                 current,
-                Refused(
+                Rejected(
                     MembershipProblem.NoLeader,
                     "the leader changed before the change was confirmed, and it was not applied; try again"));
         }
     }
 
     /// <summary>Called when a snapshot has replaced the log.</summary>
-    public void Installed(SnapshotMark mark)
+    public void OnSnapshotInstalled(SnapshotMetadata mark)
     {
-        Adopt(mark.Configuration);
-        if (_current?.Place is not { } place || place.Index > mark.Index) return;
+        OnConfigurationCommitted(mark.Configuration);
+        if (_current?.Position is not { } place || place.Index > mark.Index) return;
         var current = _current;
         _current = null;
-        Settle(
+        Resolve(
             current,
             new MembershipOutcome.Unknown(
                 "the leader changed before the change was confirmed; list the members before trying again"));
@@ -212,15 +214,16 @@ internal sealed class MembershipChanges : IGroupFacts
 
     public void Abandon()
     {
-        foreach (var change in _waiting) Settle(change, Refused(MembershipProblem.NoLeader, "the member is stopping"));
-        List<OpenChange?> begun = [.. _asked.Values, _current, _transfer];
-        foreach (var change in begun.OfType<OpenChange>())
+        foreach (var change in _waiting) Resolve(
+            change, Rejected(MembershipProblem.NoLeader, "the member is stopping"));
+        List<PendingChange?> begun = [.. _forwarded.Values, _current, _transfer];
+        foreach (var change in begun.OfType<PendingChange>())
         {
-            Settle(change, new MembershipOutcome.Unknown("the member stopped before the change was confirmed"));
+            Resolve(change, new MembershipOutcome.Unknown("the member stopped before the change was confirmed"));
         }
 
         _waiting.Clear();
-        _asked.Clear();
+        _forwarded.Clear();
         (_current, _transfer) = (null, null);
         CompleteCallers();
     }
@@ -235,43 +238,43 @@ internal sealed class MembershipChanges : IGroupFacts
         _outcomes.Clear();
     }
 
-    private static MembershipOutcome Refused(MembershipProblem problem, string reason) =>
-        new MembershipOutcome.Refused(problem, reason);
+    private static MembershipOutcome Rejected(MembershipProblem problem, string reason) =>
+        new MembershipOutcome.Rejected(problem, reason);
 
-    private void Settle(OpenChange change, MembershipOutcome outcome) => _outcomes.Add((change, outcome));
+    private void Resolve(PendingChange change, MembershipOutcome outcome) => _outcomes.Add((change, outcome));
 
     // Complete a forwarded removal as soon as it is applied. The leader's response may arrive too late, especially at
     // the removed member.
-    private void Adopt(Configuration committed)
+    private void OnConfigurationCommitted(Configuration committed)
     {
-        foreach (var (ask, change) in _asked.ToList())
+        foreach (var (forwardRequest, change) in _forwarded.ToList())
         {
             if (change.Request is not MembershipRequest.Remove(var gone) || !committed.Removed.Contains(gone)) continue;
             if (MembershipRules.Find(Committed, gone) is not { } member) continue;
-            _asked.Remove(ask);
-            Settle(change, new MembershipOutcome.Done(StatusOf(member)));
+            _forwarded.Remove(forwardRequest);
+            Resolve(change, new MembershipOutcome.Done(StatusOf(member)));
         }
 
         Committed = committed;
     }
 
-    private void GiveUp(OpenChange change)
+    private void GiveUp(PendingChange change)
     {
         _waiting.Remove(change);
-        Settle(change, _node.Role == Role.Leader
-            ? Refused(MembershipProblem.ChangeUnderWay, "another membership change is still in progress; try again")
-            : Refused(MembershipProblem.NoLeader, "no leader is known; retry when the members can reach each other"));
+        Resolve(change, _node.Role == Role.Leader
+            ? Rejected(MembershipProblem.ChangeUnderWay, "another membership change is still in progress; try again")
+            : Rejected(MembershipProblem.NoLeader, "no leader is known; retry when the members can reach each other"));
     }
 
-    private void AskLeader()
+    private void ForwardToLeader()
     {
         if (_waiting.Count == 0 || _node.Leader is not { } leader) return;
         foreach (var change in _waiting)
         {
-            var ask = _nextAsk++;
-            change.AskedOf = leader;
-            _asked.Add(ask, change);
-            Ask(ask, change);
+            var forwardRequest = _nextRequestNumber++;
+            change.ForwardedTo = leader;
+            _forwarded.Add(forwardRequest, change);
+            SendToLeader(forwardRequest, change);
         }
 
         _waiting.Clear();
@@ -279,17 +282,18 @@ internal sealed class MembershipChanges : IGroupFacts
 
     // Retry with the same member and request number, which deduplicates it. Another leader would apply it a second
     // time.
-    private void Ask(ulong ask, OpenChange change)
+    private void SendToLeader(ulong forwardRequest, PendingChange change)
     {
-        change.AskedAtTick = _nowTick;
-        _rim.Send(new PeerMessage.AskChange(_node.Self, change.AskedOf!.Value, _incarnation, ask, change.Request!));
+        change.ForwardedAtTick = _nowTick;
+        _io.Send(new PeerMessage.MembershipChangeRequest(
+            _node.Self, change.ForwardedTo!.Value, _incarnation, forwardRequest, change.Request!));
     }
 
-    private void Remember((ReplicaId, ulong, ulong) number)
+    private void CacheRequest((ReplicaId, ulong, ulong) number)
     {
-        _heard.Add(number, null);
-        _heardInOrder.Enqueue(number);
-        if (_heardInOrder.Count > HeardMax) _heard.Remove(_heardInOrder.Dequeue());
+        _cachedOutcomes.Add(number, null);
+        _cacheOrder.Enqueue(number);
+        if (_cacheOrder.Count > CachedOutcomesMax) _cachedOutcomes.Remove(_cacheOrder.Dequeue());
     }
 
     // Wait until an entry of this term is applied and no configuration is joint. The Raft core would reject the change
@@ -305,19 +309,19 @@ internal sealed class MembershipChanges : IGroupFacts
             else Decide(change, effects);
         }
 
-        if (_knowsDisks && _current is null && _transfer is null && _mayStart && _node.IsReady
+        if (_tracksDiskIds && _current is null && _transfer is null && _mayStart && _node.IsReady
             && _node.Configuration.OutgoingVoters.IsEmpty)
         {
-            WriteDown(effects);
+            ProposeMemberMetadata(effects);
         }
     }
 
-    private void Decide(OpenChange change, Effects effects)
+    private void Decide(PendingChange change, Effects effects)
     {
         switch (MembershipRules.Decide(_node.Configuration, change.Request!, this))
         {
-            case MembershipDecision.Refuse(var problem, var reason):
-                Settle(change, Refused(problem, reason));
+            case MembershipDecision.Reject(var problem, var reason):
+                Resolve(change, Rejected(problem, reason));
                 break;
             case MembershipDecision.Change(var next, var subject):
                 change.Subject = subject;
@@ -326,36 +330,36 @@ internal sealed class MembershipChanges : IGroupFacts
         }
     }
 
-    private void WriteDown(Effects effects)
+    private void ProposeMemberMetadata(Effects effects)
     {
         // At most once per tick.
         _mayStart = false;
         var present = _node.Configuration;
-        var next = MembershipRules.WriteDown(present, _contacts.Introductions);
+        var next = MembershipRules.WithMemberMetadata(present, _contacts.PeerInfos);
         if (next == present) return;
-        var note = new OpenChange(null, static _ => { }, _nowTick + _options.RequestTicks)
+        var note = new PendingChange(null, static _ => { }, _nowTick + _options.RequestTicks)
         {
             Subject = present.Voters[0],
         };
         Propose(note, next, effects);
     }
 
-    private void Propose(OpenChange change, Configuration next, Effects effects)
+    private void Propose(PendingChange change, Configuration next, Effects effects)
     {
         _current = change;
         _currentContext++;
         _node.Step(new Input.ChangeConfiguration(_currentContext, next), effects);
     }
 
-    private void Transfer(OpenChange change, ReplicaId? target, Effects effects)
+    private void Transfer(PendingChange change, ReplicaId? target, Effects effects)
     {
         switch (MembershipRules.ChooseTransferee(_node.Configuration, target, _node.Self, this))
         {
-            case MembershipDecision.Refuse(var problem, var reason):
-                Settle(change, Refused(problem, reason));
+            case MembershipDecision.Reject(var problem, var reason):
+                Resolve(change, Rejected(problem, reason));
                 break;
             case MembershipDecision.Change(_, var subject) when subject.Id == _node.Self:
-                Settle(change, new MembershipOutcome.Done(StatusOf(subject)));
+                Resolve(change, new MembershipOutcome.Done(StatusOf(subject)));
                 break;
             case MembershipDecision.Change(_, var subject):
                 change.Subject = subject;
@@ -367,25 +371,26 @@ internal sealed class MembershipChanges : IGroupFacts
         }
     }
 
-    private void FollowTransfer()
+    private void CheckTransfer()
     {
         // Complete a forwarded transfer as soon as the leader changes. The former leader's response may arrive too
         // late.
-        if (_node.Leader is { } present && _asked.Count > 0)
+        if (_node.Leader is { } present && _forwarded.Count > 0)
         {
-            foreach (var (ask, moved)
-                in _asked.Where(
+            foreach (var (forwardRequest, moved)
+                in _forwarded.Where(
                     asked =>
-                        asked.Value.Request is MembershipRequest.MoveLeader && asked.Value.AskedOf != present).ToList())
+                        asked.Value.Request is MembershipRequest.MoveLeader
+                            && asked.Value.ForwardedTo != present).ToList())
             {
-                _asked.Remove(ask);
+                _forwarded.Remove(forwardRequest);
                 var isWanted = moved.Request is MembershipRequest.MoveLeader(var wanted)
                     && (wanted is null || wanted == present);
                 if (isWanted && MembershipRules.Find(_node.Configuration, present) is { } member)
                 {
-                    Settle(moved, new MembershipOutcome.Done(StatusOf(member)));
+                    Resolve(moved, new MembershipOutcome.Done(StatusOf(member)));
                 }
-                else Settle(moved, Refused(MembershipProblem.BadTransferee, "another member took over"));
+                else Resolve(moved, Rejected(MembershipProblem.BadTransferee, "another member took over"));
             }
         }
 
@@ -393,9 +398,9 @@ internal sealed class MembershipChanges : IGroupFacts
         var hasMoved = _node.Leader is { } leader && leader != _node.Self;
         if (!hasMoved && _nowTick < _transferDeadlineTick) return;
         _transfer = null;
-        Settle(transfer, _node.Leader == transfer.Subject!.Id
+        Resolve(transfer, _node.Leader == transfer.Subject!.Id
             ? new MembershipOutcome.Done(StatusOf(transfer.Subject))
-            : Refused(MembershipProblem.BadTransferee, $"{transfer.Subject.Name} did not take over in time"));
+            : Rejected(MembershipProblem.BadTransferee, $"{transfer.Subject.Name} did not take over in time"));
     }
 
     private MemberStatus StatusOf(Member member) => new(
@@ -403,8 +408,8 @@ internal sealed class MembershipChanges : IGroupFacts
         (long?)_node.MatchOf(member.Id)?.Value)
     {
         SilentTicks = _contacts.SilentTicks(member.Id, _nowTick),
-        HasStarted = !_knowsDisks || member.DiskId != 0,
-        VersionLevel = _contacts.Introductions.GetValueOrDefault(member.Id)?.Level,
+        HasStarted = !_tracksDiskIds || member.DiskId != 0,
+        VersionLevel = _contacts.PeerInfos.GetValueOrDefault(member.Id)?.Level,
     };
 
     private MemberRole RoleOf(ReplicaId id)

@@ -15,11 +15,11 @@ internal static class MembershipRules
     private const int LearnersMax = 4;
 
     public static MembershipDecision Decide(
-        Configuration present, MembershipRequest request, IGroupFacts facts) => request switch
+        Configuration present, MembershipRequest request, IFollowerStatus followers) => request switch
         {
-            MembershipRequest.AddLearner(var name, var address) => Add(present, name ?? "", address, facts),
-            MembershipRequest.Promote(var id) => With(present, id, member => Promote(present, member, facts)),
-            MembershipRequest.Remove(var id) => With(present, id, member => Remove(present, member, facts)),
+            MembershipRequest.AddLearner(var name, var address) => Add(present, name ?? "", address, followers),
+            MembershipRequest.Promote(var id) => With(present, id, member => Promote(present, member, followers)),
+            MembershipRequest.Remove(var id) => With(present, id, member => Remove(present, member, followers)),
             MembershipRequest.UpdateAddress(var id, var address) =>
                 With(present, id, member => Update(present, member, address)),
             _ => throw new ArgumentOutOfRangeException(nameof(request), request, null),
@@ -27,28 +27,28 @@ internal static class MembershipRules
 
     /// <summary>Chooses the target of a leadership transfer, or returns the reason why no member qualifies.</summary>
     public static MembershipDecision ChooseTransferee(
-        Configuration present, ReplicaId? target, ReplicaId self, IGroupFacts facts)
+        Configuration present, ReplicaId? target, ReplicaId self, IFollowerStatus followers)
     {
         if (target is { } wanted)
         {
             if (Find(present, wanted) is not { } member) return NoSuchMember(wanted);
             if (!present.IsVoter(wanted))
             {
-                return Refuse(MembershipProblem.BadTransferee, $"{member.Label()} is a learner; promote it first");
+                return Reject(MembershipProblem.BadTransferee, $"{member.Label()} is a learner; promote it first");
             }
 
-            if (wanted != self && !facts.IsReachable(wanted))
+            if (wanted != self && !followers.IsReachable(wanted))
             {
-                return Refuse(MembershipProblem.BadTransferee, $"{member.Label()} cannot be reached");
+                return Reject(MembershipProblem.BadTransferee, $"{member.Label()} cannot be reached");
             }
 
             return new MembershipDecision.Change(present, member);
         }
 
-        var best = present.Voters.Where(voter => voter.Id != self && facts.IsReachable(voter.Id))
-            .MaxBy(voter => facts.MatchOf(voter.Id));
+        var best = present.Voters.Where(voter => voter.Id != self && followers.IsReachable(voter.Id))
+            .MaxBy(voter => followers.MatchOf(voter.Id));
         return best is null
-            ? Refuse(MembershipProblem.BadTransferee, "no other voter can be reached")
+            ? Reject(MembershipProblem.BadTransferee, "no other voter can be reached")
             : new MembershipDecision.Change(present, best);
     }
 
@@ -56,68 +56,68 @@ internal static class MembershipRules
     /// Adds what the members have reported: disk IDs, missing names, and the highest version floor that all support.
     /// Returns an equal configuration if nothing is new.
     /// </summary>
-    public static Configuration WriteDown(
-        Configuration present, IReadOnlyDictionary<ReplicaId, Introduction> introductions)
+    public static Configuration WithMemberMetadata(
+        Configuration present, IReadOnlyDictionary<ReplicaId, PeerInfo> peerInfos)
     {
-        var next = Replace(present, member => introductions.TryGetValue(member.Id, out var introduced)
+        var next = Replace(present, member => peerInfos.TryGetValue(member.Id, out var peerInfo)
             ? member with
             {
-                Name = member.Name.Length > 0 ? member.Name : FreeName(present, introduced.Name),
-                DiskId = member.DiskId != 0 ? member.DiskId : introduced.DiskId,
+                Name = member.Name.Length > 0 ? member.Name : FreeName(present, peerInfo.Name),
+                DiskId = member.DiskId != 0 ? member.DiskId : peerInfo.DiskId,
             }
             : member);
         var floor = present.Members.Min(
-            member => introductions.TryGetValue(member.Id, out var introduced) ? introduced.Level : 0);
+            member => peerInfos.TryGetValue(member.Id, out var peerInfo) ? peerInfo.Level : 0);
         return floor > present.VersionFloor ? next with { VersionFloor = floor } : next;
     }
 
     public static Member? Find(Configuration configuration, ReplicaId id) =>
         configuration.Members.FirstOrDefault(member => member.Id == id);
 
-    private static MembershipDecision Add(Configuration present, string name, string address, IGroupFacts facts)
+    private static MembershipDecision Add(Configuration present, string name, string address, IFollowerStatus followers)
     {
-        if (name.Length > 0 && present.Members.FirstOrDefault(member => member.Name == name) is { } namesake)
+        if (name.Length > 0 && present.Members.FirstOrDefault(member => member.Name == name) is { } existing)
         {
-            return Refuse(
+            return Reject(
                 MembershipProblem.NameInUse,
-                $"the name {name} belongs to member {namesake.Id} at {namesake.PeerAddress}; choose another, or " +
+                $"the name {name} belongs to member {existing.Id} at {existing.PeerAddress}; choose another, or " +
                 "remove that one first");
         }
 
         if (TakenBy(present, address) is { } holder) return AddressInUse(address, holder);
         if (present.Learners.Length >= LearnersMax)
         {
-            return Refuse(
+            return Reject(
                 MembershipProblem.TooManyLearners,
                 $"there are {present.Learners.Length} learners already, the limit is {LearnersMax}; promote or " +
                 "remove one first");
         }
 
-        var added = new Member(FreshId(present, name, address, facts.NextEntry), name, address);
+        var added = new Member(NewId(present, name, address, followers.NextEntry), name, address);
         return new MembershipDecision.Change(present with { Learners = [.. present.Learners, added] }, added);
     }
 
-    private static MembershipDecision Promote(Configuration present, Member member, IGroupFacts facts)
+    private static MembershipDecision Promote(Configuration present, Member member, IFollowerStatus followers)
     {
         if (present.IsVoter(member.Id))
         {
-            return Refuse(MembershipProblem.NotALearner, $"{member.Label()} is already a voter");
+            return Reject(MembershipProblem.NotALearner, $"{member.Label()} is already a voter");
         }
-        if (member.DiskId == 0 && facts.KnowsDisks)
+        if (member.DiskId == 0 && followers.TracksDiskIds)
         {
-            return Refuse(MembershipProblem.LearnerNotReady, $"{member.Label()} has not started yet");
-        }
-
-        if (!facts.IsReachable(member.Id))
-        {
-            return Refuse(MembershipProblem.LearnerNotReady, $"{member.Label()} cannot be reached");
+            return Reject(MembershipProblem.LearnerNotReady, $"{member.Label()} has not started yet");
         }
 
-        if (!facts.HasCaughtUp(member.Id))
+        if (!followers.IsReachable(member.Id))
         {
-            return Refuse(
+            return Reject(MembershipProblem.LearnerNotReady, $"{member.Label()} cannot be reached");
+        }
+
+        if (!followers.HasCaughtUp(member.Id))
+        {
+            return Reject(
                 MembershipProblem.LearnerNotReady,
-                $"{member.Label()} is still catching up (match index {facts.MatchOf(member.Id)}); try "
+                $"{member.Label()} is still catching up (match index {followers.MatchOf(member.Id)}); try "
                 + "again when it has caught up");
         }
 
@@ -129,7 +129,7 @@ internal static class MembershipRules
         return new MembershipDecision.Change(next, member);
     }
 
-    private static MembershipDecision Remove(Configuration present, Member member, IGroupFacts facts)
+    private static MembershipDecision Remove(Configuration present, Member member, IFollowerStatus followers)
     {
         var next = present with
         {
@@ -140,19 +140,19 @@ internal static class MembershipRules
         if (next.Voters.Length == present.Voters.Length) return new MembershipDecision.Change(next, member);
         if (next.Voters.IsEmpty)
         {
-            return Refuse(
+            return Reject(
                 MembershipProblem.WouldLoseQuorum,
                 $"{member.Label()} is the last voter; add and promote another one first");
         }
 
-        var reachable = next.Voters.Count(voter => facts.IsReachable(voter.Id));
+        var reachable = next.Voters.Count(voter => followers.IsReachable(voter.Id));
         var needed = next.Voters.Length / 2 + 1;
         if (reachable >= needed) return new MembershipDecision.Change(next, member);
-        var silent = string.Join(
-            ", ", next.Voters.Where(voter => !facts.IsReachable(voter.Id)).Select(voter => voter.Label()));
-        return Refuse(MembershipProblem.WouldLoseQuorum,
+        var unreachable = string.Join(
+            ", ", next.Voters.Where(voter => !followers.IsReachable(voter.Id)).Select(voter => voter.Label()));
+        return Reject(MembershipProblem.WouldLoseQuorum,
             $"without {member.Label()} there would be {next.Voters.Length} voters, of which {needed} must respond " +
-            $"and {reachable} do ({silent} cannot be reached); remove the failed members first");
+            $"and {reachable} do ({unreachable} cannot be reached); remove the failed members first");
     }
 
     private static MembershipDecision Update(Configuration present, Member member, string address)
@@ -166,7 +166,7 @@ internal static class MembershipRules
     {
         if (present.Removed.Contains(id))
         {
-            return Refuse(
+            return Reject(
                 MembershipProblem.NoSuchMember,
                 $"member {id} was removed; a removed member cannot rejoin, add a new one");
         }
@@ -201,7 +201,7 @@ internal static class MembershipRules
     /// Generates a member ID. It depends on the log position, so that retries differ, and is never that of a removed
     /// member.
     /// </summary>
-    private static ReplicaId FreshId(
+    private static ReplicaId NewId(
         Configuration present, string name, string address, (Term Term, LogIndex Index) place)
     {
         for (var attempt = 0; ; attempt++)
@@ -218,17 +218,17 @@ internal static class MembershipRules
     private static string Label(this Member member) => member.Name.Length > 0 ? member.Name : $"member {member.Id}";
 
     private static MembershipDecision AddressInUse(string address, Member holder) =>
-        Refuse(MembershipProblem.AddressInUse, $"the peer address {address} belongs to {holder.Label()}; use another");
+        Reject(MembershipProblem.AddressInUse, $"the peer address {address} belongs to {holder.Label()}; use another");
 
     private static MembershipDecision NoSuchMember(ReplicaId id) =>
-        Refuse(MembershipProblem.NoSuchMember, $"there is no member {id}; `controlplane member list` shows them");
+        Reject(MembershipProblem.NoSuchMember, $"there is no member {id}; `controlplane member list` shows them");
 
-    private static MembershipDecision Refuse(MembershipProblem problem, string reason) =>
-        new MembershipDecision.Refuse(problem, reason);
+    private static MembershipDecision Reject(MembershipProblem problem, string reason) =>
+        new MembershipDecision.Reject(problem, reason);
 }
 
 /// <summary>The leader's view of its followers.</summary>
-internal interface IGroupFacts
+internal interface IFollowerStatus
 {
     /// <summary>
     /// Returns true if the member sent a message within the last election timeout. Always true for the leader itself.
@@ -246,7 +246,7 @@ internal interface IGroupFacts
     (Term Term, LogIndex Index) NextEntry { get; }
 
     /// <summary>False if members have no disk IDs, as in the simulator.</summary>
-    bool KnowsDisks { get; }
+    bool TracksDiskIds { get; }
 }
 
 internal abstract record MembershipDecision
@@ -254,5 +254,5 @@ internal abstract record MembershipDecision
     /// <param name="Subject">The affected member, as it is after the change.</param>
     public sealed record Change(Configuration Next, Member Subject) : MembershipDecision;
 
-    public sealed record Refuse(MembershipProblem Problem, string Reason) : MembershipDecision;
+    public sealed record Reject(MembershipProblem Problem, string Reason) : MembershipDecision;
 }

@@ -12,17 +12,17 @@ internal static class Outbox
     private const int LookAheadMax = 16;
 
     /// <param name="messages">The messages of one iteration, in order.</param>
-    public static bool IsSuperfluous(List<Message> messages, int index)
+    public static bool IsSuperseded(List<Message> messages, int index)
     {
         for (var later = index + 1; later < messages.Count && later <= index + LookAheadMax; later++)
         {
-            if (Repeats(messages[later], messages[index])) return true;
+            if (Supersedes(messages[later], messages[index])) return true;
         }
 
         return false;
     }
 
-    private static bool Repeats(Message later, Message earlier)
+    private static bool Supersedes(Message later, Message earlier)
     {
         if (later.To != earlier.To || later.Term != earlier.Term) return false;
         return (earlier, later) switch

@@ -24,37 +24,37 @@ internal sealed class ReplicaCore
     // Enough for a large entry of small writes. Beyond this count, proposals no longer wait for the disk.
     private const int HeldProposalsMax = 4_096;
 
-    private readonly TurnOptions _options;
+    private readonly ReplicaCoreOptions _options;
     private readonly RaftNode _node;
-    private readonly IReplicaRim _rim;
-    private readonly OpenProposals _proposals;
-    private readonly OpenReads _reads;
-    private readonly LeaseKeeper _leases;
-    private readonly StateComparison _comparison;
+    private readonly IReplicaIO _io;
+    private readonly PendingProposals _proposals;
+    private readonly PendingReads _reads;
+    private readonly LeaseExpirer _leases;
+    private readonly StateHashChecker _comparison;
     private readonly LeaderDisk _disk;
-    private readonly SnapshotPlan _snapshots;
-    private readonly LeaderDuties _duties;
+    private readonly SnapshotPolicy _snapshots;
+    private readonly LeaderTasks _leaderTasks;
     private readonly MembershipChanges _membership;
     private readonly Effects _effects = new();
-    private readonly List<(OpenProposal Proposal, ProposalOutcome Outcome)> _outcomes = [];
-    private readonly Queue<OpenProposal> _toHandOver = new();
+    private readonly List<(PendingProposal Proposal, ProposalOutcome Outcome)> _outcomes = [];
+    private readonly Queue<PendingProposal> _toSubmit = new();
 
     // The batches that became entries in this iteration. An entry's context is its 1-based position in this list.
-    private readonly List<List<OpenProposal>> _handedOver = [];
-    private readonly Dictionary<ulong, (ReplicaId Peer, ulong Incarnation, ulong Ask)> _askedByPeers = [];
-    private readonly List<Action<ReplicaImage?>> _imageTakers = [];
+    private readonly List<List<PendingProposal>> _submittedBatches = [];
+    private readonly Dictionary<ulong, (ReplicaId Peer, ulong Incarnation, ulong Ask)> _peerReads = [];
+    private readonly List<Action<ReplicaImage?>> _imageRequests = [];
     private readonly MemberId _self;
     private ReplicaState _state;
     private ReceivedSnapshot? _received;
     private volatile MemberProgress _progress = new(0, 0, 0, IsLearner: false);
     private Leadership _leadership;
-    private (Configuration Newest, Configuration Committed) _followed;
-    private (ReplicaId? Leader, Term Term) _handedOverTo;
+    private (Configuration Newest, Configuration Committed) _publishedConfiguration;
+    private (ReplicaId? Leader, Term Term) _submittedTo;
     private long _nowTick;
 
     // True if the queued proposals were already deferred once or have waited for a tick. They are not deferred again.
-    private bool _isHandOverDue;
-    private bool _mayAskForReads = true;
+    private bool _isFlushDue;
+    private bool _maySendReads = true;
 
     /// <param name="state">The state of the latest snapshot. The log is applied from there.</param>
     /// <param name="incarnation">
@@ -64,27 +64,27 @@ internal sealed class ReplicaCore
     /// This member's name, disk ID and version level. Null if members have none, as in the simulator.
     /// </param>
     public ReplicaCore(
-        TurnOptions options, RaftNode node, ReplicaState state, ulong incarnation, IReplicaRim rim,
-        Introduction? own = null)
+        ReplicaCoreOptions options, RaftNode node, ReplicaState state, ulong incarnation, IReplicaIO io,
+        PeerInfo? own = null)
     {
-        (_options, _node, _state, _rim) = (options, node, state, rim);
+        (_options, _node, _state, _io) = (options, node, state, io);
         _self = new MemberId(node.Self.Value);
-        _proposals = new OpenProposals(_self, incarnation, options);
-        _reads = new OpenReads(options);
-        _leases = new LeaseKeeper(options);
+        _proposals = new PendingProposals(_self, incarnation, options);
+        _reads = new PendingReads(options);
+        _leases = new LeaseExpirer(options);
         _leases.Restart(state.View);
-        _membership = new MembershipChanges(node, options, own, incarnation, rim);
-        _comparison = new StateComparison(
+        _membership = new MembershipChanges(node, options, own, incarnation, io);
+        _comparison = new StateHashChecker(
             options, node.Self, () => [.. node.Configuration.Members.Select(member => member.Id)], node.Applied,
-            rim.Send);
-        _duties = new LeaderDuties(
-            [_leases, new QuotaKeeper(_self, options.QuotaBytes), new CompactionKeeper(options), _comparison]);
-        _disk = new LeaderDisk(node, options, rim);
-        _snapshots = new SnapshotPlan(options);
+            io.Send);
+        _leaderTasks = new LeaderTasks(
+            [_leases, new QuotaAlarm(_self, options.QuotaBytes), new AutoCompactor(options), _comparison]);
+        _disk = new LeaderDisk(node, options, io);
+        _snapshots = new SnapshotPolicy(options);
         _leadership = CurrentLeadership();
-        rim.Publish(state.View);
-        rim.Publish(_leadership);
-        FollowConfiguration();
+        io.Publish(state.View);
+        io.Publish(_leadership);
+        PublishConfiguration();
         _progress = CurrentProgress();
     }
 
@@ -101,17 +101,17 @@ internal sealed class ReplicaCore
     /// <summary>The size of the in-memory log entries. Thread-safe.</summary>
     public long LogSizeBytes => _node.LogSizeBytes;
 
-    public int OpenProposalCount => _proposals.Count;
+    public int PendingProposalCount => _proposals.Count;
 
     /// <summary>Runs one iteration. Ticks must come last in <paramref name="inputs"/>.</summary>
-    public void Turn(IReadOnlyList<TurnInput> inputs)
+    public void RunIteration(IReadOnlyList<ReplicaInput> inputs)
     {
         foreach (var input in inputs) Handle(input);
-        FollowLeadership();
-        HandOver();
-        AskForReads();
+        ResubmitOnLeaderChange();
+        FlushProposals();
+        RequestReadIndex();
         _membership.Advance(_effects);
-        if (!_effects.IsEmpty) CarryOut();
+        if (!_effects.IsEmpty) ExecuteEffects();
         SaveSnapshotIfDue();
         _reads.Complete(_node.Applied, _state.View);
         CompleteCallers();
@@ -122,7 +122,7 @@ internal sealed class ReplicaCore
     {
         foreach (var proposal in _proposals.InOrder.ToList())
         {
-            _proposals.Settle(proposal);
+            _proposals.Remove(proposal);
             proposal.Complete(
                 proposal.MayBeInLog
                     ? new ProposalOutcome.Unknown("the member stopped before the write was confirmed")
@@ -133,61 +133,61 @@ internal sealed class ReplicaCore
         _membership.Abandon();
     }
 
-    private void Handle(TurnInput input)
+    private void Handle(ReplicaInput input)
     {
         switch (input)
         {
-            case TurnInput.Tick:
+            case ReplicaInput.Tick:
                 Tick();
                 break;
-            case TurnInput.FromPeer(var message):
+            case ReplicaInput.FromPeer(var message):
                 Receive(message);
                 break;
-            case TurnInput.Propose(var command, var complete):
+            case ReplicaInput.Propose(var command, var complete):
                 Propose(command, complete);
                 break;
-            case TurnInput.HandOver:
-                _isHandOverDue = _toHandOver.Count > 0;
+            case ReplicaInput.FlushProposals:
+                _isFlushDue = _toSubmit.Count > 0;
                 break;
-            case TurnInput.Read(var complete):
+            case ReplicaInput.Read(var complete):
                 _reads.Add(complete, _nowTick);
                 break;
-            case TurnInput.DiskFull(var problem):
+            case ReplicaInput.DiskFull(var problem):
                 _disk.SetFull(problem);
                 break;
-            case TurnInput.Durable(var number):
+            case ReplicaInput.Durable(var number):
                 _disk.Durable(number);
                 _node.Step(new Input.Persisted(number), _effects);
                 break;
-            case TurnInput.SnapshotSaved(var mark, var sizeBytes):
-                Compact(mark, _snapshots.Saved(mark.Index, sizeBytes));
+            case ReplicaInput.SnapshotSaved(var mark, var sizeBytes):
+                Compact(mark, _snapshots.OnSaved(mark.Index, sizeBytes));
                 break;
-            case TurnInput.SnapshotNotSaved:
-                _snapshots.NotSaved();
+            case ReplicaInput.SnapshotNotSaved:
+                _snapshots.OnSaveFailed();
                 break;
-            case TurnInput.SnapshotReceived(var snapshot):
+            case ReplicaInput.SnapshotReceived(var snapshot):
                 Install(snapshot);
                 break;
-            case TurnInput.SnapshotSent(var peer, var delivered):
+            case ReplicaInput.SnapshotSent(var peer, var delivered):
                 _node.Step(new Input.SnapshotSent(peer, delivered), _effects);
                 break;
-            case TurnInput.PeerLost(var peer):
+            case ReplicaInput.PeerLost(var peer):
                 _node.Step(new Input.Unreachable(peer), _effects);
                 break;
-            case TurnInput.Transfer(var target):
+            case ReplicaInput.Transfer(var target):
                 _node.Step(new Input.Transfer(target), _effects);
                 break;
-            case TurnInput.Campaign:
+            case ReplicaInput.Campaign:
                 _node.Step(new Input.Campaign(), _effects);
                 break;
-            case TurnInput.PeerIntroduced(var peer, var introduction):
-                _membership.Introduced(peer, introduction);
+            case ReplicaInput.PeerConnected(var peer, var introduction):
+                _membership.RecordPeerInfo(peer, introduction);
                 break;
-            case TurnInput.ChangeMembers(var request, var complete):
+            case ReplicaInput.ChangeMembers(var request, var complete):
                 _membership.Request(request, complete);
                 break;
-            case TurnInput.TakeImage(var complete):
-                _imageTakers.Add(complete);
+            case ReplicaInput.CaptureImage(var complete):
+                _imageRequests.Add(complete);
                 break;
             default:
                 throw new ArgumentOutOfRangeException(nameof(input), input, null);
@@ -199,28 +199,29 @@ internal sealed class ReplicaCore
         _nowTick++;
         _membership.Tick();
         _node.Step(Input.Tick.One, _effects);
-        while (_proposals.SettleExpired(_nowTick) is { } expired) _outcomes.Add((expired, GiveUp(expired)));
+        while (_proposals.RemoveExpired(_nowTick) is { } expired) _outcomes.Add((expired, TimeoutOutcome(expired)));
         _reads.Expire(_nowTick);
-        _reads.AskAgain(askedAtTick => _nowTick - askedAtTick >= _options.ResendTicks);
+        _reads.Retry(askedAtTick => _nowTick - askedAtTick >= _options.ResendTicks);
         foreach (var proposal in _proposals.InOrder)
         {
             // Only forwarded proposals can be lost. Those in the local log need no retry.
-            if (proposal.HandedTo is { } leader && leader != _node.Self
-                && _nowTick - proposal.HandedAtTick >= _options.ResendTicks)
+            if (proposal.SubmittedTo is { } leader && leader != _node.Self
+                && _nowTick - proposal.SubmittedAtTick >= _options.ResendTicks)
             {
-                QueueAgain(proposal);
+                Enqueue(proposal);
             }
-            else if (proposal.HandedTo is null) QueueAgain(proposal);
+            else if (proposal.SubmittedTo is null) Enqueue(proposal);
         }
 
         _disk.Tick(_effects);
-        _duties.Tick(_node.IsReady, _state, (due, settled) => Propose(CommandCodec.Encode(due), _ => settled()));
-        _isHandOverDue = _toHandOver.Count > 0;
-        _mayAskForReads = true;
-        _rim.Publish(_membership.Members);
+        _leaderTasks.Tick(
+            _node.IsReady, _state, (due, completed) => Propose(CommandCodec.Encode(due), _ => completed()));
+        _isFlushDue = _toSubmit.Count > 0;
+        _maySendReads = true;
+        _io.Publish(_membership.Members);
     }
 
-    private ProposalOutcome GiveUp(OpenProposal proposal) => proposal.MayBeInLog
+    private ProposalOutcome TimeoutOutcome(PendingProposal proposal) => proposal.MayBeInLog
         ? new ProposalOutcome.Unknown("no quorum confirmed the write in time; read before retrying")
         : new ProposalOutcome.NotLeader(ToMember(_node.Leader));
 
@@ -234,7 +235,7 @@ internal sealed class ReplicaCore
             return;
         }
 
-        if (_proposals.Count >= _options.OpenProposalsMax)
+        if (_proposals.Count >= _options.PendingProposalsMax)
         {
             complete(
                 new ProposalOutcome.Rejected(
@@ -242,7 +243,7 @@ internal sealed class ReplicaCore
             return;
         }
 
-        if (_proposals.SizeBytes + command.Length > _options.OpenProposalBytesMax)
+        if (_proposals.SizeBytes + command.Length > _options.PendingProposalBytesMax)
         {
             complete(
                 new ProposalOutcome.Rejected(
@@ -256,12 +257,12 @@ internal sealed class ReplicaCore
             return;
         }
 
-        QueueAgain(_proposals.Add(command, complete, _nowTick));
+        Enqueue(_proposals.Add(command, complete, _nowTick));
     }
 
     private void Receive(PeerMessage message)
     {
-        _membership.Heard(message.From);
+        _membership.RecordContact(message.From);
         switch (message)
         {
             case PeerMessage.Consensus(var consensus):
@@ -270,43 +271,43 @@ internal sealed class ReplicaCore
             case PeerMessage.Forward forward:
                 Receive(forward);
                 break;
-            case PeerMessage.ForwardRefused refused when refused.Incarnation == _proposals.Incarnation:
+            case PeerMessage.ForwardRejected rejected when rejected.Incarnation == _proposals.Incarnation:
                 // Resend on the next tick, to whichever member is the leader then. Otherwise two members that each
                 // consider the other the leader would forward it endlessly.
-                foreach (var sequence in refused.Sequences)
+                foreach (var sequence in rejected.Sequences)
                 {
-                    if (_proposals.Find(sequence) is { } proposal && proposal.HandedTo == refused.From)
+                    if (_proposals.Find(sequence) is { } proposal && proposal.SubmittedTo == rejected.From)
                     {
-                        proposal.HandedTo = null;
+                        proposal.SubmittedTo = null;
                     }
                 }
 
                 break;
-            case PeerMessage.AskRead ask:
-                var context = _reads.NextAsk();
-                _askedByPeers.Add(context, (ask.From, ask.Incarnation, ask.Ask));
+            case PeerMessage.ReadIndexRequest request:
+                var context = _reads.NextRequestNumber();
+                _peerReads.Add(context, (request.From, request.Incarnation, request.RequestNumber));
                 _node.Step(new Input.Read([context]), _effects);
                 break;
-            case PeerMessage.AnswerRead answer when answer.Incarnation == _proposals.Incarnation:
-                if (answer.Index is { } index) _reads.Answered(answer.Ask, index);
-                else RefuseRead(answer.Ask);
+            case PeerMessage.ReadIndexResponse response when response.Incarnation == _proposals.Incarnation:
+                if (response.Index is { } index) _reads.OnReadIndex(response.RequestNumber, index);
+                else RejectRead(response.RequestNumber);
                 break;
-            case PeerMessage.AskChange ask:
-                _membership.Receive(ask);
+            case PeerMessage.MembershipChangeRequest request:
+                _membership.Receive(request);
                 break;
-            case PeerMessage.AnswerChange answer:
-                _membership.Receive(answer);
+            case PeerMessage.MembershipChangeResponse response:
+                _membership.Receive(response);
                 break;
             case PeerMessage.DiskFull full:
-                _disk.Heard(full);
+                _disk.OnDiskFull(full);
                 break;
-            case PeerMessage.AskHash ask:
-                _comparison.Receive(ask, _state);
+            case PeerMessage.HashRequest request:
+                _comparison.Receive(request, _state);
                 break;
-            case PeerMessage.AnswerHash answer:
-                _comparison.Receive(answer);
+            case PeerMessage.HashResponse response:
+                _comparison.Receive(response);
                 break;
-            case PeerMessage.HashDiffers differs:
+            case PeerMessage.HashMismatch differs:
                 _comparison.Receive(differs);
                 break;
         }
@@ -316,7 +317,7 @@ internal sealed class ReplicaCore
     {
         if (_node.Role != Role.Leader)
         {
-            _rim.Send(new PeerMessage.ForwardRefused(_node.Self, forward.From, forward.Incarnation, forward.Sequences));
+            _io.Send(new PeerMessage.ForwardRejected(_node.Self, forward.From, forward.Incarnation, forward.Sequences));
             return;
         }
 
@@ -334,63 +335,63 @@ internal sealed class ReplicaCore
     /// Resubmits all pending proposals after a leader change, since the former leader may have lost them. Each is still
     /// applied only once.
     /// </summary>
-    private void FollowLeadership()
+    private void ResubmitOnLeaderChange()
     {
         var now = (_node.Leader, _node.Term);
-        if (now == _handedOverTo) return;
-        _handedOverTo = now;
+        if (now == _submittedTo) return;
+        _submittedTo = now;
         if (now.Leader is null) return;
-        foreach (var proposal in _proposals.InOrder.Where(proposal => proposal.HandedTo is not null))
+        foreach (var proposal in _proposals.InOrder.Where(proposal => proposal.SubmittedTo is not null))
         {
-            QueueAgain(proposal);
+            Enqueue(proposal);
         }
 
-        _reads.AskAgain(_ => true);
-        _mayAskForReads = true;
+        _reads.Retry(_ => true);
+        _maySendReads = true;
     }
 
-    private void QueueAgain(OpenProposal proposal)
+    private void Enqueue(PendingProposal proposal)
     {
-        proposal.HandedTo = null;
+        proposal.SubmittedTo = null;
         if (proposal.IsQueued) return;
         proposal.IsQueued = true;
-        _toHandOver.Enqueue(proposal);
+        _toSubmit.Enqueue(proposal);
     }
 
     /// <summary>
     /// Batches all queued proposals into one entry, so that the log, the disk and the peers handle one item per
     /// iteration (ADR 0016).
     /// </summary>
-    private void HandOver()
+    private void FlushProposals()
     {
-        if (_toHandOver.Count == 0 || _node.Leader is not { } leader) return;
+        if (_toSubmit.Count == 0 || _node.Leader is not { } leader) return;
         // While a local write is in flight, another entry would only queue behind it. Wait, so that later proposals
         // share the next entry.
-        if (leader == _node.Self && _node.Durable < _node.LastIndex && _toHandOver.Count < HeldProposalsMax) return;
-        if (!_isHandOverDue && _toHandOver.Count < HeldProposalsMax && _rim.TryPutOffHandOver()) return;
-        _isHandOverDue = false;
-        var batch = new List<OpenProposal>(_toHandOver.Count);
+        if (leader == _node.Self && _node.Durable < _node.LastIndex && _toSubmit.Count < HeldProposalsMax) return;
+        if (!_isFlushDue && _toSubmit.Count < HeldProposalsMax && _io.TryDeferFlush()) return;
+        _isFlushDue = false;
+        var batch = new List<PendingProposal>(_toSubmit.Count);
         var sizeBytes = 0;
-        while (_toHandOver.TryDequeue(out var proposal))
+        while (_toSubmit.TryDequeue(out var proposal))
         {
             proposal.IsQueued = false;
-            if (!_proposals.IsOpen(proposal)) continue;
+            if (!_proposals.IsPending(proposal)) continue;
             if (batch.Count > 0 && sizeBytes + proposal.Command.Length > EntrySizeBytesMax)
             {
-                HandOver(leader, batch);
+                FlushProposals(leader, batch);
                 batch = [];
                 sizeBytes = 0;
             }
 
-            (proposal.HandedTo, proposal.HandedAtTick) = (leader, _nowTick);
+            (proposal.SubmittedTo, proposal.SubmittedAtTick) = (leader, _nowTick);
             batch.Add(proposal);
             sizeBytes += proposal.Command.Length;
         }
 
-        if (batch.Count > 0) HandOver(leader, batch);
+        if (batch.Count > 0) FlushProposals(leader, batch);
     }
 
-    private void HandOver(ReplicaId leader, List<OpenProposal> batch)
+    private void FlushProposals(ReplicaId leader, List<PendingProposal> batch)
     {
         var commands = new NumberedCommand[batch.Count];
         for (var i = 0; i < commands.Length; i++)
@@ -401,31 +402,31 @@ internal sealed class ReplicaCore
         var payload = ProposalCodec.Encode(_self, _proposals.Incarnation, _proposals.Oldest, commands);
         if (leader == _node.Self)
         {
-            _handedOver.Add(batch);
-            _node.Step(new Input.Propose([new Proposal((ulong)_handedOver.Count, payload)]), _effects);
+            _submittedBatches.Add(batch);
+            _node.Step(new Input.Propose([new Proposal((ulong)_submittedBatches.Count, payload)]), _effects);
             return;
         }
 
         foreach (var proposal in batch) proposal.MayBeInLog = true;
-        _rim.Send(
+        _io.Send(
             new PeerMessage.Forward(
                 _node.Self, leader, _proposals.Incarnation, [.. batch.Select(proposal => proposal.Sequence)], payload));
     }
 
-    private void AskForReads()
+    private void RequestReadIndex()
     {
-        if (!_mayAskForReads || !_reads.HasWaiting || _node.Leader is not { } leader) return;
-        var ask = _reads.Ask(_nowTick);
-        if (leader == _node.Self) _node.Step(new Input.Read([ask]), _effects);
-        else _rim.Send(new PeerMessage.AskRead(_node.Self, leader, _proposals.Incarnation, ask));
+        if (!_maySendReads || !_reads.HasWaiting || _node.Leader is not { } leader) return;
+        var request = _reads.StartBatch(_nowTick);
+        if (leader == _node.Self) _node.Step(new Input.Read([request]), _effects);
+        else _io.Send(new PeerMessage.ReadIndexRequest(_node.Self, leader, _proposals.Incarnation, request));
     }
 
-    private void CarryOut()
+    private void ExecuteEffects()
     {
         if (_effects.WriteNumber != 0)
         {
             _disk.Written(_effects.WriteNumber);
-            _rim.Persist(
+            _io.Persist(
                 new LogWrite(
                     _effects.WriteNumber, _effects.HardState, _effects.Install is null ? null : _received,
                     [.. _effects.Entries]));
@@ -433,18 +434,18 @@ internal sealed class ReplicaCore
 
         Send(_effects.Messages);
         Apply();
-        Answer([.. _effects.Answers]);
+        HandleResponses([.. _effects.Responses]);
         _effects.Clear();
-        _handedOver.Clear();
+        _submittedBatches.Clear();
     }
 
     private void Send(List<Message> messages)
     {
         for (var i = 0; i < messages.Count; i++)
         {
-            if (Outbox.IsSuperfluous(messages, i)) continue;
-            if (messages[i] is InstallSnapshot install) _rim.SendSnapshot(install);
-            else _rim.Send(new PeerMessage.Consensus(messages[i]));
+            if (Outbox.IsSuperseded(messages, i)) continue;
+            if (messages[i] is InstallSnapshot install) _io.SendSnapshot(install);
+            else _io.Send(new PeerMessage.Consensus(messages[i]));
         }
     }
 
@@ -456,99 +457,100 @@ internal sealed class ReplicaCore
             _state = _received.State;
             _received = null;
             _leases.Restart(_state.View);
-            _membership.Installed(_effects.Install);
+            _membership.OnSnapshotInstalled(_effects.Install);
             _comparison.Restart(_effects.Install.Index);
             _snapshots.Restart();
-            _rim.Publish(_state.View);
+            _io.Publish(_state.View);
         }
 
         if (_effects.Committed.Count == 0) return;
         foreach (var entry in _effects.Committed)
         {
-            _snapshots.Applied(entry.Index, entry.SizeBytes);
-            _membership.Applied(entry);
+            _snapshots.OnApplied(entry.Index, entry.SizeBytes);
+            _membership.OnApplied(entry);
             foreach (var (id, result) in _state.Apply(entry))
             {
-                if (_proposals.Settle(id) is { } proposal)
+                if (_proposals.Remove(id) is { } proposal)
                 {
                     _outcomes.Add((proposal, new ProposalOutcome.Committed(result)));
                 }
             }
 
-            _comparison.Applied(entry.Index, _state);
+            _comparison.OnApplied(entry.Index, _state);
         }
 
-        foreach (var lease in _state.TouchedLeases) _leases.Follow(lease, _state.View.GetLease(lease));
-        _state.ForgetTouchedLeases();
-        _rim.Publish(_state.View);
+        foreach (var lease in _state.TouchedLeases) _leases.Track(lease, _state.View.GetLease(lease));
+        _state.ClearTouchedLeases();
+        _io.Publish(_state.View);
     }
 
-    private void Answer(IReadOnlyList<Answer> answers)
+    private void HandleResponses(IReadOnlyList<Response> responses)
     {
-        foreach (var answer in answers)
+        foreach (var response in responses)
         {
-            switch (answer)
+            switch (response)
             {
                 case var change when MembershipChanges.Owns(change.Context):
-                    _membership.Answered(change);
+                    _membership.OnRaftResponse(change);
                     break;
-                case Answer.Proposed(var context, _, _):
-                    foreach (var proposal in HandedOver(context)) proposal.MayBeInLog = true;
+                case Response.Proposed(var context, _, _):
+                    foreach (var proposal in SubmittedBatch(context)) proposal.MayBeInLog = true;
                     break;
-                case Answer.ProposalRefused(var context, var reason, _):
-                    foreach (var proposal in HandedOver(context)) Refuse(proposal, reason);
+                case Response.ProposalRejected(var context, var reason, _):
+                    foreach (var proposal in SubmittedBatch(context)) Reject(proposal, reason);
                     break;
-                case Answer.ReadReady(var context, var index):
-                    if (_askedByPeers.Remove(context, out var asker)) Reply(asker, index);
-                    else _reads.Answered(context, index);
+                case Response.ReadReady(var context, var index):
+                    if (_peerReads.Remove(context, out var requester)) Reply(requester, index);
+                    else _reads.OnReadIndex(context, index);
                     break;
-                case Answer.ReadRefused(var context, _):
-                    if (_askedByPeers.Remove(context, out var refusedAsker)) Reply(refusedAsker, null);
-                    else RefuseRead(context);
+                case Response.ReadRejected(var context, _):
+                    if (_peerReads.Remove(context, out var rejectedRequester)) Reply(rejectedRequester, null);
+                    else RejectRead(context);
                     break;
             }
         }
     }
 
     // Forwarded proposals have no context. Their origins see them when they are applied.
-    private List<OpenProposal> HandedOver(ulong context) =>
-        context == 0 || context > (ulong)_handedOver.Count ? [] : _handedOver[(int)context - 1];
+    private List<PendingProposal> SubmittedBatch(ulong context) =>
+        context == 0 || context > (ulong)_submittedBatches.Count ? [] : _submittedBatches[(int)context - 1];
 
-    private void Refuse(OpenProposal proposal, RefusalReason reason)
+    private void Reject(PendingProposal proposal, RejectionReason reason)
     {
-        proposal.HandedTo = null;
-        if (reason != RefusalReason.TooMuchInFlight || proposal.MayBeInLog) return;
-        _proposals.Settle(proposal);
+        proposal.SubmittedTo = null;
+        if (reason != RejectionReason.TooMuchInFlight || proposal.MayBeInLog) return;
+        _proposals.Remove(proposal);
         var outcome = new ProposalOutcome.Rejected("too many bytes are waiting to be committed; retry later");
         _outcomes.Add((proposal, outcome));
     }
 
     // The leader would reject it again, so wait for the next tick.
-    private void RefuseRead(ulong ask)
+    private void RejectRead(ulong request)
     {
-        _reads.Refused(ask);
-        _mayAskForReads = false;
+        _reads.OnRejected(request);
+        _maySendReads = false;
     }
 
-    private void Reply((ReplicaId Peer, ulong Incarnation, ulong Ask) asker, LogIndex? index) =>
-        _rim.Send(new PeerMessage.AnswerRead(_node.Self, asker.Peer, asker.Incarnation, asker.Ask, index));
+    private void Reply((ReplicaId Peer, ulong Incarnation, ulong Ask) requester, LogIndex? index) =>
+        _io.Send(
+            new PeerMessage.ReadIndexResponse(_node.Self, requester.Peer, requester.Incarnation, requester.Ask, index));
 
     // Checked in every iteration: a snapshot may have become due while the last one was being written, and no further
     // entry may arrive.
     private void SaveSnapshotIfDue()
     {
         if (!_snapshots.IsDue) return;
-        _snapshots.Begin();
-        _rim.SaveSnapshot(_state.TakeImage(_node.MarkAt(_node.Applied)));
+        _snapshots.OnSaveStarted();
+        _io.SaveSnapshot(_state.CaptureImage(_node.MarkAt(_node.Applied)));
     }
 
-    private void Compact(SnapshotMark saved, LogIndex compactTo)
+    private void Compact(SnapshotMetadata saved, LogIndex compactTo)
     {
         // Keep the WAL from the older of the two snapshots on, so that recovery can use that one if the latest is
         // corrupt.
         var older = saved.Index < _node.Snapshot.Index ? saved.Index : _node.Snapshot.Index;
         _node.Step(new Input.SnapshotTaken(saved, compactTo), _effects);
-        _rim.CompactLog(older < _node.CompactedTo ? older : _node.CompactedTo);
+        _io.CompactLog(older < _node.CompactedTo ? older : _node.CompactedTo);
     }
 
     private void CompleteCallers()
@@ -557,15 +559,15 @@ internal sealed class ReplicaCore
         if (leadership != _leadership)
         {
             _leadership = leadership;
-            _rim.Publish(leadership);
-            _rim.Publish(_membership.Members);
+            _io.Publish(leadership);
+            _io.Publish(_membership.Members);
         }
 
-        FollowConfiguration();
+        PublishConfiguration();
         _progress = CurrentProgress();
         // At this point the state matches the Raft core's applied index. Earlier in the iteration it may lag.
-        foreach (var complete in _imageTakers) complete(_state.TakeImage(_node.MarkAt(_node.Applied)));
-        _imageTakers.Clear();
+        foreach (var complete in _imageRequests) complete(_state.CaptureImage(_node.MarkAt(_node.Applied)));
+        _imageRequests.Clear();
 
         // Complete callers last, so that one that continues immediately sees the updated state.
         foreach (var (proposal, outcome) in _outcomes) proposal.Complete(outcome);
@@ -584,17 +586,17 @@ internal sealed class ReplicaCore
 
     private Leadership CurrentLeadership() => new(_self, ToMember(_node.Leader), (long)_node.Term.Value, _node.IsReady);
 
-    private void FollowConfiguration()
+    private void PublishConfiguration()
     {
-        if (ReferenceEquals(_followed.Newest, _node.Configuration)
-            && ReferenceEquals(_followed.Committed, _membership.Committed))
+        if (ReferenceEquals(_publishedConfiguration.Newest, _node.Configuration)
+            && ReferenceEquals(_publishedConfiguration.Committed, _membership.Committed))
         {
             return;
         }
 
-        _followed = (_node.Configuration, _membership.Committed);
-        _rim.Follow(_node.Configuration, _membership.Committed);
-        _rim.Publish(_membership.Members);
+        _publishedConfiguration = (_node.Configuration, _membership.Committed);
+        _io.OnConfigurationChanged(_node.Configuration, _membership.Committed);
+        _io.Publish(_membership.Members);
     }
 
     private static MemberId? ToMember(ReplicaId? id) => id is { } known ? new MemberId(known.Value) : null;

@@ -21,7 +21,7 @@ internal sealed class ReplicaState(StoreState store, SessionTable sessions)
 
     public StoreView View => store.View;
 
-    /// <summary>The leases that entries have changed since the last <see cref="ForgetTouchedLeases"/>.</summary>
+    /// <summary>The leases that entries have changed since the last <see cref="ClearTouchedLeases"/>.</summary>
     public IReadOnlyList<LeaseId> TouchedLeases => _touchedLeases;
 
     /// <summary>
@@ -38,7 +38,7 @@ internal sealed class ReplicaState(StoreState store, SessionTable sessions)
         var applied = new List<AppliedRequest>(proposals.Count);
         foreach (var (id, command) in proposals)
         {
-            if (!sessions.TryEnter(id)) continue;
+            if (!sessions.TryAdd(id)) continue;
             applied.Add(new AppliedRequest(id, store.Apply(command)));
             _touchedLeases.AddRange(store.TouchedLeases);
         }
@@ -49,13 +49,13 @@ internal sealed class ReplicaState(StoreState store, SessionTable sessions)
     /// <summary>
     /// A hash of the records, revision, leases and limits. Equal on members that have applied the same entries.
     /// </summary>
-    public ulong Hash => store.View.WholeHash;
+    public ulong Hash => store.View.FullStateHash;
 
-    /// <summary>See <see cref="StoreState.SpaceRefusals"/>.</summary>
-    public long SpaceRefusals => store.SpaceRefusals;
+    /// <summary>See <see cref="StoreState.SpaceRejections"/>.</summary>
+    public long SpaceRejections => store.SpaceRejections;
 
     /// <summary>Changes the state outside the log, to test divergence detection.</summary>
-    internal void Damage(Command command) => store.Apply(command);
+    internal void Corrupt(Command command) => store.Apply(command);
 
     /// <summary>
     /// Skips to a later revision and compacts all history before it, so that readers at earlier revisions must relist.
@@ -66,15 +66,15 @@ internal sealed class ReplicaState(StoreState store, SessionTable sessions)
         store.Apply(new Compact(revision));
     }
 
-    public void ForgetTouchedLeases() => _touchedLeases.Clear();
+    public void ClearTouchedLeases() => _touchedLeases.Clear();
 
     /// <summary>
     /// Returns an immutable copy for a snapshot at <paramref name="mark"/>. Copying the store copies only a reference.
     /// </summary>
-    public ReplicaImage TakeImage(SnapshotMark mark) => new(mark, store.View, sessions.Copy());
+    public ReplicaImage CaptureImage(SnapshotMetadata mark) => new(mark, store.View, sessions.Copy());
 }
 
 internal readonly record struct AppliedRequest(RequestId Id, Result Result);
 
 /// <summary>The state at one index, which can be written to disk while later entries are applied.</summary>
-internal sealed record ReplicaImage(SnapshotMark Mark, StoreView View, SessionTable Sessions);
+internal sealed record ReplicaImage(SnapshotMetadata Mark, StoreView View, SessionTable Sessions);

@@ -38,7 +38,7 @@ internal sealed class SessionTable
     }
 
     /// <summary>Records a request. Returns true the first time, and false for every duplicate, however late.</summary>
-    public bool TryEnter(RequestId id)
+    public bool TryAdd(RequestId id)
     {
         if (!_sessions.TryGetValue(id.Origin.Value, out var session) || session.Incarnation < id.Incarnation)
         {

@@ -10,10 +10,10 @@ namespace ControlPlane.Scheduler.Columns;
 internal sealed class AmountColumn
 {
     // Precise enough to distinguish nodes, and small enough that the sum of 64 resources fits in 32 bits.
-    private const int ShortBits = 24;
+    private const int CoarseBits = 24;
 
     /// <summary>The bound of coarse amounts in both directions. It exceeds any node's capacity.</summary>
-    public const int ShortLimit = 1 << (ShortBits + 1);
+    public const int CoarseLimit = 1 << (CoarseBits + 1);
 
     private readonly bool _isScaled;
     private int _shift;
@@ -23,13 +23,13 @@ internal sealed class AmountColumn
     /// </param>
     public AmountColumn(int length, bool isScaled)
     {
-        (Exact, Short, _isScaled) = (new long[length], new int[length], isScaled);
+        (Exact, Coarse, _isScaled) = (new long[length], new int[length], isScaled);
         Scale(0);
     }
 
     public long[] Exact { get; private set; }
 
-    public int[] Short { get; private set; }
+    public int[] Coarse { get; private set; }
 
     /// <summary>The left shift that converts an exact amount to a coarse one.</summary>
     public int Shift => _shift;
@@ -38,38 +38,38 @@ internal sealed class AmountColumn
     public void Set(int row, long amount)
     {
         Exact[row] = amount;
-        Short[row] = ShortOf(amount);
+        Coarse[row] = CoarseOf(amount);
     }
 
     public void Add(int row, long change) => Set(row, Exact[row] + change);
 
-    /// <summary>Converts an exact amount to its <see cref="Short"/> form.</summary>
+    /// <summary>Converts an exact amount to its <see cref="Coarse"/> form.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public int ShortOf(long amount) => _shift < 0
-        ? (int)Math.Clamp(amount >> -_shift, -ShortLimit, ShortLimit)
-        : (int)Math.Clamp(amount, -(ShortLimit >> _shift), ShortLimit >> _shift) << _shift;
+    public int CoarseOf(long amount) => _shift < 0
+        ? (int)Math.Clamp(amount >> -_shift, -CoarseLimit, CoarseLimit)
+        : (int)Math.Clamp(amount, -(CoarseLimit >> _shift), CoarseLimit >> _shift) << _shift;
 
     /// <summary>Returns whether an amount converts without rounding.</summary>
-    public bool IsWhole(long amount) => _shift >= 0 || (amount & ((1L << -_shift) - 1)) == 0;
+    public bool IsExactlyRepresentable(long amount) => _shift >= 0 || (amount & ((1L << -_shift) - 1)) == 0;
 
     /// <summary>Adds rows.</summary>
     /// <param name="amount">The free amount of each new row.</param>
     public void Grow(int length, long amount)
     {
         var from = Exact.Length;
-        var (exact, rounded) = (Exact, Short);
+        var (exact, rounded) = (Exact, Coarse);
         Array.Resize(ref exact, length);
         Array.Resize(ref rounded, length);
-        (Exact, Short) = (exact, rounded);
+        (Exact, Coarse) = (exact, rounded);
         for (var row = from; row < length; row++) Set(row, amount);
     }
 
     /// <summary>Rescales the column so that the largest node's amount fills 24 bits.</summary>
     public void Scale(long most)
     {
-        var shift = _isScaled ? ShortBits - (64 - BitOperations.LeadingZeroCount((ulong)most)) : 0;
+        var shift = _isScaled ? CoarseBits - (64 - BitOperations.LeadingZeroCount((ulong)most)) : 0;
         if (shift == _shift) return;
         _shift = shift;
-        for (var row = 0; row < Exact.Length; row++) Short[row] = ShortOf(Exact[row]);
+        for (var row = 0; row < Exact.Length; row++) Coarse[row] = CoarseOf(Exact[row]);
     }
 }

@@ -41,7 +41,7 @@ internal sealed class GpuColumn
     /// Clears the bits of rows whose individual GPUs cannot fit the request, even if their total could.
     /// </summary>
     /// <param name="rows">A row bitmap, lowest bit first.</param>
-    public void Close(long amount, Span<byte> rows, int rowCount)
+    public void Filter(long amount, Span<byte> rows, int rowCount)
     {
         for (var row = 0; row < rowCount; row++)
         {
@@ -73,14 +73,14 @@ internal sealed class GpuColumn
     /// first idle ones.
     /// </param>
     /// <returns>The allocated GPUs.</returns>
-    public GpuSet Take(int row, long amount, GpuSet gpus)
+    public GpuSet Allocate(int row, long amount, GpuSet gpus)
     {
         if (gpus.Count != Math.Max(1, CountOf(amount))) gpus = Choose(row, amount);
         Change(row, amount, gpus, -1);
         return gpus;
     }
 
-    public void Give(int row, long amount, GpuSet gpus) => Change(row, amount, gpus, 1);
+    public void Release(int row, long amount, GpuSet gpus) => Change(row, amount, gpus, 1);
 
     private static int CountOf(long amount) => (int)Math.Min(amount / Whole, GpuSet.CountMax);
 

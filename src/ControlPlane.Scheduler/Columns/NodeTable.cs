@@ -32,7 +32,7 @@ public sealed class NodeTable
     internal const int MemoryResource = 1;
 
     // A reader that falls further behind than this many changes rescans every row.
-    private const int ChangesKept = 4096;
+    private const int ChangesRetained = 4096;
 
     private readonly Dictionary<string, int> _resources = [];
     private readonly List<string> _resourceNames = [];
@@ -41,14 +41,14 @@ public sealed class NodeTable
     private readonly List<bool> _isHostPort = [];
     private readonly Dictionary<string, int> _rowOf = [];
     private readonly Dictionary<string, Topology> _topologies = new(StringComparer.Ordinal);
-    private readonly PriorityQueue<int, int> _holes = new();
-    private readonly List<int> _factChanges = [];
+    private readonly PriorityQueue<int, int> _unusedRows = new();
+    private readonly List<int> _attributeChanges = [];
 
     // A ring buffer stored twice, so that any range of it is contiguous.
-    private readonly int[] _changedRows = new int[2 * ChangesKept];
+    private readonly int[] _changedRows = new int[2 * ChangesRetained];
     private AmountColumn[] _free = [];
     private long[][] _allocatable = [];
-    private NodeFacts?[] _facts = [];
+    private NodeAttributes?[] _attributes = [];
     private int[] _versions = [];
     private long _changeCount;
     private int _gpu = -1;
@@ -66,19 +66,19 @@ public sealed class NodeTable
     public int ResourceCount => _resourceNames.Count;
 
     /// <summary>
-    /// Incremented whenever a node is added or removed or its attributes change. <see cref="Unseen"/> returns the
+    /// Incremented whenever a node is added or removed or its attributes change. <see cref="ChangedAttributes"/> returns the
     /// affected rows.
     /// </summary>
-    public int FactsVersion => _factsVersionBase + _factChanges.Count;
+    public int AttributesVersion => _attributesVersionBase + _attributeChanges.Count;
 
-    private int _factsVersionBase;
+    private int _attributesVersionBase;
 
     /// <summary>
     /// Incremented whenever an unschedulable pod might now fit: a node was added or changed, or resources were
     /// released.
     /// </summary>
     /// <remarks>Restore an earlier value only after undoing all changes since then.</remarks>
-    public long RoomVersion { get; set; } = 1;
+    public long AvailabilityVersion { get; set; } = 1;
 
     /// <summary>
     /// Incremented whenever a node's allocatable resources or attributes change. Pod allocations do not affect it.
@@ -100,8 +100,8 @@ public sealed class NodeTable
         _allocatableMax.Add(isHostPort ? 1 : 0);
         _totals.Add(0);
         _free = [.. _free, new(0, isScaled: !isHostPort)];
-        _free[id].Grow(_facts.Length, name == "pods" ? Absent : isHostPort ? 1 : 0);
-        _allocatable = [.. _allocatable, new long[_facts.Length]];
+        _free[id].Grow(_attributes.Length, name == "pods" ? Absent : isHostPort ? 1 : 0);
+        _allocatable = [.. _allocatable, new long[_attributes.Length]];
         if (isHostPort) Array.Fill(_allocatable[id], 1);
         return id;
     }
@@ -122,7 +122,7 @@ public sealed class NodeTable
     public int RowOf(string nodeName) => _rowOf.TryGetValue(nodeName, out var row) ? row : BestFit.None;
 
     /// <summary>Returns a row's node attributes, or null for an unused row.</summary>
-    public NodeFacts? FactsOf(int row) => _facts[row];
+    public NodeAttributes? AttributesOf(int row) => _attributes[row];
 
     public long FreeOf(int row, int resource) => _free[resource].Exact[row];
 
@@ -146,7 +146,7 @@ public sealed class NodeTable
     /// <summary>Returns the largest allocatable amount of a resource on any node.</summary>
     public long LargestOf(int resource) => _allocatable[resource].Take(RowCount).Append(0).Max();
 
-    internal RowSieve Sieve => field ??= new(this);
+    internal NodePrefilter Prefilter => field ??= new(this);
 
     /// <summary>The per-GPU allocations.</summary>
     internal GpuColumn Gpus { get; } = new();
@@ -170,15 +170,15 @@ public sealed class NodeTable
     /// all rows if that is shorter or the changes are no longer retained.
     /// </summary>
     /// <param name="changeCount">-1 for a new reader.</param>
-    internal RowSequence ChangedSince(long changeCount) => KnowsChangesSince(changeCount)
-        ? new(_changedRows.AsSpan((int)(changeCount % ChangesKept), (int)(_changeCount - changeCount)), -1)
+    internal RowSequence ChangedSince(long changeCount) => HasChangeLogSince(changeCount)
+        ? new(_changedRows.AsSpan((int)(changeCount % ChangesRetained), (int)(_changeCount - changeCount)), -1)
         : new([], RowCount);
 
     /// <summary>
     /// Returns whether <see cref="ChangedSince"/> would return individual changes rather than all rows.
     /// </summary>
-    internal bool KnowsChangesSince(long changeCount) =>
-        changeCount >= 0 && _changeCount - changeCount <= Math.Min(ChangesKept, RowCount);
+    internal bool HasChangeLogSince(long changeCount) =>
+        changeCount >= 0 && _changeCount - changeCount <= Math.Min(ChangesRetained, RowCount);
 
     /// <summary>The total number of changes to free amounts.</summary>
     internal long ChangeCount => _changeCount;
@@ -195,14 +195,14 @@ public sealed class NodeTable
     /// <summary>Adds or updates a node, keeping its pods' allocations.</summary>
     /// <param name="allocatable">The amounts by resource. Omitted resources are zero.</param>
     /// <returns>The node's row.</returns>
-    public int Set(NodeFacts facts, IEnumerable<ResourceAmount> allocatable)
+    public int Set(NodeAttributes attributes, IEnumerable<ResourceAmount> allocatable)
     {
-        var isNew = !_rowOf.TryGetValue(facts.Name, out var row);
+        var isNew = !_rowOf.TryGetValue(attributes.Name, out var row);
         if (isNew)
         {
-            row = _holes.TryDequeue(out var hole, out _) ? hole : RowCount++;
+            row = _unusedRows.TryDequeue(out var hole, out _) ? hole : RowCount++;
             EnsureRows(RowCount);
-            _rowOf.Add(facts.Name, row);
+            _rowOf.Add(attributes.Name, row);
             for (var resource = 0; resource < ResourceCount; resource++)
             {
                 _free[resource].Set(row, 0);
@@ -210,11 +210,11 @@ public sealed class NodeTable
             }
         }
 
-        if (isNew || !facts.Equals(_facts[row]))
+        if (isNew || !attributes.Equals(_attributes[row]))
         {
-            _facts[row] = facts;
-            _factChanges.Add(row);
-            RoomVersion++;
+            _attributes[row] = attributes;
+            _attributeChanges.Add(row);
+            AvailabilityVersion++;
             CapacityVersion++;
         }
 
@@ -227,7 +227,7 @@ public sealed class NodeTable
             if (_isHostPort[resource]) wanted[resource] = 1;
             else _totals[resource] += wanted[resource] - _allocatable[resource][row];
             if (resource == _gpu) Gpus.Resize(row, _allocatable[resource][row], wanted[resource]);
-            if (wanted[resource] > _allocatable[resource][row]) RoomVersion++;
+            if (wanted[resource] > _allocatable[resource][row]) AvailabilityVersion++;
             if (wanted[resource] != _allocatable[resource][row]) CapacityVersion++;
             _free[resource].Add(row, wanted[resource] - _allocatable[resource][row]);
             _allocatable[resource][row] = wanted[resource];
@@ -243,10 +243,10 @@ public sealed class NodeTable
     public void Remove(string nodeName)
     {
         if (!_rowOf.Remove(nodeName, out var row)) return;
-        _facts[row] = null;
-        _factChanges.Add(row);
+        _attributes[row] = null;
+        _attributeChanges.Add(row);
         CapacityVersion++;
-        _holes.Enqueue(row, row);
+        _unusedRows.Enqueue(row, row);
         Touch(row);
         Gpus.Clear(row);
         for (var resource = 0; resource < ResourceCount; resource++)
@@ -262,55 +262,55 @@ public sealed class NodeTable
     /// <summary>Allocates a pod's requests on a row.</summary>
     /// <param name="gpus">The GPUs to use, or an empty set for any.</param>
     /// <returns>The allocated GPUs, which must be passed back on release.</returns>
-    public GpuSet Take(int row, ImmutableArray<ResourceAmount> requests, GpuSet gpus = default)
+    public GpuSet Allocate(int row, ImmutableArray<ResourceAmount> requests, GpuSet gpus = default)
     {
         var taken = default(GpuSet);
         Touch(row);
         foreach (var request in requests)
         {
             _free[request.Resource].Add(row, -request.Amount);
-            if (request.Resource == _gpu && request.Amount > 0) taken = Gpus.Take(row, request.Amount, gpus);
+            if (request.Resource == _gpu && request.Amount > 0) taken = Gpus.Allocate(row, request.Amount, gpus);
         }
 
         return taken;
     }
 
     /// <summary>Releases a pod's requests.</summary>
-    /// <param name="gpus">The result of <see cref="Take"/>.</param>
-    public void Give(int row, ImmutableArray<ResourceAmount> requests, GpuSet gpus = default)
+    /// <param name="gpus">The result of <see cref="Allocate"/>.</param>
+    public void Release(int row, ImmutableArray<ResourceAmount> requests, GpuSet gpus = default)
     {
         Touch(row);
         foreach (var request in requests)
         {
             _free[request.Resource].Add(row, request.Amount);
-            if (request.Resource == _gpu) Gpus.Give(row, request.Amount, gpus);
+            if (request.Resource == _gpu) Gpus.Release(row, request.Amount, gpus);
         }
 
-        RoomVersion++;
+        AvailabilityVersion++;
     }
 
     /// <summary>Reassigns a pod's GPUs on its row. The free amounts do not change.</summary>
     /// <param name="gpus">The pod's current GPUs.</param>
-    public GpuSet ChooseGpus(int row, ImmutableArray<ResourceAmount> requests, GpuSet gpus)
+    public GpuSet ReassignGpus(int row, ImmutableArray<ResourceAmount> requests, GpuSet gpus)
     {
         if (gpus.Count == 0) return gpus;
         Touch(row);
-        Gpus.Give(row, GpuMilliOf(requests), gpus);
-        return Gpus.Take(row, GpuMilliOf(requests), default);
+        Gpus.Release(row, GpuMilliOf(requests), gpus);
+        return Gpus.Allocate(row, GpuMilliOf(requests), default);
     }
 
     /// <summary>
     /// Returns the rows whose attributes changed since a reader's last call, possibly with duplicates. Returns all rows
     /// for a new or lagging reader.
     /// </summary>
-    /// <param name="factsSeen">The reader's cursor, which this call advances. -1 for a new reader.</param>
-    internal RowSequence Unseen(ref int factsSeen)
+    /// <param name="attributesSeen">The reader's cursor, which this call advances. -1 for a new reader.</param>
+    internal RowSequence ChangedAttributes(ref int attributesSeen)
     {
-        var from = factsSeen;
-        factsSeen = FactsVersion;
-        return from < _factsVersionBase
+        var from = attributesSeen;
+        attributesSeen = AttributesVersion;
+        return from < _attributesVersionBase
             ? new([], RowCount)
-            : new(CollectionsMarshal.AsSpan(_factChanges)[(from - _factsVersionBase)..], -1);
+            : new(CollectionsMarshal.AsSpan(_attributeChanges)[(from - _attributesVersionBase)..], -1);
     }
 
     /// <summary>
@@ -318,24 +318,24 @@ public sealed class NodeTable
     /// </summary>
     internal void TrimChanges()
     {
-        if (_factChanges.Count <= Math.Max(1024, RowCount)) return;
-        _factsVersionBase += _factChanges.Count;
-        _factChanges.Clear();
+        if (_attributeChanges.Count <= Math.Max(1024, RowCount)) return;
+        _attributesVersionBase += _attributeChanges.Count;
+        _attributeChanges.Clear();
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private void Touch(int row)
     {
         _versions[row]++;
-        var place = (int)(_changeCount++ % ChangesKept);
-        _changedRows[place] = _changedRows[place + ChangesKept] = row;
+        var place = (int)(_changeCount++ % ChangesRetained);
+        _changedRows[place] = _changedRows[place + ChangesRetained] = row;
     }
 
     private void EnsureRows(int rowCount)
     {
-        if (rowCount <= _facts.Length) return;
+        if (rowCount <= _attributes.Length) return;
         var length = BestFit.Padded(Math.Max(64, rowCount * 2));
-        Array.Resize(ref _facts, length);
+        Array.Resize(ref _attributes, length);
         Array.Resize(ref _versions, length);
         for (var resource = 0; resource < ResourceCount; resource++)
         {

@@ -14,7 +14,7 @@ public sealed class Topology
     private int[] _domainOf = [];
     private int[] _sums = [];
     private bool[] _marks = [];
-    private int _factsSeen = -1;
+    private int _attributesSeen = -1;
     private (int FactsVersion, bool IsTrue) _byNode = (-1, false);
 
     internal Topology(NodeTable table, string label) => (_table, Label) = (table, label);
@@ -36,14 +36,14 @@ public sealed class Topology
     {
         get
         {
-            if (_byNode.FactsVersion == _table.FactsVersion) return _byNode.IsTrue;
+            if (_byNode.FactsVersion == _table.AttributesVersion) return _byNode.IsTrue;
             var nodeCounts = Zeros();
             foreach (var domain in DomainOfRows())
             {
                 if (domain != None) nodeCounts[domain]++;
             }
 
-            _byNode = (_table.FactsVersion, nodeCounts.Count(1) == _table.NodeCount);
+            _byNode = (_table.AttributesVersion, nodeCounts.Count(1) == _table.NodeCount);
             return _byNode.IsTrue;
         }
     }
@@ -51,18 +51,18 @@ public sealed class Topology
     /// <summary>Returns the current domain of each row, or <see cref="None"/>.</summary>
     internal ReadOnlySpan<int> DomainOfRows()
     {
-        if (_factsSeen == _table.FactsVersion) return _domainOf.AsSpan(0, _table.RowCount);
+        if (_attributesSeen == _table.AttributesVersion) return _domainOf.AsSpan(0, _table.RowCount);
         if (_domainOf.Length < _table.RowCount) Array.Resize(ref _domainOf, _table.RowCount * 2);
         // Rebuild occasionally, so that label values no longer in use do not accumulate.
         if (_domains.Count > 2 * (_table.RowCount + 32))
         {
             _domains.Clear();
-            _factsSeen = -1;
+            _attributesSeen = -1;
         }
 
-        foreach (var row in _table.Unseen(ref _factsSeen))
+        foreach (var row in _table.ChangedAttributes(ref _attributesSeen))
         {
-            _domainOf[row] = _table.FactsOf(row)?.Labels.TryGetValue(Label, out var value) == true
+            _domainOf[row] = _table.AttributesOf(row)?.Labels.TryGetValue(Label, out var value) == true
                 ? DomainOf(value)
                 : None;
         }

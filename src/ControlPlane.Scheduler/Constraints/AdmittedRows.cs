@@ -12,11 +12,11 @@ internal sealed class AdmittedRows(PlacementConstraints constraints)
 {
     // Keyed by identity, and retained while both the table and the constraints are alive.
     private static readonly ConditionalWeakTable<NodeTable, ConditionalWeakTable<PlacementConstraints, AdmittedRows>>
-        Known = [];
+        Cache = [];
 
     private byte[] _eligible = [];
     private byte[] _preferred = [];
-    private int _factsSeen = -1;
+    private int _attributesSeen = -1;
 
     /// <summary>A bitmap of the nodes that satisfy the constraints.</summary>
     public ReadOnlySpan<byte> Eligible => _eligible;
@@ -30,12 +30,12 @@ internal sealed class AdmittedRows(PlacementConstraints constraints)
     public int AvoidedCount { get; private set; }
 
     public static AdmittedRows Of(NodeTable table, PlacementConstraints constraints) =>
-        Known.GetOrCreateValue(table).GetOrAdd(constraints, static asked => new(asked));
+        Cache.GetOrCreateValue(table).GetOrAdd(constraints, static asked => new(asked));
 
     /// <summary>Re-evaluates the nodes that have changed.</summary>
-    public void Renew(NodeTable table)
+    public void Refresh(NodeTable table)
     {
-        if (_factsSeen == table.FactsVersion) return;
+        if (_attributesSeen == table.AttributesVersion) return;
         var needed = BestFit.Padded(table.RowCount) / 8;
         if (_eligible.Length < needed)
         {
@@ -43,13 +43,13 @@ internal sealed class AdmittedRows(PlacementConstraints constraints)
             Array.Resize(ref _preferred, needed * 2);
         }
 
-        foreach (var row in table.Unseen(ref _factsSeen)) Look(table, row);
+        foreach (var row in table.ChangedAttributes(ref _attributesSeen)) Evaluate(table, row);
     }
 
-    private void Look(NodeTable table, int row)
+    private void Evaluate(NodeTable table, int row)
     {
-        var facts = table.FactsOf(row);
-        var isEligible = facts is not null && constraints.Refusal(facts) is null;
+        var facts = table.AttributesOf(row);
+        var isEligible = facts is not null && constraints.RejectionReason(facts) is null;
         var isPreferred = isEligible && !constraints.Avoids(facts!);
         var wasAvoided = RowBits.Has(_eligible, row) && !RowBits.Has(_preferred, row);
         RowBits.Set(_eligible, row, isEligible);

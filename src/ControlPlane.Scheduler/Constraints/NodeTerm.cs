@@ -10,17 +10,17 @@ namespace ControlPlane.Scheduler.Constraints;
 /// </summary>
 public sealed record NodeTerm(ImmutableArray<NodeRequirement> Labels, ImmutableArray<NodeRequirement> Fields)
 {
-    public bool Holds(NodeFacts node)
+    public bool Matches(NodeAttributes node)
     {
         if (Labels.IsEmpty && Fields.IsEmpty) return false;
         foreach (var requirement in Labels)
         {
-            if (!requirement.Holds(node.Labels.GetValueOrDefault(requirement.Key))) return false;
+            if (!requirement.Matches(node.Labels.GetValueOrDefault(requirement.Key))) return false;
         }
 
         foreach (var requirement in Fields)
         {
-            if (!requirement.Holds(requirement.Key == "metadata.name" ? node.Name : null)) return false;
+            if (!requirement.Matches(requirement.Key == "metadata.name" ? node.Name : null)) return false;
         }
 
         return true;
@@ -42,7 +42,7 @@ public enum NodeOperator
 public sealed record NodeRequirement(string Key, NodeOperator Operator, ImmutableArray<string> Values)
 {
     /// <param name="actual">The label's value, or null if the node lacks the label.</param>
-    public bool Holds(string? actual) => Operator switch
+    public bool Matches(string? actual) => Operator switch
     {
         NodeOperator.In => actual is not null && Values.Contains(actual),
         NodeOperator.NotIn => actual is null || !Values.Contains(actual),

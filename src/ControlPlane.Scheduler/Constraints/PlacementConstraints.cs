@@ -19,7 +19,7 @@ public sealed record PlacementConstraints
     public ImmutableArray<Toleration> Tolerations { get; init; } = [];
 
     /// <summary>The node affinities of the pod's volumes, which must all match.</summary>
-    public ImmutableArray<DataPlace> Data { get; init; } = [];
+    public ImmutableArray<VolumeAffinity> Volumes { get; init; } = [];
 
     /// <summary>The node to use as long as it has capacity, or null.</summary>
     public string? NominatedNode { get; init; }
@@ -35,7 +35,7 @@ public sealed record PlacementConstraints
         && RequiredTerms.All(term => term.Fields.Any(requirement => requirement.Operator == NodeOperator.In));
 
     /// <summary>Returns null if the node is eligible, otherwise the reason, in kube-scheduler's wording.</summary>
-    public string? Refusal(NodeFacts node)
+    public string? RejectionReason(NodeAttributes node)
     {
         if (Obstacle is not null) return Obstacle;
         if (node.IsUnschedulable && !Tolerates(
@@ -45,9 +45,9 @@ public sealed record PlacementConstraints
         }
 
         if (!IsSelected(node)) return "node(s) didn't match Pod's node affinity/selector";
-        foreach (var place in Data)
+        foreach (var place in Volumes)
         {
-            if (!place.Nodes.Any(term => term.Holds(node)))
+            if (!place.Nodes.Any(term => term.Matches(node)))
             {
                 return $"node(s) had volume node affinity conflict ({place.Reason})";
             }
@@ -70,11 +70,11 @@ public sealed record PlacementConstraints
     /// Returns whether to use the node only as a last resort, because it has a PreferNoSchedule taint or another node
     /// is nominated.
     /// </summary>
-    public bool Avoids(NodeFacts node) => (NominatedNode is not null && NominatedNode != node.Name)
+    public bool Avoids(NodeAttributes node) => (NominatedNode is not null && NominatedNode != node.Name)
         || node.Taints.Any(taint => taint.Effect == TaintEffect.PreferNoSchedule && !Tolerates(taint));
 
     /// <summary>Returns whether the node has all topology keys of the pod's spread constraints.</summary>
-    public bool HasSpreadLabels(NodeFacts node)
+    public bool HasSpreadLabels(NodeAttributes node)
     {
         foreach (var label in SpreadLabels)
         {
@@ -85,18 +85,18 @@ public sealed record PlacementConstraints
     }
 
     /// <summary>Returns whether the pod tolerates all of the node's NoSchedule and NoExecute taints.</summary>
-    public bool ToleratesAll(NodeFacts node) =>
+    public bool ToleratesAll(NodeAttributes node) =>
         node.Taints.All(taint => taint.Effect == TaintEffect.PreferNoSchedule || Tolerates(taint));
 
     /// <summary>Returns whether the node matches the pod's node selector and required affinity.</summary>
-    public bool IsSelected(NodeFacts node)
+    public bool IsSelected(NodeAttributes node)
     {
         foreach (var (key, value) in NodeSelector)
         {
             if (!node.Labels.TryGetValue(key, out var actual) || actual != value) return false;
         }
 
-        return RequiredTerms.IsEmpty || RequiredTerms.Any(term => term.Holds(node));
+        return RequiredTerms.IsEmpty || RequiredTerms.Any(term => term.Matches(node));
     }
 
     private bool Tolerates(Taint taint) => Tolerations.Any(toleration => toleration.Tolerates(taint));

@@ -19,8 +19,8 @@ internal static class BestFitVector
     private static int Choose512(
         Demand demand, ReadOnlySpan<byte> eligible, int from, int rowCount, bool isSpreading, out int bestScore)
     {
-        var free = demand.ShortFree;
-        var request = demand.ShortRequest;
+        var free = demand.CoarseFree;
+        var request = demand.CoarseRequest;
         var bits = Vector512.Create(
             1, 1 << 1, 1 << 2, 1 << 3, 1 << 4, 1 << 5, 1 << 6, 1 << 7,
             1 << 8, 1 << 9, 1 << 10, 1 << 11, 1 << 12, 1 << 13, 1 << 14, 1 << 15);
@@ -58,8 +58,8 @@ internal static class BestFitVector
     private static int Choose256(
         Demand demand, ReadOnlySpan<byte> eligible, int from, int rowCount, bool isSpreading, out int bestScore)
     {
-        var free = demand.ShortFree;
-        var request = demand.ShortRequest;
+        var free = demand.CoarseFree;
+        var request = demand.CoarseRequest;
         var bits = Vector256.Create(1, 1 << 1, 1 << 2, 1 << 3, 1 << 4, 1 << 5, 1 << 6, 1 << 7);
         var flip = Vector256.Create(isSpreading ? -1 : 0);
         var (bestScores, bestBlocks) = (Vector256.Create(int.MaxValue), Vector256<int>.Zero);

@@ -18,15 +18,15 @@ namespace ControlPlane.Scheduler.Kernels;
 /// Whether the coarse request is unrounded, in which case a row that passes the coarse test fits.
 /// </param>
 internal readonly ref struct Demand(ReadOnlySpan<long[]> free, ReadOnlySpan<long> request,
-    ReadOnlySpan<int[]> shortFree, ReadOnlySpan<int> shortRequest, bool isExact)
+    ReadOnlySpan<int[]> coarseFree, ReadOnlySpan<int> coarseRequest, bool isExact)
 {
     public ReadOnlySpan<long[]> Free { get; } = free;
 
     public ReadOnlySpan<long> Request { get; } = request;
 
-    public ReadOnlySpan<int[]> ShortFree { get; } = shortFree;
+    public ReadOnlySpan<int[]> CoarseFree { get; } = coarseFree;
 
-    public ReadOnlySpan<int> ShortRequest { get; } = shortRequest;
+    public ReadOnlySpan<int> CoarseRequest { get; } = coarseRequest;
 
     public bool IsExact => isExact;
 
@@ -50,9 +50,9 @@ internal readonly ref struct Demand(ReadOnlySpan<long[]> free, ReadOnlySpan<long
     public int FreeOf(int row)
     {
         // Fast path: nearly every pod requests CPU, memory and a pod slot.
-        if (ShortFree is [var first, var second, var third]) return first[row] + second[row] + third[row];
+        if (CoarseFree is [var first, var second, var third]) return first[row] + second[row] + third[row];
         var sum = 0;
-        foreach (var column in ShortFree) sum += column[row];
+        foreach (var column in CoarseFree) sum += column[row];
         return sum;
     }
 }

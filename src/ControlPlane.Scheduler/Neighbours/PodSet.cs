@@ -27,7 +27,7 @@ public sealed class PodSet
     }
 
     /// <summary>Clears the bits of the rows that host any of these pods.</summary>
-    internal void CloseOwnRows(Span<byte> rows)
+    internal void ExcludeOccupiedRows(Span<byte> rows)
     {
         var blocks = MemoryMarshal.Cast<byte, ushort>(rows);
         foreach (var (block, bits) in _rowsIn) blocks[block] &= (ushort)~bits;

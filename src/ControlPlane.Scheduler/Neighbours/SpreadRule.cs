@@ -11,7 +11,7 @@ namespace ControlPlane.Scheduler.Neighbours;
 /// <param name="isMember">Whether the incoming pod matches the selector itself.</param>
 public sealed class SpreadRule(
     PodSet pods, Topology topology, NodeFilter counted, int skewMax, int domainsMin, bool isMember)
-    : NeighbourRule(pods, topology, "node(s) didn't match pod topology spread constraints")
+    : InterPodRule(pods, topology, "node(s) didn't match pod topology spread constraints")
 {
     protected override bool NeedsDomain => true;
 

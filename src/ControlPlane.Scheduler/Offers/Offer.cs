@@ -9,11 +9,11 @@ namespace ControlPlane.Scheduler.Offers;
 /// Free capacity on one node that is reserved for a queue until the offer ends. It counts toward the queue's usage.
 /// </summary>
 /// <param name="Count">The number of such pods that fit.</param>
-/// <param name="EndsAt">The expiry time, on the caller's clock.</param>
-public sealed record Offer(string NodeName, QueueNode Queue, PodClass Pod, int Count, long EndsAt)
+/// <param name="ExpiresAt">The expiry time, on the caller's clock.</param>
+public sealed record Offer(string NodeName, QueueNode Queue, PodClass Pod, int Count, long ExpiresAt)
 {
     /// <summary>The total resources offered.</summary>
-    public ImmutableArray<ResourceAmount> Room =>
+    public ImmutableArray<ResourceAmount> Resources =>
         [.. Pod.Requests.Select(request => request with { Amount = request.Amount * Count })];
 
     /// <summary>The GPUs for each of the pods. Empty if they request none.</summary>
@@ -26,4 +26,4 @@ public sealed record Offer(string NodeName, QueueNode Queue, PodClass Pod, int C
 /// </summary>
 /// <param name="Queue">The queue's leaf, from <see cref="QueueTree.Find"/>.</param>
 /// <param name="Pod">The unit of capacity, as a pod class with its constraints.</param>
-public sealed record OfferWish(QueueNode Queue, PodClass Pod, int CountMax);
+public sealed record OfferRequest(QueueNode Queue, PodClass Pod, int CountMax);

@@ -18,7 +18,7 @@ internal sealed class FillTable(int cpuMilli, int memoryMib)
 
     // Models a node waiting for pods that suit it: a pod that leaves a tenth of it unused is weighted e⁻⁶ relative to a
     // perfect fit. At 0, every pod that fits would count equally, which makes the table nearly useless.
-    private const int Patience = 60;
+    private const int Selectivity = 60;
 
     // Growth below a tenth of the largest node is noise, which would scatter pods across nodes.
     private const double Step = 0.1;
@@ -108,7 +108,7 @@ internal sealed class FillTable(int cpuMilli, int memoryMib)
     private static double[] DecayOf(int length)
     {
         // (1 − x/n)^n approximates e^(−x).
-        var (values, factor) = (new double[length], 1 - ((double)Patience / length));
+        var (values, factor) = (new double[length], 1 - ((double)Selectivity / length));
         values[0] = 1;
         for (var index = 1; index < length; index++) values[index] = values[index - 1] * factor;
         return values;

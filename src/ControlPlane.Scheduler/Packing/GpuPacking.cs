@@ -34,17 +34,17 @@ internal sealed class GpuPacking(NodeTable table)
     private const int SeenCountMax = 100_000;
 
     // The number of shapes whose costs are cached. Others are recomputed on each scan.
-    private const int CostsKeptMax = 500;
+    private const int CachedCostsMax = 500;
 
     private readonly List<PodShape> _shapes = [];
     private readonly Queue<PodShape> _withCosts = [];
     private readonly ModelBalance _models = new();
-    private readonly KeptGpuNodes _kept = new(table);
+    private readonly ProtectedGpuNodes _protected = new(table);
     private readonly float[] _worth = [.. Enumerable.Range(0, GpuColumn.Whole + 1).Select(idle => idle / 1000f)];
     private List<GpuRow> _rows = [];
     private byte[] _rowBits = [];
     private (int Facts, int Gpus) _nodesSeen = (-1, -1);
-    private UsualPods _usual = new([]);
+    private PodMix _mix = new([]);
     private StrandedGpus _stranded = new(0, 0);
     private int _nodesVersion;
     private int _epoch = 1;
@@ -59,7 +59,7 @@ internal sealed class GpuPacking(NodeTable table)
     {
         get
         {
-            FollowNodes();
+            RefreshNodes();
             return _rows.Count > 0;
         }
     }
@@ -68,26 +68,26 @@ internal sealed class GpuPacking(NodeTable table)
     public bool Has(int row) => row / 8 < _rowBits.Length && RowBits.Has(_rowBits, row);
 
     /// <summary>Clears the bits of the nodes with GPUs.</summary>
-    public void Spare(Span<byte> rows)
+    public void ExcludeGpuNodes(Span<byte> rows)
     {
         for (var at = 0; at < rows.Length; at++) rows[at] &= (byte)~_rowBits[at];
     }
 
     /// <summary>Returns the milli-GPUs that a fractional pod makes unusable for other pods.</summary>
     public float WasteOf(PodShape pod) =>
-        pod.IsPart ? Math.Max(0, (GpuColumn.Whole * _worth[pod.GpuMilli]) - pod.GpuMilli) : 0;
+        pod.IsFractional ? Math.Max(0, (GpuColumn.Whole * _worth[pod.GpuMilli]) - pod.GpuMilli) : 0;
 
     /// <summary>Records an arriving pod in the mix.</summary>
     /// <param name="eligible">A bitmap of the nodes that it can use.</param>
-    public void Arrive(PodShape pod, ReadOnlySpan<byte> eligible)
+    public void RecordArrival(PodShape pod, ReadOnlySpan<byte> eligible)
     {
         if (!HasRows) return;
-        Look(pod, eligible);
+        RefreshShape(pod, eligible);
         if (pod.SeenCount == 0) _shapes.Add(pod);
         pod.SeenCount++;
         _seenCount++;
-        if (pod.GpuCount > 1) _kept.Watch(pod);
-        if (pod.GpuMilli > 0 && _models.Arrive(pod)) RenewModels();
+        if (pod.GpuCount > 1) _protected.Track(pod);
+        if (pod.GpuMilli > 0 && _models.RecordArrival(pod)) RebalanceModels();
         if (_seenCount >= SeenCountMax) Halve();
         if (_seenCount >= _learnAt) Learn();
     }
@@ -98,35 +98,35 @@ internal sealed class GpuPacking(NodeTable table)
     /// <returns>A row, or <see cref="BestFit.None"/>.</returns>
     public int Choose(PodShape pod, ReadOnlySpan<byte> open, out GpuSet gpus)
     {
-        Look(pod, open);
+        RefreshShape(pod, open);
         var costs = CostsOf(pod);
         var avoided = _models.AvoidedBy(pod);
         var capacity = (double)table.TotalOf(table.ResourceId(NodeTable.GpuName)) / GpuColumn.Whole;
-        var scarce = _models.AskedCount > 0 ? _kept.ScarceFor(pod, capacity / _models.AskedCount) : 0;
-        var best = avoided != 0 || scarce != 0 ? Least(pod, costs, open, avoided, scarce) : -1;
-        if (best < 0) best = Least(pod, costs, open, 0, 0);
+        var scarce = _models.RequestedCount > 0 ? _protected.ScarceFor(pod, capacity / _models.RequestedCount) : 0;
+        var best = avoided != 0 || scarce != 0 ? Cheapest(pod, costs, open, avoided, scarce) : -1;
+        if (best < 0) best = Cheapest(pod, costs, open, 0, 0);
         gpus = best >= 0 && costs.Gpu[best] >= 0 ? new(1UL << costs.Gpu[best]) : default;
         return best < 0 ? BestFit.None : _rows[best].Row;
     }
 
-    private int Least(PodShape pod, RowCosts costs, ReadOnlySpan<byte> open, uint avoided, ulong scarce)
+    private int Cheapest(PodShape pod, RowCosts costs, ReadOnlySpan<byte> open, uint avoided, ulong scarce)
     {
         var (best, least) = (-1, RowCosts.None);
         for (var index = 0; index < costs.Cost.Length; index++)
         {
             if (costs.Cost[index] >= least || !RowBits.Has(open, _rows[index].Row)) continue;
             if ((_rows[index].Model & avoided) != 0) continue;
-            if (scarce != 0 && _kept.IsKept(index, pod, scarce)) continue;
+            if (scarce != 0 && _protected.IsProtected(index, pod, scarce)) continue;
             (best, least) = (index, costs.Cost[index]);
         }
 
         return best;
     }
 
-    private void FollowNodes()
+    private void RefreshNodes()
     {
-        if (_nodesSeen == (table.FactsVersion, table.Gpus.Version)) return;
-        _nodesSeen = (table.FactsVersion, table.Gpus.Version);
+        if (_nodesSeen == (table.AttributesVersion, table.Gpus.Version)) return;
+        _nodesSeen = (table.AttributesVersion, table.Gpus.Version);
         var models = new Dictionary<string, int>(StringComparer.Ordinal);
         var rows = new List<GpuRow>();
         (_gpusMax, _cpuMilliMax) = (0, 0);
@@ -134,7 +134,7 @@ internal sealed class GpuPacking(NodeTable table)
         for (var row = 0; row < table.RowCount; row++)
         {
             var gpuCount = table.Gpus.IdleOf(row).Length;
-            if (gpuCount == 0 || table.FactsOf(row) is not { } facts) continue;
+            if (gpuCount == 0 || table.AttributesOf(row) is not { } facts) continue;
             var name = facts.Labels.GetValueOrDefault(NodePacking.ModelLabel, "");
             if (!models.TryGetValue(name, out var model))
             {
@@ -150,15 +150,15 @@ internal sealed class GpuPacking(NodeTable table)
         _nodesVersion++;
         if (rows.SequenceEqual(_rows)) return;
         _rows = rows;
-        _kept.Reset(rows);
+        _protected.Reset(rows);
         while (_withCosts.TryDequeue(out var shape)) shape.Costs = null;
         if (_shapes.Count > 0) Learn();
     }
 
     // Refreshes a shape's cached data after node changes.
-    private void Look(PodShape pod, ReadOnlySpan<byte> eligible)
+    private void RefreshShape(PodShape pod, ReadOnlySpan<byte> eligible)
     {
-        FollowNodes();
+        RefreshNodes();
         if (pod.NodesSeen == _nodesVersion) return;
         pod.NodesSeen = _nodesVersion;
         pod.Measure(table);
@@ -173,13 +173,13 @@ internal sealed class GpuPacking(NodeTable table)
     {
         foreach (var shape in _shapes) shape.SeenCount = shape.SeenCount < 2 ? 0 : shape.SeenCount / 2;
         _shapes.RemoveAll(shape => shape.SeenCount == 0);
-        _kept.Forget(shape => shape is { SeenCount: 0, RunningCount: 0 });
+        _protected.Untrack(shape => shape is { SeenCount: 0, RunningCount: 0 });
         _models.Halve();
         _seenCount = _shapes.Sum(shape => shape.SeenCount);
         _learnAt = _seenCount;
     }
 
-    private void RenewModels()
+    private void RebalanceModels()
     {
         Span<double> free = stackalloc double[ModelBalance.ModelsMax];
         free.Clear();
@@ -190,14 +190,14 @@ internal sealed class GpuPacking(NodeTable table)
             foreach (var idle in table.Gpus.IdleOf(row)) free[index] += _worth[Math.Max(0, idle)];
         }
 
-        _models.Renew(free, all);
+        _models.Rebalance(free, all);
     }
 
     private void Learn()
     {
         _learnAt = Math.Max(_seenCount + 20, _seenCount * 5 / 4);
         _epoch++;
-        _usual = new([.. _shapes.OrderByDescending(shape => shape.SeenCount)]);
+        _mix = new([.. _shapes.OrderByDescending(shape => shape.SeenCount)]);
         var demand = new SortedDictionary<int, double>();
         foreach (var shape in _shapes.Where(shape => shape.GpuMilli > 0))
         {
@@ -219,13 +219,13 @@ internal sealed class GpuPacking(NodeTable table)
     private void LearnStranded(Func<PodShape, double> worthOf)
     {
         _stranded = new(_gpusMax, _cpuMilliMax);
-        var (cpuAsked, gpuAsked) = (0.0, 0.0);
+        var (cpuRequested, gpuRequested) = (0.0, 0.0);
         foreach (var shape in _shapes)
         {
-            cpuAsked += shape.SeenCount * shape.CpuMilli;
-            gpuAsked += shape.SeenCount * shape.GpuMilli;
-            if (shape.GpuMilli > 0) _stranded.AddUsers(shape.SeenCount, shape.CpuMilli, worthOf(shape));
-            else _stranded.AddOthers(shape.SeenCount, shape.CpuMilli);
+            cpuRequested += shape.SeenCount * shape.CpuMilli;
+            gpuRequested += shape.SeenCount * shape.GpuMilli;
+            if (shape.GpuMilli > 0) _stranded.AddGpuPods(shape.SeenCount, shape.CpuMilli, worthOf(shape));
+            else _stranded.AddCpuPods(shape.SeenCount, shape.CpuMilli);
         }
 
         var (cpuFree, gpuFree) = (0.0, 0.0);
@@ -236,7 +236,7 @@ internal sealed class GpuPacking(NodeTable table)
         }
 
         // Above 1, CPU runs out before the GPUs do.
-        var scarcity = cpuAsked / gpuAsked * gpuFree / Math.Max(1, cpuFree);
+        var scarcity = cpuRequested / gpuRequested * gpuFree / Math.Max(1, cpuFree);
         _stranded.Learn(othersWeight: Math.Clamp((scarcity - 1.02) * 10, 0, 1));
         _density = DensityWeight * (float)Math.Clamp((scarcity - 0.95) * 10, 0, 1);
     }
@@ -252,7 +252,7 @@ internal sealed class GpuPacking(NodeTable table)
     {
         if (pod.Costs is null)
         {
-            if (_withCosts.Count == CostsKeptMax) _withCosts.Dequeue().Costs = null;
+            if (_withCosts.Count == CachedCostsMax) _withCosts.Dequeue().Costs = null;
             _withCosts.Enqueue(pod);
             pod.Costs = new(_rows.Count);
         }
@@ -277,7 +277,7 @@ internal sealed class GpuPacking(NodeTable table)
 
     private (int Cost, sbyte Gpu) CostOf(PodShape pod, GpuRow row)
     {
-        if (!pod.HasRoomOn(table, row.Row)) return (RowCosts.None, -1);
+        if (!pod.FitsOn(table, row.Row)) return (RowCosts.None, -1);
         Span<int> idle = stackalloc int[table.Gpus.IdleOf(row.Row).Length];
         for (var at = 0; at < idle.Length; at++) idle[at] = Math.Max(0, table.Gpus.IdleOf(row.Row)[at]);
         var cpuMilli = PodShape.Bounded(table.FreeOf(row.Row, NodeTable.CpuResource));
@@ -294,7 +294,7 @@ internal sealed class GpuPacking(NodeTable table)
         cpuMilli -= pod.CpuMilli;
         memoryMib -= pod.MemoryMib;
         var (best, chosen) = (float.PositiveInfinity, -1);
-        if (pod.IsPart)
+        if (pod.IsFractional)
         {
             for (var gpu = 0; gpu < idle.Length; gpu++)
             {
@@ -328,6 +328,6 @@ internal sealed class GpuPacking(NodeTable table)
         foreach (var gpu in idle) worth += _worth[gpu];
         return (-GpuColumn.Whole * worth)
             + (GpuColumn.Whole * StrandedWeight * _stranded.Of(cpuMilli, worth))
-            + (FragmentationWeight * _usual.UnusableOf(cpuMilli, memoryMib, model, idle));
+            + (FragmentationWeight * _mix.UnusableOf(cpuMilli, memoryMib, model, idle));
     }
 }

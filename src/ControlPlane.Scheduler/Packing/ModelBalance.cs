@@ -18,22 +18,22 @@ internal sealed class ModelBalance
     private const double Band = 0.05;
 
     // The requested GPUs, keyed by the set of models that the pods can use.
-    private readonly Dictionary<uint, double> _asked = [];
+    private readonly Dictionary<uint, double> _requested = [];
     private readonly Dictionary<uint, double[]> _spread = [];
     private readonly double[] _free = new double[ModelsMax];
     private readonly double[] _load = new double[ModelsMax];
     private int _arrivalCount;
 
     /// <summary>The total number of GPUs requested.</summary>
-    public double AskedCount { get; private set; }
+    public double RequestedCount { get; private set; }
 
-    /// <returns>Whether <see cref="Renew"/> is due.</returns>
-    public bool Arrive(PodShape pod)
+    /// <returns>Whether <see cref="Rebalance"/> is due.</returns>
+    public bool RecordArrival(PodShape pod)
     {
         var gpus = pod.GpuMilli / 1000.0;
-        AskedCount += gpus;
-        _asked[pod.Models] = _asked.GetValueOrDefault(pod.Models) + gpus;
-        if (_asked.Count == 1 || ++_arrivalCount < ArrivalsBetween) return false;
+        RequestedCount += gpus;
+        _requested[pod.Models] = _requested.GetValueOrDefault(pod.Models) + gpus;
+        if (_requested.Count == 1 || ++_arrivalCount < ArrivalsBetween) return false;
         _arrivalCount = 0;
         return true;
     }
@@ -41,14 +41,14 @@ internal sealed class ModelBalance
     /// <summary>Halves the recorded demand, to decay old arrivals.</summary>
     public void Halve()
     {
-        AskedCount /= 2;
-        foreach (var set in _asked.Keys.ToList()) _asked[set] /= 2;
+        RequestedCount /= 2;
+        foreach (var set in _requested.Keys.ToList()) _requested[set] /= 2;
     }
 
     /// <summary>Returns a bit mask of the models that a pod should avoid if it fits elsewhere.</summary>
     public uint AvoidedBy(PodShape pod)
     {
-        if (_asked.Count < 2 || pod.GpuMilli == 0) return 0;
+        if (_requested.Count < 2 || pod.GpuMilli == 0) return 0;
         var least = double.PositiveInfinity;
         for (var model = 0; model < ModelsMax; model++)
         {
@@ -69,22 +69,23 @@ internal sealed class ModelBalance
     /// </summary>
     /// <param name="free">The value of each model's idle capacity, in GPUs.</param>
     /// <param name="all">The set of all models. Pods that can use all of them are unconstrained.</param>
-    public void Renew(ReadOnlySpan<double> free, uint all)
+    public void Rebalance(ReadOnlySpan<double> free, uint all)
     {
         free.CopyTo(_free);
-        var room = _free.Sum();
-        if (room < 1) return;
+        var capacity = _free.Sum();
+        if (capacity < 1) return;
         Array.Clear(_load);
-        foreach (var (set, volume) in _asked) Begin(set, volume / AskedCount * room, isBound: set != all);
+        foreach (var (set, volume) in _requested) Distribute(
+            set, volume / RequestedCount * capacity, isBound: set != all);
         for (var round = 0; round < RoundsMax; round++)
         {
             var hasMoved = false;
-            foreach (var (set, part) in _spread) hasMoved |= Even(set, part);
+            foreach (var (set, part) in _spread) hasMoved |= Equalize(set, part);
             if (!hasMoved) return;
         }
     }
 
-    private void Begin(uint set, double need, bool isBound)
+    private void Distribute(uint set, double need, bool isBound)
     {
         if (!_spread.TryGetValue(set, out var part))
         {
@@ -98,12 +99,12 @@ internal sealed class ModelBalance
         for (var model = 0; model < ModelsMax; model++)
         {
             part[model] *= need / sum;
-            _load[model] += part[model] / RoomOf(model);
+            _load[model] += part[model] / CapacityOf(model);
         }
     }
 
     // Moves demand of one model set from its most loaded model to its least loaded.
-    private bool Even(uint set, double[] part)
+    private bool Equalize(uint set, double[] part)
     {
         var (high, low) = (-1, -1);
         for (var model = 0; model < ModelsMax; model++)
@@ -114,13 +115,13 @@ internal sealed class ModelBalance
 
         if (high < 0 || low < 0 || _load[high] - _load[low] < 0.002) return false;
         var moved = Math.Min(
-            part[high], (_load[high] - _load[low]) / ((1 / RoomOf(high)) + (1 / RoomOf(low))));
+            part[high], (_load[high] - _load[low]) / ((1 / CapacityOf(high)) + (1 / CapacityOf(low))));
         part[high] -= moved;
         part[low] += moved;
-        _load[high] -= moved / RoomOf(high);
-        _load[low] += moved / RoomOf(low);
+        _load[high] -= moved / CapacityOf(high);
+        _load[low] += moved / CapacityOf(low);
         return true;
     }
 
-    private double RoomOf(int model) => Math.Max(_free[model], 0.5);
+    private double CapacityOf(int model) => Math.Max(_free[model], 0.5);
 }

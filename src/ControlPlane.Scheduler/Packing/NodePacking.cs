@@ -15,13 +15,13 @@ public sealed class NodePacking(NodeTable table)
     internal GpuPacking Gpus { get; } = new(table);
 
     /// <summary>The packing for nodes without GPUs.</summary>
-    internal PlainPacking Plain { get; } = new(table);
+    internal CpuPacking CpuOnly { get; } = new(table);
 
     /// <summary>Records an arriving pod in the mix.</summary>
     /// <param name="eligible">A bitmap of the nodes that it can use.</param>
-    internal void Arrive(PodShape pod, ReadOnlySpan<byte> eligible)
+    internal void RecordArrival(PodShape pod, ReadOnlySpan<byte> eligible)
     {
-        Gpus.Arrive(pod, eligible);
-        Plain.Arrive(pod);
+        Gpus.RecordArrival(pod, eligible);
+        CpuOnly.RecordArrival(pod);
     }
 }

@@ -43,7 +43,7 @@ internal static class PatternPrices
             var pattern = BestPattern(sizes, prices);
             // Optimal: no pattern is worth more than the GPU that it fills.
             if (pattern is null) break;
-            Exchange(inverse, amount, pattern);
+            Pivot(inverse, amount, pattern);
         }
 
         return prices;
@@ -96,7 +96,7 @@ internal static class PatternPrices
     }
 
     // The simplex pivot: the pattern enters the basis and replaces the first one that it exhausts.
-    private static void Exchange(double[,] inverse, double[] amount, int[] pattern)
+    private static void Pivot(double[,] inverse, double[] amount, int[] pattern)
     {
         var count = amount.Length;
         var change = new double[count];

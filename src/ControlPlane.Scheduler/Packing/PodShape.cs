@@ -30,7 +30,7 @@ internal sealed class PodShape(ImmutableArray<ResourceAmount> requests) : ICount
     /// <summary>The milli-GPUs used on each of its GPUs.</summary>
     public int PartMilli => Math.Min(GpuMilli, GpuColumn.Whole);
 
-    public bool IsPart => GpuMilli is > 0 and < GpuColumn.Whole;
+    public bool IsFractional => GpuMilli is > 0 and < GpuColumn.Whole;
 
     /// <summary>The cached costs, or null if they were evicted or never computed.</summary>
     public RowCosts? Costs { get; set; }
@@ -62,11 +62,11 @@ internal sealed class PodShape(ImmutableArray<ResourceAmount> requests) : ICount
     }
 
     /// <summary>Returns whether a node has the resources for one more such pod, ignoring constraints.</summary>
-    public bool HasRoomOn(NodeTable table, int row)
+    public bool FitsOn(NodeTable table, int row)
     {
-        foreach (var asked in requests)
+        foreach (var request in requests)
         {
-            if (asked.Amount > 0 && table.UsableOf(row, asked) < asked.Amount) return false;
+            if (request.Amount > 0 && table.UsableOf(row, request) < request.Amount) return false;
         }
 
         return true;

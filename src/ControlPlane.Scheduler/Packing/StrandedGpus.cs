@@ -28,7 +28,7 @@ internal sealed class StrandedGpus
 
     /// <summary>Adds pods that use GPUs to the mix.</summary>
     /// <param name="worth">The value of one such pod, in whole GPUs.</param>
-    public void AddUsers(double count, int cpuMilli, double worth)
+    public void AddGpuPods(double count, int cpuMilli, double worth)
     {
         if (worth < 0.05) return;
         var cells = Math.Ceiling(cpuMilli / _cellMilli / worth);
@@ -36,7 +36,7 @@ internal sealed class StrandedGpus
     }
 
     /// <summary>Adds CPU-only pods to the mix.</summary>
-    public void AddOthers(double count, int cpuMilli) =>
+    public void AddCpuPods(double count, int cpuMilli) =>
         _cpuOnly[(int)Math.Clamp(Math.Ceiling(cpuMilli / _cellMilli), 1, CellCount)] += count;
 
     /// <summary>Computes the table from the mix.</summary>
@@ -47,17 +47,17 @@ internal sealed class StrandedGpus
         {
             for (var cells = 0; cells < Width; cells++)
             {
-                var (chance, sum) = (0.0, 0.0);
+                var (probability, sum) = (0.0, 0.0);
                 for (var used = 0; used <= Math.Min(cells, CellCount); used++)
                 {
-                    chance += _closing[used];
+                    probability += _closing[used];
                     sum += _closing[used] * _stranded[((gpus - 1) * Width) + cells - used];
                     if (used == 0 || othersWeight == 0) continue;
-                    chance += othersWeight * _cpuOnly[used];
+                    probability += othersWeight * _cpuOnly[used];
                     sum += othersWeight * _cpuOnly[used] * _stranded[(gpus * Width) + cells - used];
                 }
 
-                _stranded[(gpus * Width) + cells] = (float)(chance > 0 ? sum / chance : gpus);
+                _stranded[(gpus * Width) + cells] = (float)(probability > 0 ? sum / probability : gpus);
             }
         }
     }

@@ -28,15 +28,15 @@ public sealed class Coverage<T>
     private readonly double[] _all;
 
     /// <param name="share">The queue's entitlement, as a dominant share from 0 to 1.</param>
-    /// <param name="line">The assigned pods that are not terminating, in the order described above.</param>
+    /// <param name="ordered">The assigned pods that are not terminating, in the order described above.</param>
     public Coverage(
-        QueueTree tree, QueueNode queue, double share, IEnumerable<(T Pod, PodClass Class, int Priority)> line)
+        QueueTree tree, QueueNode queue, double share, IEnumerable<(T Pod, PodClass Class, int Priority)> ordered)
     {
         (_table, _queue, _share) = (tree.Table, queue, share + Rounding);
         _all = new double[_table.ResourceCount];
         var covered = new double[_table.ResourceCount];
         var last = int.MaxValue;
-        foreach (var (pod, wanted, priority) in line)
+        foreach (var (pod, wanted, priority) in ordered)
         {
             Invariant.That(priority <= last);
             if (priority < last && last != int.MaxValue) _steps.Add((last, [.. covered]));
@@ -54,7 +54,7 @@ public sealed class Coverage<T>
     public bool IsBorrowing(T pod) => _borrowers.Contains(pod);
 
     /// <summary>Determines whether a pending pod of the queue would be covered.</summary>
-    public RoomSeeker SeekerOf(PodClass wanted, int priority)
+    public PreemptingPod PreemptorOf(PodClass wanted, int priority)
     {
         var step = _steps.FindLastIndex(step => step.Priority >= priority);
         return new(wanted, _queue, priority)
@@ -66,11 +66,11 @@ public sealed class Coverage<T>
 
     /// <summary>Incrementally applies a placement and its victims from the same queue.</summary>
     /// <returns>False if the queue has or would have borrowers, in which case the coverage must be rebuilt.</returns>
-    public bool TryReplace(IEnumerable<(PodClass Class, int Priority)> gone, PodClass came, int priority)
+    public bool TryReplace(IEnumerable<(PodClass Class, int Priority)> removed, PodClass added, int priority)
     {
         if (HasBorrowers) return false;
         // All pods are covered, so their order does not matter.
-        foreach (var (wanted, level) in gone) Add(wanted, level, -1);
+        foreach (var (wanted, level) in removed) Add(wanted, level, -1);
         var at = _steps.FindIndex(step => step.Priority <= priority);
         if (at < 0 || _steps[at].Priority < priority)
         {
@@ -78,7 +78,7 @@ public sealed class Coverage<T>
             _steps.Insert(at, (priority, at == 0 ? new double[_all.Length] : [.. _steps[at - 1].Used]));
         }
 
-        Add(came, priority, 1);
+        Add(added, priority, 1);
         for (var resource = 0; resource < _all.Length; resource++)
         {
             if (!_table.IsHostPort(resource) && _all[resource] > _share) return false;

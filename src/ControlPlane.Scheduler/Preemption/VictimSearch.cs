@@ -7,79 +7,79 @@ namespace ControlPlane.Scheduler.Preemption;
 
 /// <summary>A node and the pods to preempt on it.</summary>
 /// <param name="Victims">Empty if enough of its pods are already terminating.</param>
-public sealed record Displacement<T>(int Row, ImmutableArray<T> Victims);
+public sealed record PreemptionCandidate<T>(int Row, ImmutableArray<T> Victims);
 
 /// <summary>Finds the cheapest set of pods to preempt for a pending pod.</summary>
-/// <remarks>See <see cref="RoomSeeker"/> for which pods may be preempted and why that terminates.</remarks>
+/// <remarks>See <see cref="PreemptingPod"/> for which pods may be preempted and why that terminates.</remarks>
 public static class VictimSearch
 {
     /// <summary>
     /// Searches all nodes that satisfy the pod's constraints. The victims must also bring the pod within its queue's
     /// limits.
     /// </summary>
-    /// <param name="holdersOf">Returns a row's terminating and preemptible pods. Others can be omitted.</param>
+    /// <param name="candidatesOf">Returns a row's terminating and preemptible pods. Others can be omitted.</param>
     /// <param name="isAllowed">Returns whether a pod may be preempted in addition to those already chosen.</param>
-    /// <param name="memory">The cache from earlier searches. It does not affect the result.</param>
-    /// <param name="lookedCount">The number of nodes evaluated.</param>
+    /// <param name="cache">The cache from earlier searches. It does not affect the result.</param>
+    /// <param name="evaluatedCount">The number of nodes evaluated.</param>
     /// <returns>
     /// The node with the least important top victim, then the fewest victims, then the lowest row. Null if preemption
     /// cannot help.
     /// </returns>
-    public static Displacement<T>? Find<T>(QueueTree tree, RoomSeeker seeker,
-        Func<int, IEnumerable<RoomHolder<T>>> holdersOf, Func<IReadOnlyCollection<T>, T, bool> isAllowed,
-        SearchMemory memory, out int lookedCount)
+    public static PreemptionCandidate<T>? Find<T>(QueueTree tree, PreemptingPod preemptor,
+        Func<int, IEnumerable<VictimCandidate<T>>> candidatesOf, Func<IReadOnlyCollection<T>, T, bool> isAllowed,
+        PreemptionCache cache, out int evaluatedCount)
     {
-        var lack = new Lack(tree, seeker);
-        var (rows, rowCount) = (seeker.Class.OpenRows(tree.Table), tree.Table.RowCount);
+        var shortfall = new Shortfall(tree, preemptor);
+        var (rows, rowCount) = (preemptor.Class.FeasibleRows(tree.Table), tree.Table.RowCount);
         // Bypass the cache under a queue limit, since a placement anywhere changes the shortfall on every node.
-        var losses = lack.IsLimited ? new(rowCount) : memory.Of(seeker, rowCount);
-        var holders = new List<(Loss Loss, RoomHolder<T> Holder)>();
-        lookedCount = 0;
+        var losses = shortfall.IsLimited ? new(rowCount) : cache.Of(preemptor, rowCount);
+        var holders = new List<(Loss Loss, VictimCandidate<T> Holder)>();
+        evaluatedCount = 0;
         while (true)
         {
-            var (best, least) = (-1, RowLosses.NoRoom);
+            var (best, least) = (-1, RowLosses.Infeasible);
             for (var row = 0; row < rowCount; row++)
             {
                 if (!RowBits.Has(rows, row)) continue;
                 if (losses.SeenAt[row] != tree.Table.VersionOf(row))
                 {
-                    Look(row);
-                    lookedCount++;
+                    Evaluate(row);
+                    evaluatedCount++;
                 }
 
                 if (losses.Least[row] < least) (best, least) = (row, losses.Least[row]);
             }
 
             if (best < 0) return null;
-            var victims = Look(best);
+            var victims = Evaluate(best);
             if (losses.Least[best] == least) return new(best, [.. victims!]);
             // The cached cost is stale because a disruption budget no longer allows those victims. Search again.
         }
 
-        IEnumerable<T>? Look(int row)
+        IEnumerable<T>? Evaluate(int row)
         {
-            lack.Begin(row);
+            shortfall.Reset(row);
             holders.Clear();
-            foreach (var holder in holdersOf(row))
+            foreach (var holder in candidatesOf(row))
             {
-                if (holder.IsLeaving) lack.Count(holder, 1);
-                else if (seeker.MayStop(holder)) holders.Add((seeker.LossOf(holder), holder));
+                if (holder.IsTerminating) shortfall.Count(holder, 1);
+                else if (preemptor.MayPreempt(holder)) holders.Add((preemptor.LossOf(holder), holder));
             }
 
-            var victims = VictimsOf(lack, holders, isAllowed);
+            var victims = VictimsOf(shortfall, holders, isAllowed);
             losses.SeenAt[row] = tree.Table.VersionOf(row);
-            losses.Least[row] = victims is null ? RowLosses.NoRoom : victims.Count == 0 ? Int128.MinValue
+            losses.Least[row] = victims is null ? RowLosses.Infeasible : victims.Count == 0 ? Int128.MinValue
                 : RowLosses.RankOf(victims.Max(victim => victim.Loss),
                     victims.Sum(victim => 1 + victim.Holder.CompanionCount));
             return victims?.Select(victim => victim.Holder.Pod);
         }
     }
 
-    private static List<(Loss Loss, RoomHolder<T> Holder)>? VictimsOf<T>(Lack lack,
-        List<(Loss Loss, RoomHolder<T> Holder)> holders, Func<IReadOnlyCollection<T>, T, bool> isAllowed)
+    private static List<(Loss Loss, VictimCandidate<T> Holder)>? VictimsOf<T>(Shortfall shortfall,
+        List<(Loss Loss, VictimCandidate<T> Holder)> holders, Func<IReadOnlyCollection<T>, T, bool> isAllowed)
     {
-        var victims = new List<(Loss Loss, RoomHolder<T> Holder)>();
-        if (!lack.IsAny) return victims;
+        var victims = new List<(Loss Loss, VictimCandidate<T> Holder)>();
+        if (!shortfall.IsAny) return victims;
         // Sort by importance, then by the number of pods preempted along with each, then youngest first.
         holders.Sort(static (left, right) =>
         {
@@ -93,16 +93,16 @@ public static class VictimSearch
             if (!isAllowed(chosen, candidate.Holder.Pod)) continue;
             victims.Add(candidate);
             chosen.Add(candidate.Holder.Pod);
-            lack.Count(candidate.Holder, 1);
-            if (!lack.IsAny) break;
+            shortfall.Count(candidate.Holder, 1);
+            if (!shortfall.IsAny) break;
         }
 
-        if (lack.IsAny) return null;
+        if (shortfall.IsAny) return null;
         // A later victim can make an earlier one unnecessary. Reprieve the most important first.
         for (var index = victims.Count - 1; index >= 0; index--)
         {
-            lack.Count(victims[index].Holder, -1);
-            if (lack.IsAny) lack.Count(victims[index].Holder, 1);
+            shortfall.Count(victims[index].Holder, -1);
+            if (shortfall.IsAny) shortfall.Count(victims[index].Holder, 1);
             else victims.RemoveAt(index);
         }
 
@@ -110,15 +110,15 @@ public static class VictimSearch
     }
 
     /// <summary>A pod's shortfall on one node and against its queue's limits.</summary>
-    private sealed class Lack(QueueTree tree, RoomSeeker seeker)
+    private sealed class Shortfall(QueueTree tree, PreemptingPod preemptor)
     {
-        private readonly ImmutableArray<ResourceAmount> _asked = seeker.Class.Dimensions;
-        private readonly Int128[] _onNode = new Int128[seeker.Class.Dimensions.Length];
+        private readonly ImmutableArray<ResourceAmount> _requests = preemptor.Class.Dimensions;
+        private readonly Int128[] _onNode = new Int128[preemptor.Class.Dimensions.Length];
         private readonly List<(QueueNode Queue, int Resource, Int128 Amount)> _excess =
-            [.. tree.ExcessOf(seeker.Queue, seeker.Class.Requests)];
+            [.. tree.ExcessOf(preemptor.Queue, preemptor.Class.Requests)];
 
         private readonly List<Int128> _belowLimits = [];
-        private readonly long _gpuMilli = tree.Table.GpuMilliOf(seeker.Class.Dimensions);
+        private readonly long _gpuMilli = tree.Table.GpuMilliOf(preemptor.Class.Dimensions);
         private int[] _idleGpus = [];
 
         /// <summary>Whether the pod would exceed a limit.</summary>
@@ -142,11 +142,11 @@ public static class VictimSearch
             }
         }
 
-        public void Begin(int row)
+        public void Reset(int row)
         {
-            for (var i = 0; i < _asked.Length; i++)
+            for (var i = 0; i < _requests.Length; i++)
             {
-                _onNode[i] = _asked[i].Amount - tree.Table.FreeOf(row, _asked[i].Resource);
+                _onNode[i] = _requests[i].Amount - tree.Table.FreeOf(row, _requests[i].Resource);
             }
 
             if (_gpuMilli > 0) _idleGpus = [.. tree.Table.Gpus.IdleOf(row)];
@@ -155,7 +155,7 @@ public static class VictimSearch
         }
 
         /// <param name="sign">1 to preempt the pod, −1 to reprieve it.</param>
-        public void Count<T>(RoomHolder<T> holder, int sign)
+        public void Count<T>(VictimCandidate<T> holder, int sign)
         {
             if (_gpuMilli > 0)
             {
@@ -164,14 +164,14 @@ public static class VictimSearch
 
             foreach (var (resource, amount) in holder.Class.Requests)
             {
-                for (var i = 0; i < _asked.Length; i++)
+                for (var i = 0; i < _requests.Length; i++)
                 {
-                    if (_asked[i].Resource == resource) _onNode[i] -= sign * (Int128)amount;
+                    if (_requests[i].Resource == resource) _onNode[i] -= sign * (Int128)amount;
                 }
 
                 for (var i = 0; i < _excess.Count; i++)
                 {
-                    if (_excess[i].Resource == resource && _excess[i].Queue.Holds(holder.Queue))
+                    if (_excess[i].Resource == resource && _excess[i].Queue.Contains(holder.Queue))
                     {
                         _belowLimits[i] -= sign * (Int128)amount;
                     }

@@ -15,7 +15,7 @@ namespace ControlPlane.Scheduler.Queues;
 public sealed class Entitlement
 {
     // The tolerance for comparing shares, which range from 0 to 1.
-    private const double Tiny = 1e-12;
+    private const double Epsilon = 1e-12;
 
     private readonly List<Claim> _claims = [];
     private readonly List<Claim> _leaves = [];
@@ -33,14 +33,14 @@ public sealed class Entitlement
         _bounds.Add(new(_leaves, [.. _resources.Select(_ => 1.0)]));
         foreach (var claim in _claims)
         {
-            if (claim.Queue.Terms.Limit.IsEmpty) continue;
-            _bounds.Add(new([.. LeavesBelow(claim)], PartsOf(claim.Queue.Terms.Limit)));
+            if (claim.Queue.Settings.Limit.IsEmpty) continue;
+            _bounds.Add(new([.. LeavesBelow(claim)], PartsOf(claim.Queue.Settings.Limit)));
         }
 
         // Children precede their parents.
         foreach (var claim in _claims)
         {
-            if (!claim.Queue.Terms.Guarantee.IsEmpty) Guarantee(claim);
+            if (!claim.Queue.Settings.Guarantee.IsEmpty) Guarantee(claim);
         }
 
         foreach (var tier in Enum.GetValues<QueueTier>()) Grow(top, leaf => leaf.Queue.Tier == tier, _bounds);
@@ -95,12 +95,12 @@ public sealed class Entitlement
 
     private void Guarantee(Claim claim)
     {
-        var floor = PartsOf(claim.Queue.Terms.Guarantee);
+        var floor = PartsOf(claim.Queue.Settings.Guarantee);
         Grow(claim, HasUse, [.. _bounds, new([.. LeavesBelow(claim)], floor)]);
         // From here on, the queue's level reflects its granted usage.
         var use = new double[_resources.Length];
         foreach (var leaf in LeavesBelow(claim)) leaf.AddUse(use, leaf.Part);
-        claim.Level = use.Append(0).Max() / claim.Queue.Terms.Weight;
+        claim.Level = use.Append(0).Max() / claim.Queue.Settings.Weight;
 
         // A guarantee applies only to queues that request a guaranteed resource.
         bool HasUse(Claim leaf) => leaf.Demand.Where((part, i) => part > 0 && double.IsFinite(floor[i])).Any();
@@ -115,13 +115,13 @@ public sealed class Entitlement
         {
             foreach (var leaf in _leaves)
             {
-                leaf.IsStopped = leaf.Part >= 1 - Tiny || leaf.Demand.Length == 0 || !mayGrow(leaf);
+                leaf.IsStopped = leaf.Part >= 1 - Epsilon || leaf.Demand.Length == 0 || !mayGrow(leaf);
             }
 
             foreach (var bound in bounds) bound.Stop();
-            if (!top.Aim()) return;
+            if (!top.ComputeDirection()) return;
             foreach (var leaf in _leaves) leaf.Speed = 0;
-            top.Start(1);
+            top.PropagateSpeed(1);
             var time = top.TimeToNextLevel();
             foreach (var leaf in _leaves)
             {
@@ -141,7 +141,7 @@ public sealed class Entitlement
             var use = Sum(leaf => leaf.Part);
             for (var i = 0; i < parts.Length; i++)
             {
-                if (use[i] < parts[i] - Tiny) continue;
+                if (use[i] < parts[i] - Epsilon) continue;
                 foreach (var leaf in leaves)
                 {
                     if (leaf.Demand.Length > 0 && leaf.Demand[i] > 0) leaf.IsStopped = true;
@@ -201,7 +201,7 @@ public sealed class Entitlement
 
         /// <summary>Computes the direction of growth, from the leaves up.</summary>
         /// <returns>False if nothing in the subtree can grow.</returns>
-        public bool Aim()
+        public bool ComputeDirection()
         {
             Array.Clear(_direction);
             if (Children.Count == 0)
@@ -212,11 +212,11 @@ public sealed class Entitlement
             else
             {
                 IsStopped = true;
-                foreach (var child in Children) IsStopped &= !child.Aim();
+                foreach (var child in Children) IsStopped &= !child.ComputeDirection();
                 if (IsStopped) return false;
                 foreach (var child in Growing())
                 {
-                    var weight = child.Queue.Terms.Weight;
+                    var weight = child.Queue.Settings.Weight;
                     for (var i = 0; i < resourceCount; i++) _direction[i] += weight * child._direction[i];
                 }
             }
@@ -229,11 +229,11 @@ public sealed class Entitlement
 
         /// <summary>Propagates the growth rate down to the leaves.</summary>
         /// <param name="speed">The growth rate of this queue's dominant share.</param>
-        public void Start(double speed)
+        public void PropagateSpeed(double speed)
         {
             _scale *= speed;
             if (Children.Count == 0) Speed = _scale;
-            foreach (var child in Growing()) child.Start(_scale * child.Queue.Terms.Weight);
+            foreach (var child in Growing()) child.PropagateSpeed(_scale * child.Queue.Settings.Weight);
         }
 
         /// <summary>
@@ -248,7 +248,7 @@ public sealed class Entitlement
             var least = growing.Min(child => child.Level);
             foreach (var child in Children)
             {
-                if (child.IsStopped || child.Level <= least + Tiny) continue;
+                if (child.IsStopped || child.Level <= least + Epsilon) continue;
                 time = Math.Min(time, (child.Level - least) / _scale);
             }
 
@@ -272,7 +272,7 @@ public sealed class Entitlement
             var able = Children.FindAll(child => !child.IsStopped);
             if (able.Count == 0) return able;
             var least = able.Min(child => child.Level);
-            return able.FindAll(child => child.Level <= least + Tiny);
+            return able.FindAll(child => child.Level <= least + Epsilon);
         }
     }
 }

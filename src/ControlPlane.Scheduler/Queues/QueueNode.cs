@@ -6,11 +6,11 @@ namespace ControlPlane.Scheduler.Queues;
 /// <summary>One queue of a <see cref="QueueTree"/>. Only the tree modifies it.</summary>
 public sealed class QueueNode
 {
-    internal QueueNode(QueueTerms terms) => Terms = terms;
+    internal QueueNode(QueueSettings settings) => Settings = settings;
 
-    public QueueTerms Terms { get; }
+    public QueueSettings Settings { get; }
 
-    public string Name => Terms.Name;
+    public string Name => Settings.Name;
 
     /// <summary>The parent queue. Null only for the root.</summary>
     public QueueNode? Parent { get; internal set; }
@@ -19,7 +19,7 @@ public sealed class QueueNode
     public QueueTier Tier { get; internal set; } = QueueTier.Standard;
 
     /// <summary>Returns whether a queue is this one or one of its descendants.</summary>
-    public bool Holds(QueueNode? queue)
+    public bool Contains(QueueNode? queue)
     {
         while (queue is not null && queue != this) queue = queue.Parent;
         return queue is not null;

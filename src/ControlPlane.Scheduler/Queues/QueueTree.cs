@@ -39,14 +39,14 @@ public sealed class QueueTree
     /// <param name="queues">
     /// The queues. Ties go to the earlier one, and a queue in a parent cycle becomes top-level.
     /// </param>
-    public QueueTree(NodeTable table, IEnumerable<QueueTerms> queues)
+    public QueueTree(NodeTable table, IEnumerable<QueueSettings> queues)
     {
         _table = table;
         var nodes = new Dictionary<string, QueueNode>(StringComparer.Ordinal);
-        foreach (var terms in queues) nodes.Add(terms.Name, new(terms));
-        foreach (var node in nodes.Values) node.Parent = nodes.GetValueOrDefault(node.Terms.ParentName ?? "");
-        var circles = nodes.Values.Where(node => IsInCircle(node, nodes.Count)).ToList();
-        foreach (var node in circles) node.Parent = _root;
+        foreach (var settings in queues) nodes.Add(settings.Name, new(settings));
+        foreach (var node in nodes.Values) node.Parent = nodes.GetValueOrDefault(node.Settings.ParentName ?? "");
+        var cycles = nodes.Values.Where(node => IsInCycle(node, nodes.Count)).ToList();
+        foreach (var node in cycles) node.Parent = _root;
         foreach (var node in nodes.Values) node.Parent ??= _root;
 
         foreach (var node in nodes.Values) node.Parent!.Children.Add(node);
@@ -62,14 +62,14 @@ public sealed class QueueTree
 
     /// <summary>Adds assigned pods to a queue's usage.</summary>
     /// <param name="requests">The requests of each pod.</param>
-    public void Take(QueueNode queue, ImmutableArray<ResourceAmount> requests, int podCount = 1) =>
+    public void Allocate(QueueNode queue, ImmutableArray<ResourceAmount> requests, int podCount = 1) =>
         Count(queue, requests, podCount);
 
     /// <summary>Removes a pod from a queue's usage.</summary>
-    public void Give(QueueNode queue, ImmutableArray<ResourceAmount> requests) => Count(queue, requests, -1);
+    public void Release(QueueNode queue, ImmutableArray<ResourceAmount> requests) => Count(queue, requests, -1);
 
     /// <summary>Starts a round, with no queue having a next pod yet.</summary>
-    public void Begin()
+    public void StartRound()
     {
         foreach (var node in _leaves.Values) node.Next = default;
         _tier = QueueTier.Production;
@@ -78,7 +78,7 @@ public sealed class QueueTree
 
     /// <summary>Sets the requests of a queue's next pod.</summary>
     /// <param name="requests">Default if it has no more pods in this round.</param>
-    public void Offer(QueueNode queue, ImmutableArray<ResourceAmount> requests)
+    public void SetNext(QueueNode queue, ImmutableArray<ResourceAmount> requests)
     {
         if (queue.Next == requests) return;
         queue.Next = requests;
@@ -88,15 +88,15 @@ public sealed class QueueTree
     /// <summary>Returns the queue to serve next, or null if none has a pending pod.</summary>
     public QueueNode? Next()
     {
-        if (_isStale) Renew();
-        for (var changed = _changed; changed is not null; changed = changed.Parent) Renew(changed);
+        if (_isStale) Recompute();
+        for (var changed = _changed; changed is not null; changed = changed.Parent) Recompute(changed);
         _changed = null;
-        if (NextBelowGuarantee() is { } needy) return needy;
+        if (NextBelowGuarantee() is { } underserved) return underserved;
         while (!_root.IsOpen)
         {
             if (_tier == QueueTier.Preemptible) return null;
             _tier++;
-            Renew();
+            Recompute();
         }
 
         var node = _root;
@@ -109,7 +109,7 @@ public sealed class QueueTree
     {
         for (var node = queue; node is not null; node = node.Parent)
         {
-            if (!node.Terms.Limit.IsEmpty) return true;
+            if (!node.Settings.Limit.IsEmpty) return true;
         }
 
         return false;
@@ -118,14 +118,14 @@ public sealed class QueueTree
     /// <summary>
     /// Returns the queue or ancestor whose limit such a pod would exceed, with the resource, or null.
     /// </summary>
-    public (QueueNode Queue, int Resource)? LimitAgainst(QueueNode queue, ImmutableArray<ResourceAmount> requests)
+    public (QueueNode Queue, int Resource)? FindExceededLimit(QueueNode queue, ImmutableArray<ResourceAmount> requests)
     {
         for (var node = queue; node is not null; node = node.Parent)
         {
-            foreach (var (resource, amount) in node.Terms.Limit)
+            foreach (var (resource, amount) in node.Settings.Limit)
             {
-                var asked = AmountOf(requests, resource);
-                if (asked > 0 && UseOf(node, resource) + asked > amount) return (node, resource);
+                var requested = AmountOf(requests, resource);
+                if (requested > 0 && UsageOf(node, resource) + requested > amount) return (node, resource);
             }
         }
 
@@ -139,9 +139,9 @@ public sealed class QueueTree
     {
         for (var node = queue; node is not null; node = node.Parent)
         {
-            foreach (var (resource, limit) in node.Terms.Limit)
+            foreach (var (resource, limit) in node.Settings.Limit)
             {
-                if (AmountOf(requests, resource) > 0 && UseOf(node, resource) > limit) return true;
+                if (AmountOf(requests, resource) > 0 && UsageOf(node, resource) > limit) return true;
             }
         }
 
@@ -156,22 +156,22 @@ public sealed class QueueTree
     {
         for (var node = queue; node is not null; node = node.Parent)
         {
-            foreach (var (resource, limit) in node.Terms.Limit)
+            foreach (var (resource, limit) in node.Settings.Limit)
             {
-                var asked = AmountOf(requests, resource);
-                var excess = UseOf(node, resource) + asked - limit;
-                if (asked > 0 && excess > 0) yield return (node, resource, excess);
+                var requested = AmountOf(requests, resource);
+                var excess = UsageOf(node, resource) + requested - limit;
+                if (requested > 0 && excess > 0) yield return (node, resource, excess);
             }
         }
     }
 
     /// <summary>Returns the usage of a resource by a queue and its descendants.</summary>
-    public Int128 UseOf(QueueNode queue, int resource) =>
+    public Int128 UsageOf(QueueNode queue, int resource) =>
         SlotOf(resource) is var slot and >= 0 && slot < queue.Used.Length ? queue.Used[slot] : 0;
 
     /// <summary>Returns the usage of all resources by a queue and its descendants.</summary>
-    public Dictionary<int, Int128> UseOf(QueueNode queue) =>
-        _resources.ToDictionary(resource => resource, resource => UseOf(queue, resource));
+    public Dictionary<int, Int128> UsageOf(QueueNode queue) =>
+        _resources.ToDictionary(resource => resource, resource => UsageOf(queue, resource));
 
     /// <summary>Returns the largest share of any cluster resource that the amounts represent, from 0 to 1.</summary>
     public double DominantShareOf(Dictionary<int, Int128> amounts) => amounts.Select(ShareOf).Append(0).Max();
@@ -188,7 +188,7 @@ public sealed class QueueTree
 
     internal NodeTable Table => _table;
 
-    private static bool IsInCircle(QueueNode node, int nodeCount)
+    private static bool IsInCycle(QueueNode node, int nodeCount)
     {
         var steps = 0;
         var above = node.Parent;
@@ -199,7 +199,7 @@ public sealed class QueueTree
     // A queue with children gets an extra leaf for its own pods.
     private void Collect(QueueNode node)
     {
-        if (node.Parent is { } parent) node.Tier = node.Terms.Tier ?? parent.Tier;
+        if (node.Parent is { } parent) node.Tier = node.Settings.Tier ?? parent.Tier;
         if (node.Children.Count == 0) _leaves[node.Name] = node;
         else if (node != _root)
         {
@@ -209,7 +209,7 @@ public sealed class QueueTree
             _leaves[node.Name] = own;
         }
 
-        if (!node.Terms.Guarantee.IsEmpty) _guaranteed.Add(node);
+        if (!node.Settings.Guarantee.IsEmpty) _guaranteed.Add(node);
         foreach (var child in node.Children)
         {
             if (child.Name != node.Name) Collect(child);
@@ -256,7 +256,7 @@ public sealed class QueueTree
         return _resources.Count - 1;
     }
 
-    private void Renew()
+    private void Recompute()
     {
         (_isStale, _changed) = (false, null);
         if (_isWanted.Length < _resources.Count) _isWanted = new bool[_resources.Count];
@@ -270,11 +270,11 @@ public sealed class QueueTree
             }
         }
 
-        foreach (var node in _nodes) Renew(node);
+        foreach (var node in _nodes) Recompute(node);
     }
 
     /// <summary>Computes a queue's level from its usage or from its children, which must be up to date.</summary>
-    private void Renew(QueueNode node)
+    private void Recompute(QueueNode node)
     {
         if (node.Vector.Length < _resources.Count) node.Vector = Longer(node.Vector, _resources.Count - 1);
         if (node.Children.Count == 0)
@@ -326,7 +326,7 @@ public sealed class QueueTree
             if (node.Children.Count == 0 || _isWanted[slot]) level = Math.Max(level, node.Vector[slot]);
         }
 
-        return (level == 0 && !node.IsOpen ? whole : level) / node.Terms.Weight;
+        return (level == 0 && !node.IsOpen ? whole : level) / node.Settings.Weight;
     }
 
     private static QueueNode LeastServed(QueueNode parent)
@@ -346,27 +346,27 @@ public sealed class QueueTree
     /// </summary>
     private QueueNode? NextBelowGuarantee()
     {
-        QueueNode? needy = null;
+        QueueNode? underserved = null;
         var least = 1.0;
         foreach (var node in _guaranteed)
         {
-            if (FillOf(node, node) is var fill && fill < least) (needy, least) = (node, fill);
+            if (FillOf(node, node) is var fill && fill < least) (underserved, least) = (node, fill);
         }
 
-        if (needy is null) return null;
-        var floor = needy;
-        while (needy.Children.Count > 0)
+        if (underserved is null) return null;
+        var floor = underserved;
+        while (underserved.Children.Count > 0)
         {
             QueueNode? next = null;
-            foreach (var child in needy.Children)
+            foreach (var child in underserved.Children)
             {
                 if (FillOf(floor, child) < 1 && (next is null || IsBefore(child, next))) next = child;
             }
 
-            needy = next!;
+            underserved = next!;
         }
 
-        return needy;
+        return underserved;
     }
 
     private static bool IsBefore(QueueNode left, QueueNode right) =>
@@ -387,10 +387,10 @@ public sealed class QueueTree
 
         if (!below.HasNext) return 1;
         var fill = -1.0;
-        foreach (var (resource, amount) in guaranteed.Terms.Guarantee)
+        foreach (var (resource, amount) in guaranteed.Settings.Guarantee)
         {
             if (amount == 0 || AmountOf(below.Next, resource) == 0) continue;
-            fill = Math.Max(fill, (double)UseOf(guaranteed, resource) / amount);
+            fill = Math.Max(fill, (double)UsageOf(guaranteed, resource) / amount);
         }
 
         return fill < 0 ? 1 : fill;

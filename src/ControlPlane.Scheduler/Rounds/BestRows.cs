@@ -17,53 +17,53 @@ internal sealed class BestRows
 
     private long[] _scores = [];
     private int[] _rows = [];
-    private (int Facts, long Capacity, PlainPackingState State) _validFor = (-1, -1, default);
+    private (int Facts, long Capacity, CpuPackingState State) _validFor = (-1, -1, default);
 
     // The first chunk with the lowest score.
     private int _bestChunk;
 
     // The table's change count when the chunks were last updated, and at the last call.
     private long _seenAt;
-    private long _lookedAt;
+    private long _calledAt;
 
     /// <summary>
     /// Chooses among all rows. The request and the eligible rows must not change while the nodes do not.
     /// </summary>
-    public int Choose(NodeTable table, in PodLook look, ReadOnlySpan<byte> eligible)
+    public int Choose(NodeTable table, in NodeScan scan, ReadOnlySpan<byte> eligible)
     {
-        if (_validFor != (table.FactsVersion, table.CapacityVersion, look.State))
+        if (_validFor != (table.AttributesVersion, table.CapacityVersion, scan.State))
         {
-            _validFor = (table.FactsVersion, table.CapacityVersion, look.State);
-            (_seenAt, _lookedAt) = (-1, -1);
+            _validFor = (table.AttributesVersion, table.CapacityVersion, scan.State);
+            (_seenAt, _calledAt) = (-1, -1);
             var chunkCount = (table.RowCount + ChunkRows - 1) / ChunkRows;
             if (_rows.Length != chunkCount) (_scores, _rows) = (new long[chunkCount], new int[chunkCount]);
         }
 
         // If much changed since the last call, the same is likely before the next one, so caching does not pay off.
-        var isRare = !table.KnowsChangesSince(_lookedAt)
-            || (table.ChangeCount - _lookedAt) * look.RowsPerChange >= table.RowCount;
-        var isCurrent = _seenAt == _lookedAt;
-        _lookedAt = table.ChangeCount;
-        if (isRare) return look.ChooseOfAll(table, eligible);
-        if (isCurrent) FollowChanges(table, look, eligible);
-        else LookAtAll(table, look, look.Sift(table, eligible));
+        var isRare = !table.HasChangeLogSince(_calledAt)
+            || (table.ChangeCount - _calledAt) * scan.RowsPerChange >= table.RowCount;
+        var isCurrent = _seenAt == _calledAt;
+        _calledAt = table.ChangeCount;
+        if (isRare) return scan.ChooseOfAll(table, eligible);
+        if (isCurrent) ApplyChanges(table, scan, eligible);
+        else ScanAll(table, scan, scan.Prefilter(table, eligible));
         _seenAt = table.ChangeCount;
         while (_rows[_bestChunk] == Unknown)
         {
             var bound = _scores[_bestChunk];
-            LookAt(_bestChunk, table, look, eligible);
+            ScanChunk(_bestChunk, table, scan, eligible);
             if (_scores[_bestChunk] != bound) FindBestChunk();
         }
 
         return _rows[_bestChunk];
     }
 
-    private void FollowChanges(NodeTable table, in PodLook look, ReadOnlySpan<byte> eligible)
+    private void ApplyChanges(NodeTable table, in NodeScan scan, ReadOnlySpan<byte> eligible)
     {
         foreach (var row in table.ChangedSince(_seenAt))
         {
             var chunk = row / ChunkRows;
-            var score = RowBits.Has(eligible, row) ? look.ScoreOf(row) : long.MaxValue;
+            var score = RowBits.Has(eligible, row) ? scan.ScoreOf(row) : long.MaxValue;
             if (score < _scores[chunk] || (score == _scores[chunk] && row <= _rows[chunk]))
             {
                 var least = _scores[_bestChunk];
@@ -75,14 +75,14 @@ internal sealed class BestRows
     }
 
     // The prefilter keeps the best of every 64 rows, and therefore of every chunk.
-    private void LookAtAll(NodeTable table, in PodLook look, ReadOnlySpan<byte> sifted)
+    private void ScanAll(NodeTable table, in NodeScan scan, ReadOnlySpan<byte> filtered)
     {
-        for (var chunk = 0; chunk < _rows.Length; chunk++) LookAt(chunk, table, look, sifted);
+        for (var chunk = 0; chunk < _rows.Length; chunk++) ScanChunk(chunk, table, scan, filtered);
         FindBestChunk();
     }
 
     private void FindBestChunk() => _bestChunk = _scores.AsSpan().IndexOf(_scores.Min());
 
-    private void LookAt(int chunk, NodeTable table, in PodLook look, ReadOnlySpan<byte> eligible) => _rows[chunk] =
-        look.Choose(eligible, chunk * ChunkRows, Math.Min((chunk + 1) * ChunkRows, table.RowCount), out _scores[chunk]);
+    private void ScanChunk(int chunk, NodeTable table, in NodeScan scan, ReadOnlySpan<byte> eligible) => _rows[chunk] =
+        scan.Choose(eligible, chunk * ChunkRows, Math.Min((chunk + 1) * ChunkRows, table.RowCount), out _scores[chunk]);
 }

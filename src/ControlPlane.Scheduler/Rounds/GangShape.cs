@@ -12,20 +12,20 @@ namespace ControlPlane.Scheduler.Rounds;
 /// </remarks>
 public sealed class GangShape
 {
-    private readonly TogetherRule? _together;
+    private readonly ColocationRule? _colocation;
     private readonly int _partCountMin;
 
     // Largest first, since small parts can fit in the remaining capacity.
     private readonly ImmutableArray<(GangShape Shape, int FirstPod)> _parts = [];
 
     /// <summary>Creates a group that needs all of its pods.</summary>
-    /// <param name="together">The topology constraint, or null.</param>
-    public GangShape(int podCount, TogetherRule? together) => (PodCount, _together) = (podCount, together);
+    /// <param name="colocation">The topology constraint, or null.</param>
+    public GangShape(int podCount, ColocationRule? colocation) => (PodCount, _colocation) = (podCount, colocation);
 
     /// <summary>Creates a group of groups.</summary>
     /// <param name="partCountMin">The number of parts required, at least 1. No more are placed.</param>
-    /// <param name="together">The topology constraint, or null.</param>
-    public GangShape(IEnumerable<GangShape> parts, int partCountMin, TogetherRule? together)
+    /// <param name="colocation">The topology constraint, or null.</param>
+    public GangShape(IEnumerable<GangShape> parts, int partCountMin, ColocationRule? colocation)
     {
         var numbered = new List<(GangShape Shape, int FirstPod)>();
         foreach (var part in parts)
@@ -35,7 +35,7 @@ public sealed class GangShape
         }
 
         _parts = [.. numbered.OrderByDescending(part => part.Shape.PodCount)];
-        (_partCountMin, _together) = (partCountMin, together);
+        (_partCountMin, _colocation) = (partCountMin, colocation);
     }
 
     /// <summary>The total number of pods, including optional ones.</summary>
@@ -50,7 +50,7 @@ public sealed class GangShape
         var placedCount = 0;
         return Try(this, 0);
 
-        bool Try(GangShape shape, int first) => TogetherRule.TryDomains(triesDomains ? shape._together : null, () =>
+        bool Try(GangShape shape, int first) => ColocationRule.TryDomains(triesDomains ? shape._colocation : null, () =>
         {
             if (shape._parts.IsEmpty) return TryPods(first, shape.PodCount);
             // If some parts are optional, also try smallest first: one large part can use the capacity of two small

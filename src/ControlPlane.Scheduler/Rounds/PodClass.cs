@@ -17,8 +17,8 @@ public sealed class PodClass
     private const int WasteMilliMax = 166;
 
     private AdmittedRows? _admitted;
-    private long _noRoomAt;
-    private (long Capacity, bool IsPossible) _possible;
+    private long _unschedulableAt;
+    private (long Capacity, bool FitsEmptyNode) _possible;
 
     /// <param name="requests">One entry per resource. Must include one unit of <c>pods</c>.</param>
     /// <param name="constraints">The requirements on nodes.</param>
@@ -31,7 +31,7 @@ public sealed class PodClass
         // Skip zero requests: a pod without a CPU request fits on a node with no free CPU.
         Dimensions = [.. requests.Where(request => request.Amount > 0)];
         Columns = new long[Dimensions.Length][];
-        ShortColumns = new int[Dimensions.Length][];
+        CoarseColumns = new int[Dimensions.Length][];
         Shape = new(requests);
     }
 
@@ -42,15 +42,15 @@ public sealed class PodClass
     public bool IsSpreading { get; }
 
     /// <summary>The inter-pod rules and scheduling preferences.</summary>
-    public Neighbourhood Neighbours { get; init; } = Neighbourhood.None;
+    public AffinityProfile Affinity { get; init; } = AffinityProfile.None;
 
     /// <summary>Returns whether the class fit no node, and nothing that could help has changed since.</summary>
-    public bool IsHopeless(NodeTable table) => _noRoomAt == VersionOf(table);
+    public bool IsKnownUnschedulable(NodeTable table) => _unschedulableAt == VersionOf(table);
 
     /// <summary>Returns whether such a pod would fit on some node if that node were empty.</summary>
-    public bool IsPossible(NodeTable table)
+    public bool FitsEmptyNode(NodeTable table)
     {
-        if (_possible.Capacity == table.CapacityVersion) return _possible.IsPossible;
+        if (_possible.Capacity == table.CapacityVersion) return _possible.FitsEmptyNode;
         var rows = EligibleRows(table);
         var isPossible = false;
         for (var row = 0; row < table.RowCount && !isPossible; row++)
@@ -75,7 +75,8 @@ public sealed class PodClass
             || (table.GpuMilliOf(Requests) > 0 && table.Gpus.IdleOf(row).ContainsAnyInRange(int.MinValue, -1));
 
     /// <summary>Records an arriving pod of this class for packing. Call once per pod.</summary>
-    public void Arrive(NodeTable table, NodePacking packing) => packing.Arrive(Shape, EligibleRows(table));
+    public void RecordArrival(NodeTable table, NodePacking packing) =>
+        packing.RecordArrival(Shape, EligibleRows(table));
 
     /// <summary>Returns whether such a pod leaves a large GPU fragment that the typical mix cannot use.</summary>
     public bool FitsBadly(NodePacking packing) => packing.Gpus.WasteOf(Shape) > WasteMilliMax;
@@ -83,20 +84,20 @@ public sealed class PodClass
     /// <summary>Assigns a pod of this class to a row.</summary>
     /// <param name="gpus">The GPUs to use, or an empty set for any.</param>
     /// <returns>The allocated GPUs.</returns>
-    public GpuSet Enter(NodeTable table, int row, GpuSet gpus = default)
+    public GpuSet Assign(NodeTable table, int row, GpuSet gpus = default)
     {
         Shape.CountRunning(1);
-        foreach (var pods in Neighbours.Sets) pods.Add(row, 1);
-        return table.Take(row, Requests, gpus);
+        foreach (var pods in Affinity.Sets) pods.Add(row, 1);
+        return table.Allocate(row, Requests, gpus);
     }
 
     /// <summary>Removes a pod of this class from a row.</summary>
-    /// <param name="gpus">The result of <see cref="Enter"/>.</param>
-    public void Leave(NodeTable table, int row, GpuSet gpus = default)
+    /// <param name="gpus">The result of <see cref="Assign"/>.</param>
+    public void Unassign(NodeTable table, int row, GpuSet gpus = default)
     {
         Shape.CountRunning(-1);
-        table.Give(row, Requests, gpus);
-        foreach (var pods in Neighbours.Sets) pods.Add(row, -1);
+        table.Release(row, Requests, gpus);
+        foreach (var pods in Affinity.Sets) pods.Add(row, -1);
     }
 
     internal ImmutableArray<ResourceAmount> Dimensions { get; }
@@ -115,13 +116,13 @@ public sealed class PodClass
     internal long[][] Columns { get; }
 
     /// <summary>The corresponding buffer for the coarse columns.</summary>
-    internal int[][] ShortColumns { get; }
+    internal int[][] CoarseColumns { get; }
 
     /// <summary>Returns the nodes that currently satisfy the constraints.</summary>
     internal AdmittedRows AdmittedIn(NodeTable table)
     {
         _admitted ??= AdmittedRows.Of(table, Constraints);
-        _admitted.Renew(table);
+        _admitted.Refresh(table);
         return _admitted;
     }
 
@@ -131,24 +132,24 @@ public sealed class PodClass
     /// <summary>
     /// Returns a bitmap of the nodes that satisfy the constraints and the inter-pod rules, ignoring capacity.
     /// </summary>
-    internal byte[] OpenRows(NodeTable table)
+    internal byte[] FeasibleRows(NodeTable table)
     {
         var rows = EligibleRows(table)[..(BestFit.Padded(table.RowCount) / 8)].ToArray();
-        foreach (var rule in Neighbours.Rules) rule.Close(rows);
+        foreach (var rule in Affinity.Rules) rule.Filter(rows);
         return rows;
     }
 
     /// <summary>Clears the unschedulable mark.</summary>
-    internal void Hope() => _noRoomAt = 0;
+    internal void ClearUnschedulable() => _unschedulableAt = 0;
 
     /// <summary>Marks the class as unschedulable for the table's current state.</summary>
-    internal void GiveUp(NodeTable table) => _noRoomAt = VersionOf(table);
+    internal void MarkUnschedulable(NodeTable table) => _unschedulableAt = VersionOf(table);
 
     // Both versions only increase, so the sum changes whenever either does.
     private long VersionOf(NodeTable table)
     {
-        var version = table.RoomVersion;
-        foreach (var rule in Neighbours.Rules) version += rule.Pods.Version;
+        var version = table.AvailabilityVersion;
+        foreach (var rule in Affinity.Rules) version += rule.Pods.Version;
         return version;
     }
 }

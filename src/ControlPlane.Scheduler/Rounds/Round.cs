@@ -12,111 +12,112 @@ namespace ControlPlane.Scheduler.Rounds;
 public static class Round
 {
     /// <summary>Places pods and allocates their requests in the table and the tree.</summary>
-    /// <param name="lines">One per queue with pending pods. They can be reused in the next round.</param>
+    /// <param name="backlogs">One per queue with pending pods. They can be reused in the next round.</param>
     /// <param name="placementsMax">The number of placements after which the round ends.</param>
     /// <param name="packing">The learned packing, or null for best fit.</param>
-    public static void Place(NodeTable table, QueueTree tree, IReadOnlyList<QueueLine> lines, int placementsMax,
+    public static void Place(NodeTable table, QueueTree tree, IReadOnlyList<QueueBacklog> backlogs, int placementsMax,
         NodePacking? packing = null)
     {
         table.TrimChanges();
         var chooser = new RowChooser(table, packing);
-        if (lines is [{ Pods.IsEmpty: false, Gangs.Count: 0 } only] && !QueueTree.IsLimited(only.Queue))
+        if (backlogs is [{ Pods.IsEmpty: false, Gangs.Count: 0 } only] && !QueueTree.IsLimited(only.Queue))
         {
             // Fast path: a single unlimited queue needs no fair-share computation.
-            only.Begin(0);
+            only.Reset(0);
             PlaceRest(tree, only, chooser, placementsMax);
             return;
         }
 
-        tree.Begin();
+        tree.StartRound();
         var openCount = 0;
-        for (var index = 0; index < lines.Count; index++)
+        for (var index = 0; index < backlogs.Count; index++)
         {
-            lines[index].Begin(index);
-            Offer(lines[index]);
-            if (lines[index].HasNext) openCount++;
+            backlogs[index].Reset(index);
+            PublishNext(backlogs[index]);
+            if (backlogs[index].HasNext) openCount++;
         }
 
         while (placementsMax > 0 && tree.Next() is { } queue)
         {
-            var line = lines[queue.LineIndex];
-            if (line.Gangs.Count > 0 && line.Gangs.TryGetValue(line.Position, out var gang))
+            var backlog = backlogs[queue.LineIndex];
+            if (backlog.Gangs.Count > 0 && backlog.Gangs.TryGetValue(backlog.Position, out var gang))
             {
-                if (PlaceGang(table, tree, line, gang, packing)) placementsMax -= gang.PodCount;
-                else line.RefusedGangs.Add(line.Position);
+                if (PlaceGang(table, tree, backlog, gang, packing)) placementsMax -= gang.PodCount;
+                else backlog.RejectedGangs.Add(backlog.Position);
                 chooser = new(table, packing);
-                MoveOn(line);
+                Advance(backlog);
                 continue;
             }
 
-            if (openCount == 1 && line.Gangs.Count == 0 && !QueueTree.IsLimited(queue))
+            if (openCount == 1 && backlog.Gangs.Count == 0 && !QueueTree.IsLimited(queue))
             {
-                PlaceRest(tree, line, chooser, placementsMax);
+                PlaceRest(tree, backlog, chooser, placementsMax);
                 return;
             }
 
-            var wanted = line.Pods[line.Position];
+            var wanted = backlog.Pods[backlog.Position];
             // Check again: another queue may have used up a shared ancestor's limit.
-            if (tree.LimitAgainst(queue, wanted.Requests) is null
-                && chooser.Take(wanted) is var row and not BestFit.None)
+            if (tree.FindExceededLimit(queue, wanted.Requests) is null
+                && chooser.Place(wanted) is var row and not BestFit.None)
             {
-                tree.Take(queue, wanted.Requests);
-                line.Placed.Add((line.Position, row, chooser.LastGpus));
+                tree.Allocate(queue, wanted.Requests);
+                backlog.Placed.Add((backlog.Position, row, chooser.LastGpus));
                 placementsMax--;
             }
 
-            MoveOn(line);
+            Advance(backlog);
         }
 
-        void MoveOn(QueueLine line)
+        void Advance(QueueBacklog backlog)
         {
-            line.MoveOn();
-            Offer(line);
-            if (!line.HasNext) openCount--;
+            backlog.Advance();
+            PublishNext(backlog);
+            if (!backlog.HasNext) openCount--;
         }
 
-        void Offer(QueueLine line)
+        void PublishNext(QueueBacklog backlog)
         {
-            while (line.HasNext && !CanStart(line, line.Pods[line.Position])) line.MoveOn();
-            tree.Offer(line.Queue, line.HasNext ? line.Pods[line.Position].Requests : default);
+            while (backlog.HasNext && !CanStart(backlog, backlog.Pods[backlog.Position])) backlog.Advance();
+            tree.SetNext(backlog.Queue, backlog.HasNext ? backlog.Pods[backlog.Position].Requests : default);
         }
 
-        bool CanStart(QueueLine line, PodClass wanted) =>
-            !wanted.IsHopeless(table) && tree.LimitAgainst(line.Queue, wanted.Requests) is null;
+        bool CanStart(QueueBacklog backlog, PodClass wanted) =>
+            !wanted.IsKnownUnschedulable(table) && tree.FindExceededLimit(backlog.Queue, wanted.Requests) is null;
     }
 
     /// <summary>Places a queue's next gang, either entirely or not at all.</summary>
-    private static bool PlaceGang(NodeTable table, QueueTree tree, QueueLine line, GangShape gang, NodePacking? packing)
+    private static bool PlaceGang(
+        NodeTable table, QueueTree tree, QueueBacklog backlog, GangShape gang, NodePacking? packing)
     {
         var chooser = new RowChooser(table, packing);
-        var before = table.RoomVersion;
-        var isPlaced = gang.TryPlace(Take, UndoLast);
+        var before = table.AvailabilityVersion;
+        var isPlaced = gang.TryPlace(TryPlacePod, UndoLast);
         // No capacity was freed overall, so unschedulable pods need not be retried.
-        table.RoomVersion = before;
+        table.AvailabilityVersion = before;
         return isPlaced;
 
-        bool Take(int number)
+        bool TryPlacePod(int number)
         {
-            var wanted = line.Pods[line.Position + number];
-            if (tree.LimitAgainst(line.Queue, wanted.Requests) is null
-                && chooser.Take(wanted) is var row and not BestFit.None)
+            var wanted = backlog.Pods[backlog.Position + number];
+            if (tree.FindExceededLimit(backlog.Queue, wanted.Requests) is null
+                && chooser.Place(wanted) is var row and not BestFit.None)
             {
-                tree.Take(line.Queue, wanted.Requests);
-                line.Placed.Add((line.Position + number, row, chooser.LastGpus));
+                tree.Allocate(backlog.Queue, wanted.Requests);
+                backlog.Placed.Add((backlog.Position + number, row, chooser.LastGpus));
                 return true;
             }
 
             // A pod of this class may still fit on its own, or in another domain.
-            wanted.Hope();
+            wanted.ClearUnschedulable();
             return false;
         }
 
         void UndoLast()
         {
-            var (pod, row, gpus) = line.Placed[^1];
-            line.Placed.RemoveAt(line.Placed.Count - 1);
-            line.Pods[pod].Leave(table, row, gpus);
-            tree.Give(line.Queue, line.Pods[pod].Requests);
+            var (pod, row, gpus) = backlog.Placed[^1];
+            backlog.Placed.RemoveAt(backlog.Placed.Count - 1);
+            backlog.Pods[pod].Unassign(table, row, gpus);
+            tree.Release(backlog.Queue, backlog.Pods[pod].Requests);
             // The chooser's cached row may no longer be the best.
             chooser = new(table, packing);
         }
@@ -126,26 +127,26 @@ public static class Round
     /// Places the pods of the last queue that has any. No limit or other queue can intervene, so the tree is updated
     /// once per run of identical pods.
     /// </summary>
-    private static void PlaceRest(QueueTree tree, QueueLine line, RowChooser chooser, int placementsMax)
+    private static void PlaceRest(QueueTree tree, QueueBacklog backlog, RowChooser chooser, int placementsMax)
     {
-        var alike = line.Pods[line.Position];
+        var alike = backlog.Pods[backlog.Position];
         var alikeCount = 0;
-        for (; line.HasNext && placementsMax > 0; line.Position++)
+        for (; backlog.HasNext && placementsMax > 0; backlog.Position++)
         {
-            var wanted = line.Pods[line.Position];
+            var wanted = backlog.Pods[backlog.Position];
             if (!ReferenceEquals(wanted, alike))
             {
-                tree.Take(line.Queue, alike.Requests, alikeCount);
+                tree.Allocate(backlog.Queue, alike.Requests, alikeCount);
                 (alike, alikeCount) = (wanted, 0);
             }
 
-            var row = chooser.Take(wanted);
+            var row = chooser.Place(wanted);
             if (row == BestFit.None) continue;
-            line.Placed.Add((line.Position, row, chooser.LastGpus));
+            backlog.Placed.Add((backlog.Position, row, chooser.LastGpus));
             alikeCount++;
             placementsMax--;
         }
 
-        tree.Take(line.Queue, alike.Requests, alikeCount);
+        tree.Allocate(backlog.Queue, alike.Requests, alikeCount);
     }
 }

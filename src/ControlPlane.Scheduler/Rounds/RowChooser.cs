@@ -20,28 +20,28 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
 
     /// <summary>Chooses a row for a pod and allocates its requests in the table.</summary>
     /// <returns><see cref="BestFit.None"/> if no node fits.</returns>
-    public int Take(PodClass wanted)
+    public int Place(PodClass wanted)
     {
         var row = BestFit.None;
         if (ReferenceEquals(wanted, _lastClass)
-            && !wanted.IsSpreading && wanted.Neighbours.IsStatic
-            && _lastRow != BestFit.None && HasRoom(_lastRow, wanted))
+            && !wanted.IsSpreading && wanted.Affinity.IsStatic
+            && _lastRow != BestFit.None && Fits(_lastRow, wanted))
         {
             // The fullest fitting node only got fuller and nothing else changed, so it is still the best.
             row = _lastRow;
         }
-        else if (!wanted.IsHopeless(table))
+        else if (!wanted.IsKnownUnschedulable(table))
         {
             row = Choose(wanted);
             // Placements never free capacity, so skip this class until resources are released or its inter-pod rules
             // are affected.
-            if (row == BestFit.None) wanted.GiveUp(table);
+            if (row == BestFit.None) wanted.MarkUnschedulable(table);
         }
 
-        if (row != BestFit.None) LastGpus = wanted.Enter(table, row, _chosenGpus);
+        if (row != BestFit.None) LastGpus = wanted.Assign(table, row, _chosenGpus);
         _lastClass = wanted;
         // With learned packing, the best node for this pod need not be the best for the next.
-        _lastRow = packing is not null && (packing.Plain.IsReady || (row != BestFit.None && packing.Gpus.Has(row)))
+        _lastRow = packing is not null && (packing.CpuOnly.IsReady || (row != BestFit.None && packing.Gpus.Has(row)))
             ? BestFit.None
             : row;
         _chosenGpus = default;
@@ -52,49 +52,54 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
     {
         var admitted = wanted.AdmittedIn(table);
         var dimensions = wanted.Dimensions;
-        var (free, shortFree, isExact) = (wanted.Columns, wanted.ShortColumns, true);
+        var (free, coarseFree, isExact) = (wanted.Columns, wanted.CoarseColumns, true);
         Span<long> request = stackalloc long[dimensions.Length];
-        Span<int> shortRequest = stackalloc int[dimensions.Length];
+        Span<int> coarseRequest = stackalloc int[dimensions.Length];
         for (var dimension = 0; dimension < dimensions.Length; dimension++)
         {
             var (resource, amount) = dimensions[dimension];
             var column = table.FreeColumn(resource);
-            if (free[dimension] != column.Exact) (free[dimension], shortFree[dimension]) = (column.Exact, column.Short);
-            (request[dimension], shortRequest[dimension]) = (amount, column.ShortOf(amount));
-            isExact &= column.IsWhole(amount);
+            if (free[dimension] != column.Exact)
+            {
+                (free[dimension], coarseFree[dimension]) = (column.Exact, column.Coarse);
+            }
+
+            (request[dimension], coarseRequest[dimension]) = (amount, column.CoarseOf(amount));
+            isExact &= column.IsExactlyRepresentable(amount);
         }
 
-        var plain = packing?.Plain is { IsReady: true } ready && wanted.Shape.Size is not null && !wanted.IsSpreading
+        var cpuPacking = packing?.CpuOnly is { IsReady: true } ready && wanted.Shape.Size is not null
+            && !wanted.IsSpreading
             ? ready
             : null;
-        var look = new PodLook(wanted, new(free, request, shortFree, shortRequest, isExact),
-            plain, plain?.StateFor(wanted.Shape) ?? default);
-        var row = Best(wanted, look, admitted.Preferred, isPreferred: true);
+        var scan = new NodeScan(wanted, new(free, request, coarseFree, coarseRequest, isExact),
+            cpuPacking, cpuPacking?.StateFor(wanted.Shape) ?? default);
+        var row = Best(wanted, scan, admitted.Preferred, isPreferred: true);
         // Use an avoided node (PreferNoSchedule) only if no preferred node fits.
         return row == BestFit.None && admitted.AvoidedCount > 0
-            ? Best(wanted, look, admitted.Eligible, isPreferred: false)
+            ? Best(wanted, scan, admitted.Eligible, isPreferred: false)
             : row;
     }
 
-    private int Best(PodClass wanted, in PodLook look, ReadOnlySpan<byte> rows, bool isPreferred)
+    private int Best(PodClass wanted, in NodeScan scan, ReadOnlySpan<byte> rows, bool isPreferred)
     {
-        var neighbours = wanted.Neighbours;
+        var affinity = wanted.Affinity;
         var gpuMilli = table.GpuMilliOf(wanted.Dimensions);
         var isPacking = packing?.Gpus.HasRows == true;
-        if (neighbours.IsStatic && !neighbours.HasWishes && gpuMilli == 0 && !isPacking)
+        if (affinity.IsStatic && !affinity.HasPreferences && gpuMilli == 0 && !isPacking)
         {
-            return (isPreferred ? wanted.BestPreferred : wanted.BestEligible).Choose(table, look, rows);
+            return (isPreferred ? wanted.BestPreferred : wanted.BestEligible).Choose(table, scan, rows);
         }
 
         var length = BestFit.Padded(table.RowCount) / 8;
         var space = ArrayPool<byte>.Shared.Rent(2 * length);
         var open = space.AsSpan(0, length);
         rows[..length].CopyTo(open);
-        foreach (var rule in neighbours.Rules) rule.Close(open);
-        if (gpuMilli > 0 && (!isPacking || neighbours.HasWishes)) table.Gpus.Close(gpuMilli, open, table.RowCount);
-        if (neighbours.HasWishes && Room.Keep(look.Demand, open, table.RowCount))
+        foreach (var rule in affinity.Rules) rule.Filter(open);
+        if (gpuMilli > 0 && (!isPacking || affinity.HasPreferences)) table.Gpus.Filter(gpuMilli, open, table.RowCount);
+        if (affinity.HasPreferences && Feasibility.Filter(scan.Demand, open, table.RowCount))
         {
-            Ranking.KeepBest(neighbours, open, table.RowCount);
+            PreferenceScoring.RetainBest(affinity, open, table.RowCount);
         }
 
         var row = BestFit.None;
@@ -103,8 +108,8 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
             // Pods without GPUs avoid GPU nodes for as long as possible.
             var others = space.AsSpan(length, length);
             open.CopyTo(others);
-            if (isPacking) packing!.Gpus.Spare(others);
-            row = look.ChooseOfAll(table, others);
+            if (isPacking) packing!.Gpus.ExcludeGpuNodes(others);
+            row = scan.ChooseOfAll(table, others);
         }
 
         if (isPacking && row == BestFit.None) row = packing!.Gpus.Choose(wanted.Shape, open, out _chosenGpus);
@@ -112,7 +117,7 @@ internal struct RowChooser(NodeTable table, NodePacking? packing)
         return row;
     }
 
-    private readonly bool HasRoom(int row, PodClass wanted)
+    private readonly bool Fits(int row, PodClass wanted)
     {
         foreach (var asked in wanted.Dimensions)
         {

@@ -24,7 +24,7 @@ internal sealed class ChangedKeys
     /// Returns a key that two parts put, or that one puts and another deletes, since the result would be ambiguous.
     /// Returns null if there is none. Deleting a key twice is allowed.
     /// </summary>
-    public ReadOnlyMemory<byte>? FindTwiceChanged()
+    public ReadOnlyMemory<byte>? FindDuplicate()
     {
         if (_puts.Count == 0) return null;
         _puts.Sort(

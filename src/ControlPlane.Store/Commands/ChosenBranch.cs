@@ -28,28 +28,28 @@ internal sealed record ChosenBranch(
     }
 
     /// <summary>Returns the reason why the branch cannot run in this state, or null if it can.</summary>
-    public RefusedResult? Refusal(RecordTree tree, LeaseTable leases)
+    public RejectedResult? Validate(RecordTree tree, LeaseTable leases)
     {
         var nested = 0;
         foreach (var operation in Operations)
         {
-            if (operation is Operation.Nested && Nested[nested++].Refusal(tree, leases) is { } inner) return inner;
+            if (operation is Operation.Nested && Nested[nested++].Validate(tree, leases) is { } inner) return inner;
             if (operation is not Operation.Put put) continue;
             // Check the key before the lease, as etcd does. Clients may depend on which error they get.
             if ((put.KeepsValue || put.KeepsLease) && tree.Find(put.Key.Span) is null)
             {
-                return new RefusedResult(
+                return new RejectedResult(
                     $"key {Convert.ToHexString(put.Key.Span)} (hex) does not exist: there is no value or lease to keep")
                 {
-                    Refusal = Commands.Refusal.NoSuchKey,
+                    Rejection = Commands.Rejection.NoSuchKey,
                 };
             }
 
             if (put is { KeepsLease: false } && put.Lease != LeaseId.None && leases.Find(put.Lease) is null)
             {
-                return new RefusedResult($"lease {put.Lease} does not exist; grant it before putting keys under it")
+                return new RejectedResult($"lease {put.Lease} does not exist; grant it before putting keys under it")
                 {
-                    Refusal = Commands.Refusal.NoSuchLease,
+                    Rejection = Commands.Rejection.NoSuchLease,
                 };
             }
         }

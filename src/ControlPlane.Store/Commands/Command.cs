@@ -63,7 +63,7 @@ public sealed record RevokeLease(LeaseId Lease) : Command;
 /// Revokes expired leases, each in its own revision. A lease that was renewed after the leader observed it is kept and
 /// reported in the result, so that a delayed command or a deposed leader cannot expire a lease early.
 /// </summary>
-public sealed record ExpireLeases(ImmutableArray<LeaseSighting> Leases) : Command;
+public sealed record ExpireLeases(ImmutableArray<ObservedLease> Leases) : Command;
 
 /// <summary>
 /// Persists the remaining TTL of leases, so that a restart or a leader change does not reset it. Only lowers the TTL,
@@ -73,7 +73,7 @@ public sealed record CheckpointLeases(ImmutableArray<LeaseCheckpoint> Leases) : 
 
 /// <param name="Lease">The lease and its renewal number when it was observed.</param>
 /// <param name="RemainingSeconds">The remaining TTL, rounded up. At least 1.</param>
-public readonly record struct LeaseCheckpoint(LeaseSighting Lease, long RemainingSeconds);
+public readonly record struct LeaseCheckpoint(ObservedLease Lease, long RemainingSeconds);
 
 /// <summary>
 /// Sets the maximum size of the keys and values at the latest revision. A quota below the current size deletes nothing,

@@ -12,7 +12,7 @@ public sealed record TransactionResult(
     bool Succeeded, Revision Revision, ImmutableArray<OperationResult> Operations) : Result;
 
 /// <param name="Transactions">
-/// One result per transaction, in order: a <see cref="TransactionResult"/>, or a <see cref="RefusedResult"/> if it was
+/// One result per transaction, in order: a <see cref="TransactionResult"/>, or a <see cref="RejectedResult"/> if it was
 /// rejected.
 /// </param>
 public sealed record BatchResult(ImmutableArray<Result> Transactions) : Result;
@@ -37,14 +37,14 @@ public sealed record QuotaResult(long Bytes) : Result;
 
 /// <summary>The command was rejected and changed nothing.</summary>
 /// <param name="Reason">A message for the user that states the cause and the remedy.</param>
-public sealed record RefusedResult(string Reason) : Result
+public sealed record RejectedResult(string Reason) : Result
 {
     /// <summary>The machine-readable reason.</summary>
-    public Refusal Refusal { get; init; }
+    public Rejection Rejection { get; init; }
 }
 
 /// <summary>The reason why a command was rejected.</summary>
-public enum Refusal
+public enum Rejection
 {
     /// <summary>The command is invalid in any state.</summary>
     Malformed,

@@ -9,21 +9,21 @@ public static class TransactionRules
     /// Returns the reason why the transaction is invalid in any state, or null if it is valid. Checks both branches,
     /// including nested ones, so that the result does not depend on which would run.
     /// </summary>
-    public static RefusedResult? Refusal(Transaction transaction) => Refusal(transaction, 1, null, 0);
+    public static RejectedResult? Validate(Transaction transaction) => Validate(transaction, 1, null, 0);
 
-    private static RefusedResult? Refusal(Transaction transaction, int depth, ChangedKeys? outer, int part)
+    private static RejectedResult? Validate(Transaction transaction, int depth, ChangedKeys? outer, int part)
     {
         if (depth > Transaction.DepthMax)
         {
-            return new RefusedResult($"transactions are nested more than {Transaction.DepthMax} deep");
+            return new RejectedResult($"transactions are nested more than {Transaction.DepthMax} deep");
         }
 
         foreach (var compare in transaction.Compares)
         {
-            if (compare.Key.IsEmpty && compare.End is null) return new RefusedResult("a comparison has an empty key");
+            if (compare.Key.IsEmpty && compare.End is null) return new RejectedResult("a comparison has an empty key");
         }
 
-        return Refusal(transaction.Success, depth, outer, part) ?? Refusal(transaction.Failure, depth, outer, part);
+        return Validate(transaction.Success, depth, outer, part) ?? Validate(transaction.Failure, depth, outer, part);
     }
 
     /// <summary>
@@ -55,7 +55,8 @@ public static class TransactionRules
     /// <param name="part">
     /// The position within the enclosing transaction. Both branches may change the same key, since only one runs.
     /// </param>
-    private static RefusedResult? Refusal(ImmutableArray<Operation> operations, int depth, ChangedKeys? outer, int part)
+    private static RejectedResult? Validate(
+        ImmutableArray<Operation> operations, int depth, ChangedKeys? outer, int part)
     {
         var changed = operations.Length > 1 ? new ChangedKeys() : null;
         for (var index = 0; index < operations.Length; index++)
@@ -63,7 +64,7 @@ public static class TransactionRules
             switch (operations[index])
             {
                 case Operation.Put put:
-                    if (put.Key.IsEmpty) return new RefusedResult("a put has an empty key");
+                    if (put.Key.IsEmpty) return new RejectedResult("a put has an empty key");
                     changed?.Add(put, index);
                     outer?.Add(put, part);
                     break;
@@ -74,13 +75,13 @@ public static class TransactionRules
                 case Operation.Read read:
                     if (read.Limit < 0)
                     {
-                        return new RefusedResult($"a read's limit is {read.Limit}; leave it out to read everything");
+                        return new RejectedResult($"a read's limit is {read.Limit}; leave it out to read everything");
                     }
 
                     break;
                 case Operation.Nested nested:
                     var inner = changed is null && outer is null ? null : new ChangedKeys();
-                    if (Refusal(nested.Transaction, depth + 1, inner, index) is { } wrong) return wrong;
+                    if (Validate(nested.Transaction, depth + 1, inner, index) is { } wrong) return wrong;
                     if (inner is null) break;
                     changed?.Add(inner, index);
                     outer?.Add(inner, part);
@@ -90,11 +91,11 @@ public static class TransactionRules
             }
         }
 
-        return changed?.FindTwiceChanged() is { } key
-            ? new RefusedResult(
+        return changed?.FindDuplicate() is { } key
+            ? new RejectedResult(
                 $"key {Convert.ToHexString(key.Span)} (hex) is changed twice in one transaction; split it into two")
             {
-                Refusal = Commands.Refusal.ChangedTwice,
+                Rejection = Commands.Rejection.ChangedTwice,
             }
             : null;
     }

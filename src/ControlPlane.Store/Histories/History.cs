@@ -16,7 +16,7 @@ internal sealed class History(Revision floor, long bytesMax)
     /// The number of recent chunks that keep their base tree, so that reading a recent revision (as paginated lists do)
     /// replays at most 256 changes.
     /// </summary>
-    private const int YoungChunks = 32;
+    private const int RecentChunks = 32;
 
     /// <summary>
     /// The number of older chunks per group, of which only the first keeps its base tree. A read there replays up to
@@ -64,10 +64,11 @@ internal sealed class History(Revision floor, long bytesMax)
     {
         // A revision never spans chunks, so a chunk's base is always a complete revision. Groups are also limited by
         // size: 256 changes of 1 MiB would fill the whole budget.
-        if (_end == _first || _groupBytes >= _groupBytesMax || !_chunks[_end - 1].HasRoomFor(changes.Count))
+        if (_end == _first || _groupBytes >= _groupBytesMax || !_chunks[_end - 1].HasCapacityFor(changes.Count))
             AppendChunk(
                 new HistoryChunk(
-                    before, treeBefore, sumBefore, Math.Max(HistoryChunk.CapacityUsual, changes.Count), IsGroupDue()));
+                    before, treeBefore, sumBefore, Math.Max(
+                        HistoryChunk.DefaultCapacity, changes.Count), IsGroupDue()));
 
         var chunk = _chunks[_end - 1];
         foreach (var change in changes)
@@ -119,8 +120,8 @@ internal sealed class History(Revision floor, long bytesMax)
         if (chunk.IsGroupStart) (_groupChunks, _groupBytes) = (0, 0);
         _groupChunks++;
         _chunks[_end++] = chunk;
-        var grown = _end - 1 - YoungChunks;
-        if (grown >= _first && !_chunks[grown].IsGroupStart) _chunks[grown].ForgetBase();
+        var grown = _end - 1 - RecentChunks;
+        if (grown >= _first && !_chunks[grown].IsGroupStart) _chunks[grown].ReleaseBase();
     }
 
     private bool IsGroupDue() => _end == _first || _groupChunks >= GroupChunks || _groupBytes >= _groupBytesMax;

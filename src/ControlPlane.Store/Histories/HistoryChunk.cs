@@ -16,7 +16,7 @@ internal sealed class HistoryChunk(
     Revision baseRevision, RecordTree baseTree, ulong baseSum, int capacity, bool isGroupStart)
 {
     /// <summary>The default number of changes per chunk.</summary>
-    public const int CapacityUsual = 256;
+    public const int DefaultCapacity = 256;
 
     private readonly Slot[] _slots = new Slot[capacity];
     private volatile Base? _base = new(baseTree);
@@ -35,7 +35,7 @@ internal sealed class HistoryChunk(
 
     public Revision this[int index] => _slots[index].Revision;
 
-    public bool HasRoomFor(int count) => _slots.Length - Count >= count;
+    public bool HasCapacityFor(int count) => _slots.Length - Count >= count;
 
     public Change ChangeAt(int index)
     {
@@ -65,10 +65,10 @@ internal sealed class HistoryChunk(
     }
 
     /// <summary>Releases the base tree. Readers that already hold it are unaffected.</summary>
-    public void ForgetBase() => _base = null;
+    public void ReleaseBase() => _base = null;
 
     /// <summary>Replays the first <paramref name="count"/> changes on the given base tree.</summary>
-    public RecordTree Repeat(RecordTree tree, int count)
+    public RecordTree Replay(RecordTree tree, int count)
     {
         foreach (ref readonly var slot in _slots.AsSpan(0, count))
             tree = slot.Current is { } current ? tree.Put(current, out _) : tree.Remove(slot.Previous!.Key.Span, out _);

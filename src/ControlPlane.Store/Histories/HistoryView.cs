@@ -42,8 +42,8 @@ internal readonly struct HistoryView(
         var start = index;
         RecordTree tree;
         while (!_chunks[start].TryGetBase(out tree)) start--;
-        for (; start < index; start++) tree = _chunks[start].Repeat(tree, _chunks[start].Count);
-        return chunk.Repeat(tree, count);
+        for (; start < index; start++) tree = _chunks[start].Replay(tree, _chunks[start].Count);
+        return chunk.Replay(tree, count);
     }
 
     /// <summary>

@@ -6,12 +6,12 @@ namespace ControlPlane.Store.Leases;
 /// <summary>An immutable table of the leases and the keys attached to each.</summary>
 internal sealed class LeaseTable
 {
-    public static readonly LeaseTable Empty = new(ImmutableSortedDictionary<long, Holding>.Empty, 0, 0);
+    public static readonly LeaseTable Empty = new(ImmutableSortedDictionary<long, LeaseEntry>.Empty, 0, 0);
 
-    private readonly ImmutableSortedDictionary<long, Holding> _holdings;
+    private readonly ImmutableSortedDictionary<long, LeaseEntry> _entries;
 
-    private LeaseTable(ImmutableSortedDictionary<long, Holding> holdings, long renewals, ulong sum) =>
-        (_holdings, Renewals, Sum) = (holdings, renewals, sum);
+    private LeaseTable(ImmutableSortedDictionary<long, LeaseEntry> holdings, long renewals, ulong sum) =>
+        (_entries, Renewals, Sum) = (holdings, renewals, sum);
 
     /// <summary>
     /// The number of grants and renewals so far. Each takes the next number, so renewal numbers are unique.
@@ -21,19 +21,19 @@ internal sealed class LeaseTable
     /// <summary>The wrapping sum of the leases' hashes.</summary>
     public ulong Sum { get; }
 
-    public int Count => _holdings.Count;
+    public int Count => _entries.Count;
 
-    public IEnumerable<Lease> Leases => _holdings.Values.Select(holding => holding.Lease);
+    public IEnumerable<Lease> Leases => _entries.Values.Select(holding => holding.Lease);
 
-    public Lease? Find(LeaseId id) => _holdings.GetValueOrDefault(id.Value)?.Lease;
+    public Lease? Find(LeaseId id) => _entries.GetValueOrDefault(id.Value)?.Lease;
 
-    public RecordTree KeysOf(LeaseId id) => _holdings.TryGetValue(id.Value, out var holding) ? holding.Keys : default;
+    public RecordTree KeysOf(LeaseId id) => _entries.TryGetValue(id.Value, out var holding) ? holding.Keys : default;
 
     /// <summary>Builds the table from a snapshot.</summary>
     /// <exception cref="ArgumentException">A lease is duplicated, or its renewal number exceeds the total.</exception>
     public static LeaseTable Restore(IEnumerable<Lease> leases, long renewals)
     {
-        var holdings = ImmutableSortedDictionary.CreateBuilder<long, Holding>();
+        var holdings = ImmutableSortedDictionary.CreateBuilder<long, LeaseEntry>();
         ulong sum = 0;
         foreach (var lease in leases)
         {
@@ -43,7 +43,7 @@ internal sealed class LeaseTable
                     $"lease {lease.Id} has renewal number {lease.Renewal}, above the total {renewals}", nameof(leases));
             }
 
-            if (!holdings.TryAdd(lease.Id.Value, new Holding(lease, default)))
+            if (!holdings.TryAdd(lease.Id.Value, new LeaseEntry(lease, default)))
             {
                 throw new ArgumentException($"duplicate lease {lease.Id}", nameof(leases));
             }
@@ -57,7 +57,7 @@ internal sealed class LeaseTable
     public LeaseTable Grant(LeaseId id, long timeToLiveSeconds)
     {
         var lease = new Lease(id, timeToLiveSeconds) { Renewal = Renewals + 1 };
-        return new LeaseTable(_holdings.Add(id.Value, new Holding(lease, default)), Renewals + 1, Sum + lease.Hash);
+        return new LeaseTable(_entries.Add(id.Value, new LeaseEntry(lease, default)), Renewals + 1, Sum + lease.Hash);
     }
 
     /// <summary>Imports a lease from a mirrored store. An existing lease keeps its attached keys.</summary>
@@ -73,12 +73,12 @@ internal sealed class LeaseTable
     public LeaseTable Checkpoint(Lease lease, long remainingSeconds) =>
         With(lease with { RemainingSeconds = remainingSeconds }, Renewals);
 
-    public LeaseTable Remove(Lease lease) => new(_holdings.Remove(lease.Id.Value), Renewals, Sum - lease.Hash);
+    public LeaseTable Remove(Lease lease) => new(_entries.Remove(lease.Id.Value), Renewals, Sum - lease.Hash);
 
     /// <summary>Detaches a changed key from its previous lease and attaches it to its current one.</summary>
-    public LeaseTable Follow(Record? previous, Record? current)
+    public LeaseTable OnKeyChanged(Record? previous, Record? current)
     {
-        var holdings = _holdings;
+        var holdings = _entries;
         if (previous is not null && previous.Lease != LeaseId.None && previous.Lease != current?.Lease)
         {
             var left = holdings[previous.Lease.Value];
@@ -92,16 +92,16 @@ internal sealed class LeaseTable
             holdings = holdings.SetItem(current.Lease.Value, entered with { Keys = entered.Keys.Put(current, out _) });
         }
 
-        return ReferenceEquals(holdings, _holdings) ? this : new LeaseTable(holdings, Renewals, Sum);
+        return ReferenceEquals(holdings, _entries) ? this : new LeaseTable(holdings, Renewals, Sum);
     }
 
     private LeaseTable With(Lease lease, long renewals)
     {
-        var before = _holdings[lease.Id.Value];
+        var before = _entries[lease.Id.Value];
         return new LeaseTable(
-            _holdings.SetItem(lease.Id.Value, before with { Lease = lease }), renewals,
+            _entries.SetItem(lease.Id.Value, before with { Lease = lease }), renewals,
             Sum - before.Lease.Hash + lease.Hash);
     }
 
-    private sealed record Holding(Lease Lease, RecordTree Keys);
+    private sealed record LeaseEntry(Lease Lease, RecordTree Keys);
 }

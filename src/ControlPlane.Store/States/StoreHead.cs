@@ -16,7 +16,7 @@ public sealed record StoreHead(Revision Revision, Revision CompactionFloor)
     public long LeaseRenewals { get; init; }
 
     /// <summary>The maximum size of the data at the latest revision.</summary>
-    public long QuotaBytes { get; init; } = StoreState.QuotaBytesUsual;
+    public long QuotaBytes { get; init; } = StoreState.DefaultQuotaBytes;
 
     /// <summary>True if the quota includes the per-key and per-lease memory overhead.</summary>
     public bool CountsOverhead { get; init; }

@@ -8,8 +8,8 @@ namespace ControlPlane.Store.States;
 /// </param>
 internal sealed record StoreLimits(long QuotaBytes, ImmutableSortedSet<Alarm> Alarms, bool CountsOverhead)
 {
-    public static readonly StoreLimits Usual = new(
-        StoreState.QuotaBytesUsual, ImmutableSortedSet.Create<Alarm>(AlarmOrder.Instance), CountsOverhead: false);
+    public static readonly StoreLimits Default = new(
+        StoreState.DefaultQuotaBytes, ImmutableSortedSet.Create<Alarm>(AlarmOrder.Instance), CountsOverhead: false);
 
     public bool Has(AlarmKind kind) => Alarms.Any(alarm => alarm.Kind == kind);
 }

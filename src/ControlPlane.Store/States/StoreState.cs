@@ -14,10 +14,10 @@ namespace ControlPlane.Store.States;
 public sealed class StoreState
 {
     /// <summary>256 MiB: about 160,000 changes of 1 KB objects, or half an hour of writes in a busy cluster.</summary>
-    public const long HistoryBytesMaxUsual = 256L << 20;
+    public const long DefaultHistoryBytesMax = 256L << 20;
 
     /// <summary>2 GiB, as in etcd. With history, the log and GC overhead, the process then uses about 3 GiB.</summary>
-    public const long QuotaBytesUsual = 2L << 30;
+    public const long DefaultQuotaBytes = 2L << 30;
 
     private readonly History _history;
     private readonly List<LeaseId> _touchedLeases = [];
@@ -27,7 +27,7 @@ public sealed class StoreState
     private Revision _compactionFloor;
     private ulong _recordSum;
     private long _dataBytes;
-    private StoreLimits _limits = StoreLimits.Usual;
+    private StoreLimits _limits = StoreLimits.Default;
 
     // Created lazily, because consecutive commands need no view between them.
     private StoreView? _view;
@@ -36,7 +36,7 @@ public sealed class StoreState
     /// <param name="historyBytesMax">
     /// The estimated size of the history to retain, in bytes. A local setting that affects no command result.
     /// </param>
-    public StoreState(long historyBytesMax = HistoryBytesMaxUsual)
+    public StoreState(long historyBytesMax = DefaultHistoryBytesMax)
         : this(Revision.Zero, historyBytesMax)
     {
     }
@@ -61,7 +61,7 @@ public sealed class StoreState
     public IReadOnlyList<LeaseId> TouchedLeases => _touchedLeases;
 
     /// <summary>The number of commands that this instance has rejected for exceeding the quota.</summary>
-    public long SpaceRefusals { get; private set; }
+    public long SpaceRejections { get; private set; }
 
     /// <summary>The bytes that count against the quota.</summary>
     private long UsedBytes => _limits.CountsOverhead
@@ -79,7 +79,7 @@ public sealed class StoreState
     /// The snapshot is inconsistent: unordered keys, an unknown lease or a future revision.
     /// </exception>
     public static StoreState Restore(
-        StoreHead head, IEnumerable<Record> records, long historyBytesMax = HistoryBytesMaxUsual)
+        StoreHead head, IEnumerable<Record> records, long historyBytesMax = DefaultHistoryBytesMax)
     {
         var revision = head.Revision;
         if (head.CompactionFloor > revision)
@@ -91,7 +91,7 @@ public sealed class StoreState
         var table = LeaseTable.Restore(head.Leases, head.LeaseRenewals);
         ulong sum = 0;
         long dataBytes = 0;
-        var tree = RecordTree.FromSorted(records.Select(Entered));
+        var tree = RecordTree.FromSorted(records.Select(Register));
         var state = new StoreState(revision, historyBytesMax)
         {
             _tree = tree,
@@ -104,7 +104,7 @@ public sealed class StoreState
         };
         return state;
 
-        Record Entered(Record record)
+        Record Register(Record record)
         {
             if (record.Modified > revision)
                 throw new ArgumentException(
@@ -113,7 +113,7 @@ public sealed class StoreState
                 throw new ArgumentException(
                     $"a record refers to lease {record.Lease}, which does not exist", nameof(records));
             record = record.WithOwnBytes();
-            table = table.Follow(null, record);
+            table = table.OnKeyChanged(null, record);
             sum += StateHashing.Of(record);
             dataBytes += record.DataBytes;
             return record;
@@ -194,15 +194,15 @@ public sealed class StoreState
 
     private Result ApplyTransaction(Transaction transaction)
     {
-        if (TransactionRules.Refusal(transaction) is { } malformed) return malformed;
+        if (TransactionRules.Validate(transaction) is { } malformed) return malformed;
         if (!_limits.Alarms.IsEmpty && _limits.Has(AlarmKind.Corrupt))
-            return new RefusedResult("member states have diverged; replace the corrupt member, then disarm the alarm")
+            return new RejectedResult("member states have diverged; replace the corrupt member, then disarm the alarm")
             {
-                Refusal = Refusal.Corrupt,
+                Rejection = Rejection.Corrupt,
             };
         var branch = ChosenBranch.Of(transaction, _tree);
         // Validate before the first change, because a transaction is atomic.
-        if (branch.Refusal(_tree, _leases) is { } refused) return refused;
+        if (branch.Validate(_tree, _leases) is { } rejected) return rejected;
         var edit = new Edit(this, _revision.Next);
         var results = edit.Run(branch);
         // Check the quota after the changes, so that their size is computed in one place. A transaction that shrinks
@@ -211,7 +211,7 @@ public sealed class StoreState
         {
             var wanted = UsedBytes;
             edit.Undo();
-            return RefuseSpace(wanted);
+            return RejectNoSpace(wanted);
         }
 
         edit.Finish();
@@ -220,24 +220,24 @@ public sealed class StoreState
 
     private Result ApplyGrant(GrantLease grant)
     {
-        if (grant.Lease == LeaseId.None) return new RefusedResult("a lease id must not be 0");
+        if (grant.Lease == LeaseId.None) return new RejectedResult("a lease id must not be 0");
         if (grant.TimeToLiveSeconds <= 0)
         {
-            return new RefusedResult($"the lease TTL must be at least 1 second, not {grant.TimeToLiveSeconds}");
+            return new RejectedResult($"the lease TTL must be at least 1 second, not {grant.TimeToLiveSeconds}");
         }
 
         if (grant.TimeToLiveSeconds > Lease.TimeToLiveSecondsMax)
-            return new RefusedResult(
+            return new RejectedResult(
                 $"the lease TTL must be at most {Lease.TimeToLiveSecondsMax} seconds, not {grant.TimeToLiveSeconds}");
         if (_limits.Has(AlarmKind.NoSpace))
-            return new RefusedResult("the store is full; delete what is not needed, or raise the quota")
+            return new RejectedResult("the store is full; delete what is not needed, or raise the quota")
             {
-                Refusal = Refusal.NoSpace,
+                Rejection = Rejection.NoSpace,
             };
         if (_leases.Find(grant.Lease) is not null) return new LeaseResult([grant.Lease], _revision);
         if (_limits.CountsOverhead && UsedBytes + Lease.SizeBytes > _limits.QuotaBytes)
         {
-            return RefuseSpace(UsedBytes + Lease.SizeBytes);
+            return RejectNoSpace(UsedBytes + Lease.SizeBytes);
         }
 
         _leases = _leases.Grant(grant.Lease, grant.TimeToLiveSeconds);
@@ -245,15 +245,15 @@ public sealed class StoreState
         return new LeaseResult([], _revision);
     }
 
-    private RefusedResult RefuseSpace(long wantedBytes)
+    private RejectedResult RejectNoSpace(long wantedBytes)
     {
-        SpaceRefusals++;
+        SpaceRejections++;
         var what = _limits.CountsOverhead ? "keys, values and leases" : "keys and values";
-        return new RefusedResult(
+        return new RejectedResult(
             $"{wantedBytes} bytes of {what} would exceed the quota of {_limits.QuotaBytes}; delete what is not " +
             "needed, or raise the quota")
         {
-            Refusal = Refusal.NoSpace,
+            Rejection = Rejection.NoSpace,
         };
     }
 
@@ -305,7 +305,7 @@ public sealed class StoreState
     }
 
     /// <summary>Returns the lease, or null if it was revoked or renewed after it was observed.</summary>
-    private Lease? Find(LeaseSighting sighting) =>
+    private Lease? Find(ObservedLease sighting) =>
         _leases.Find(sighting.Lease) is { } lease && lease.Renewal == sighting.Renewal ? lease : null;
 
     private bool TryRevoke(LeaseId id)
@@ -322,9 +322,9 @@ public sealed class StoreState
     private Result ApplyCompact(Compact compact)
     {
         if (compact.Floor > _revision)
-            return new RefusedResult($"revision {compact.Floor} is in the future; the newest is {_revision}")
+            return new RejectedResult($"revision {compact.Floor} is in the future; the newest is {_revision}")
             {
-                Refusal = Refusal.InTheFuture,
+                Rejection = Rejection.InTheFuture,
             };
         var hasMoved = compact.Floor > _compactionFloor;
         if (hasMoved)
@@ -338,14 +338,14 @@ public sealed class StoreState
 
     private Result ApplyQuota(SetQuota quota)
     {
-        if (quota.Bytes <= 0) return new RefusedResult($"the quota must be positive, not {quota.Bytes}");
+        if (quota.Bytes <= 0) return new RejectedResult($"the quota must be positive, not {quota.Bytes}");
         _limits = _limits with { QuotaBytes = quota.Bytes };
         return new QuotaResult(quota.Bytes);
     }
 
     private Result ApplyAlarm(SetAlarm set)
     {
-        if (!Enum.IsDefined(set.Alarm.Kind)) return new RefusedResult($"no such alarm: {(int)set.Alarm.Kind}");
+        if (!Enum.IsDefined(set.Alarm.Kind)) return new RejectedResult($"no such alarm: {(int)set.Alarm.Kind}");
         _limits = _limits with
         {
             Alarms = set.IsRaised ? _limits.Alarms.Add(set.Alarm) : _limits.Alarms.Remove(set.Alarm),
@@ -399,7 +399,7 @@ public sealed class StoreState
                 (before?.Version ?? 0) + 1,
                 put.KeepsLease ? before!.Lease : put.Lease).WithOwnBytes();
             state._tree = state._tree.Put(record, out _);
-            Follow(record.Key, record, before);
+            RecordChange(record.Key, record, before);
             return before;
         }
 
@@ -414,7 +414,7 @@ public sealed class StoreState
         {
             state._tree = state._tree.Remove(record.Key.Span, out var removed);
             Invariant.That(ReferenceEquals(removed, record));
-            Follow(record.Key, null, record);
+            RecordChange(record.Key, null, record);
         }
 
         public void Adopt(AdoptedChange change)
@@ -423,7 +423,7 @@ public sealed class StoreState
             state._tree = change.Current is { } current
                 ? state._tree.Put(current, out before)
                 : state._tree.Remove(change.Key.Span, out before);
-            if (before is not null || change.Current is not null) Follow(change.Key, change.Current, before);
+            if (before is not null || change.Current is not null) RecordChange(change.Key, change.Current, before);
         }
 
         private OperationResult.Read Read(Operation.Read read)
@@ -448,12 +448,12 @@ public sealed class StoreState
             state._revision = _revision;
         }
 
-        private void Follow(ReadOnlyMemory<byte> key, Record? current, Record? previous)
+        private void RecordChange(ReadOnlyMemory<byte> key, Record? current, Record? previous)
         {
             if (previous is not null) state._recordSum -= StateHashing.Of(previous);
             if (current is not null) state._recordSum += StateHashing.Of(current);
             state._dataBytes += (current?.DataBytes ?? 0) - (previous?.DataBytes ?? 0);
-            state._leases = state._leases.Follow(previous, current);
+            state._leases = state._leases.OnKeyChanged(previous, current);
             _changes.Add(new Change(_revision, key, current, previous));
         }
 

@@ -88,7 +88,7 @@ public sealed class StoreView
     /// <see cref="StateHash"/> combined with the leases, the quota and the alarms. Equal on members that have applied
     /// the same commands.
     /// </summary>
-    public ulong WholeHash => StateHashing.OfWhole(
+    public ulong FullStateHash => StateHashing.OfWhole(
         StateHash, _leases.Sum, _leases.Renewals, CompactionFloor, _limits.QuotaBytes, _limits.CountsOverhead,
         _limits.Alarms);
 

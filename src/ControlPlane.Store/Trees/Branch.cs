@@ -60,7 +60,7 @@ internal sealed class Branch(TreeNode[] children, int count) : TreeNode(children
         }
 
         var leftSlot = slot > 0 ? slot - 1 : 0;
-        var (left, right) = slot > 0 ? _children[leftSlot].JoinedWith(child) : child.JoinedWith(_children[1]);
+        var (left, right) = slot > 0 ? _children[leftSlot].MergeWith(child) : child.MergeWith(_children[1]);
         var joined = right is null
             ? PersistentArray.Removed(_children, leftSlot + 1)
             : PersistentArray.With(_children, leftSlot + 1, right);
@@ -68,9 +68,9 @@ internal sealed class Branch(TreeNode[] children, int count) : TreeNode(children
         return new Branch(joined);
     }
 
-    public override (TreeNode Left, TreeNode? Right) JoinedWith(TreeNode neighbour)
+    public override (TreeNode Left, TreeNode? Right) MergeWith(TreeNode sibling)
     {
-        var joined = PersistentArray.Joined(_children, ((Branch)neighbour)._children);
+        var joined = PersistentArray.Joined(_children, ((Branch)sibling)._children);
         if (joined.Length <= WidthMax) return (new Branch(joined), null);
         var cut = joined.Length / 2;
         return (new Branch(joined[..cut]), new Branch(joined[cut..]));

@@ -56,9 +56,9 @@ internal sealed class Leaf(Record[] records) : TreeNode(records[0].Key, records.
         return _records.Length == 1 ? null : new Leaf(PersistentArray.Removed(_records, index));
     }
 
-    public override (TreeNode Left, TreeNode? Right) JoinedWith(TreeNode neighbour)
+    public override (TreeNode Left, TreeNode? Right) MergeWith(TreeNode neighbor)
     {
-        var joined = PersistentArray.Joined(_records, ((Leaf)neighbour)._records);
+        var joined = PersistentArray.Joined(_records, ((Leaf)neighbor)._records);
         if (joined.Length <= WidthMax) return (new Leaf(joined), null);
         var cut = joined.Length / 2;
         return (new Leaf(joined[..cut]), new Leaf(joined[cut..]));

@@ -48,5 +48,5 @@ internal abstract class TreeNode(ReadOnlyMemory<byte> firstKey, int count)
     /// Merges this node with its right sibling, or rebalances both evenly if one node would overflow. The sibling has
     /// the same type, because all leaves have equal depth.
     /// </summary>
-    public abstract (TreeNode Left, TreeNode? Right) JoinedWith(TreeNode neighbour);
+    public abstract (TreeNode Left, TreeNode? Right) MergeWith(TreeNode neighbor);
 }

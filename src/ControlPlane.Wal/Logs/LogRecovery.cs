@@ -72,7 +72,7 @@ internal sealed class LogRecovery
         End = start.Position;
         for (var index = 0; index < Segments.Count; index++)
         {
-            if (index > 0) RequireJoint(Segments[index]);
+            if (index > 0) RequireContinuity(Segments[index]);
             Chain = headerChecksums[index];
             Scan(Segments[index], isLast: index == Segments.Count - 1);
         }
@@ -105,7 +105,7 @@ internal sealed class LogRecovery
         }
     }
 
-    private void RequireJoint(Segment segment)
+    private void RequireContinuity(Segment segment)
     {
         var header = segment.Header;
         string? problem = null;
@@ -129,7 +129,7 @@ internal sealed class LogRecovery
             // checked instead.
             if (End == _mark.Position && End > segment.Start && Chain != _mark.Chain)
                 throw Damaged(segment, offset, "the checksum chain differs from the one last synced at this position");
-            problem = Invalid(bytes, offset, out var header, out var checksum);
+            problem = ValidateRecord(bytes, offset, out var header, out var checksum);
             if (problem is not null) break;
             var contradiction = Content.Apply(header, bytes.AsSpan(offset + RecordHeader.Size, header.PayloadLength));
             if (contradiction is not null) throw Damaged(segment, offset, contradiction);
@@ -138,7 +138,7 @@ internal sealed class LogRecovery
             End = segment.PositionOf(offset);
         }
 
-        if (isLast) SettleTail(segment, bytes, offset, problem ?? "the file ends");
+        if (isLast) RepairTail(segment, bytes, offset, problem ?? "the file ends");
         else if (problem is not null || End != end)
             throw Damaged(
                 segment, offset,
@@ -157,7 +157,7 @@ internal sealed class LogRecovery
     /// <summary>
     /// Returns the reason why there is no valid record at <paramref name="offset"/>, or null if there is one.
     /// </summary>
-    private string? Invalid(byte[] bytes, int offset, out RecordHeader header, out uint checksum)
+    private string? ValidateRecord(byte[] bytes, int offset, out RecordHeader header, out uint checksum)
     {
         checksum = 0;
         var rest = bytes.AsSpan(offset);
@@ -171,12 +171,12 @@ internal sealed class LogRecovery
         return header.Previous == Chain ? null : "the record does not continue the one before it";
     }
 
-    private void SettleTail(Segment segment, byte[] bytes, int offset, string problem)
+    private void RepairTail(Segment segment, byte[] bytes, int offset, string problem)
     {
         if (_mark.Position > End)
             throw Damaged(
                 segment, offset, $"{problem}, but the log was synced up to {_mark.Position - End} bytes further");
-        if (WitnessAfter(segment, bytes, offset) is { } witness)
+        if (FindProofOfSync(segment, bytes, offset) is { } witness)
             throw Damaged(
                 segment, offset,
                 $"{problem}, but the record at offset {witness} was written after this one was synced");
@@ -211,7 +211,7 @@ internal sealed class LogRecovery
     /// Returns the offset of an intact record after <paramref name="offset"/> which proves that the log was already
     /// synced past that offset.
     /// </summary>
-    private long? WitnessAfter(Segment segment, byte[] bytes, int offset)
+    private long? FindProofOfSync(Segment segment, byte[] bytes, int offset)
     {
         for (var at = offset; at + RecordHeader.Size <= bytes.Length; at += 8)
         {

@@ -29,7 +29,7 @@ internal sealed class SegmentFiles(IStorageDirectory directory, LogOptions optio
     /// <param name="sizeMin">The minimum file size in bytes.</param>
     /// <param name="failure">Creates the exception for a failure that leaves the directory in an unknown state.</param>
     /// <exception cref="StorageFullException">The segment could not be created. Nothing has changed.</exception>
-    public Segment Make(SegmentHeader header, long sizeMin, Func<IOException, Exception>? failure = null)
+    public Segment Create(SegmentHeader header, long sizeMin, Func<IOException, Exception>? failure = null)
     {
         var path = Path.Combine(directory.Path, SegmentNames.Of(header.Sequence));
         IStorageFile? file = null;

@@ -22,7 +22,7 @@ public sealed class WriteAheadLog : IDisposable
     // Held for in-memory work and file reads, never while syncing the tail. Lock order: _syncGate, then _gate.
     private readonly Lock _gate = new();
     private readonly Lock _syncGate = new();
-    private readonly SyncOnce _fileSync = new();
+    private readonly FsyncGuard _fileSync = new();
     private readonly SegmentFiles _files;
     private readonly DurableMark _mark;
     private readonly LogContent _content;
@@ -61,7 +61,7 @@ public sealed class WriteAheadLog : IDisposable
                     "a log was written here, but its segments are gone", LogAdvice.Repair);
             }
 
-            files.Make(new SegmentHeader(0, 1, 0, LogPoint.Zero, LogPoint.Zero, HardState.Zero), 0).Dispose();
+            files.Create(new SegmentHeader(0, 1, 0, LogPoint.Zero, LogPoint.Zero, HardState.Zero), 0).Dispose();
             sequences = [1];
         }
 
@@ -160,8 +160,8 @@ public sealed class WriteAheadLog : IDisposable
     {
         lock (_gate)
         {
-            RequireWorking();
-            RequireFitting(entries);
+            ThrowIfFailed();
+            ValidateEntries(entries);
             if (hardState is { } state) AddHardState(state);
             foreach (var entry in entries)
                 Add(RecordKind.Entry, entry.Kind, entry.Term, entry.Index, entry.Payload.Span);
@@ -190,7 +190,7 @@ public sealed class WriteAheadLog : IDisposable
     {
         lock (_gate)
         {
-            RequireWorking();
+            ThrowIfFailed();
             if (!_content.Index.Contains(from))
                 throw new ArgumentOutOfRangeException(
                     nameof(from), from, $"the log holds entries {_content.Index.First} to {_content.Last.Index}");
@@ -212,7 +212,7 @@ public sealed class WriteAheadLog : IDisposable
         {
             lock (_gate)
             {
-                RequireWorking();
+                ThrowIfFailed();
                 if (index <= _content.Base.Index) return;
                 var term = _content.TermAt(index)
                     ?? throw new ArgumentOutOfRangeException(
@@ -238,7 +238,7 @@ public sealed class WriteAheadLog : IDisposable
         {
             lock (_gate)
             {
-                RequireWorking();
+                ThrowIfFailed();
                 if (point.Index < _content.Base.Index)
                     throw new ArgumentOutOfRangeException(
                         nameof(point), point, $"the log is already based on {_content.Base}");
@@ -274,12 +274,12 @@ public sealed class WriteAheadLog : IDisposable
         }
     }
 
-    private void RequireWorking()
+    private void ThrowIfFailed()
     {
         if (_failure is not null) throw new StorageFailedException(_failure.Attempted, _failure.InnerException!);
     }
 
-    private void RequireFitting(ReadOnlySpan<LogEntry> entries)
+    private void ValidateEntries(ReadOnlySpan<LogEntry> entries)
     {
         if (entries.IsEmpty) return;
         var first = entries[0].Index;
@@ -324,7 +324,7 @@ public sealed class WriteAheadLog : IDisposable
             Roll(size);
         }
 
-        MakeRoomFor(size);
+        EnsureCapacity(size);
         var header = new RecordHeader(_chain, payload.Length, kind, entryKind, _end, _mark.Position, term, index);
         _chain = header.Write(_buffer.AsSpan(_buffered, size), payload);
         _buffered += size;
@@ -352,7 +352,7 @@ public sealed class WriteAheadLog : IDisposable
         if (_buffer.Length > BufferSizeMax) _buffer = new byte[BufferSizeMin];
     }
 
-    private void MakeRoomFor(int size)
+    private void EnsureCapacity(int size)
     {
         if (_buffered + size <= _buffer.Length) return;
         if (_buffered + size > BufferSizeMax) Flush();
@@ -378,7 +378,7 @@ public sealed class WriteAheadLog : IDisposable
 
         var header = new SegmentHeader(
             _chain, full.Sequence + 1, _end, _content.Base, _content.Last, _content.HardState);
-        var next = _files.Make(
+        var next = _files.Create(
             header, SegmentHeader.Size + recordSize, exception => Fail($"create segment {header.Sequence}", exception));
         _segments.Add(next);
         _chain = header.Write(stackalloc byte[SegmentHeader.Size]);
@@ -391,7 +391,7 @@ public sealed class WriteAheadLog : IDisposable
         uint chain;
         lock (_gate)
         {
-            RequireWorking();
+            ThrowIfFailed();
             (tail, end, chain) = (_segments[^1], _end, _chain);
             if (end == _mark.Position) return;
         }

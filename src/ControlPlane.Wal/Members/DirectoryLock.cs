@@ -17,7 +17,7 @@ public sealed class DirectoryLock : IDisposable
 
     /// <summary>Locks an existing directory.</summary>
     /// <exception cref="DirectoryInUseException">Another process holds the lock.</exception>
-    public static DirectoryLock Take(string directory)
+    public static DirectoryLock Acquire(string directory)
     {
         var path = Path.Combine(directory, FileName);
         FileStream file;

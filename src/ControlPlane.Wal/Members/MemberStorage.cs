@@ -12,7 +12,7 @@ public sealed class MemberStorage : IDisposable
     private readonly IStorageDirectory _directory;
 
     private MemberStorage(
-        IStorageDirectory directory, MemberIdentity? identity, WriteAheadLog log, SnapshotShelf snapshots)
+        IStorageDirectory directory, MemberIdentity? identity, WriteAheadLog log, SnapshotStore snapshots)
     {
         _directory = directory;
         Identity = identity;
@@ -25,7 +25,7 @@ public sealed class MemberStorage : IDisposable
 
     public WriteAheadLog Log { get; }
 
-    public SnapshotShelf Snapshots { get; }
+    public SnapshotStore Snapshots { get; }
 
     /// <summary>The latest intact snapshot at the time of opening, or null if there was none.</summary>
     public SnapshotInfo? Snapshot { get; private set; }
@@ -54,8 +54,8 @@ public sealed class MemberStorage : IDisposable
         var log = WriteAheadLog.Open(directory, options);
         try
         {
-            var storage = new MemberStorage(directory, identity, log, new SnapshotShelf(directory));
-            storage.JoinSnapshot();
+            var storage = new MemberStorage(directory, identity, log, new SnapshotStore(directory));
+            storage.ReconcileWithSnapshot();
             return storage;
         }
         catch
@@ -85,7 +85,7 @@ public sealed class MemberStorage : IDisposable
     /// <summary>
     /// Makes the WAL continue from the latest snapshot, in case a crash happened between writing the two.
     /// </summary>
-    private void JoinSnapshot()
+    private void ReconcileWithSnapshot()
     {
         using var newest = Snapshots.OpenNewest(out var damage);
         SnapshotDamage = damage;

@@ -11,7 +11,7 @@ internal sealed class PendingFile : IDisposable
     private readonly IStorageDirectory _directory;
     private readonly string _name;
     private readonly IStorageFile _file;
-    private bool _isSettled;
+    private bool _isFinished;
     private long _syncedLength;
 
     // Linux reports a writeback error only once, so a later fsync would succeed.
@@ -57,7 +57,7 @@ internal sealed class PendingFile : IDisposable
     /// <summary>
     /// Syncs the file, renames it and syncs the directory. After a crash the file is either complete or absent.
     /// </summary>
-    public void Settle(string name)
+    public void Commit(string name)
     {
         Sync();
 
@@ -66,7 +66,7 @@ internal sealed class PendingFile : IDisposable
         try
         {
             _directory.Rename(_name, name);
-            _isSettled = true;
+            _isFinished = true;
             _directory.Sync();
         }
         catch (IOException exception)
@@ -78,8 +78,8 @@ internal sealed class PendingFile : IDisposable
     public void Dispose()
     {
         _file.Dispose();
-        if (_isSettled) return;
-        _isSettled = true;
+        if (_isFinished) return;
+        _isFinished = true;
         try
         {
             if (_directory.Exists(_name)) _directory.Delete(_name);

@@ -23,7 +23,7 @@ public sealed class SnapshotEncoder(Action<ReadOnlySpan<byte>> sink)
         while (!content.IsEmpty)
         {
             var part = Math.Min(content.Length, SnapshotFormat.ChunkSizeMax - _filled);
-            MakeRoomFor(SnapshotFormat.FrameSize + _filled + part);
+            EnsureCapacity(SnapshotFormat.FrameSize + _filled + part);
             content[..part].CopyTo(_chunk.AsSpan(SnapshotFormat.FrameSize + _filled));
             _filled += part;
             content = content[part..];
@@ -42,7 +42,7 @@ public sealed class SnapshotEncoder(Action<ReadOnlySpan<byte>> sink)
         sink(trailer);
     }
 
-    private void MakeRoomFor(int size)
+    private void EnsureCapacity(int size)
     {
         if (size > _chunk.Length)
         {

@@ -11,7 +11,7 @@ public sealed class SnapshotReader : IDisposable
 {
     private readonly IStorageFile _file;
     private readonly string _path;
-    private readonly bool _takesTail;
+    private readonly bool _allowsEtcdctlSuffix;
     private byte[] _chunk = [];
     private int _chunkLength;
     private int _chunkRead;
@@ -20,11 +20,11 @@ public sealed class SnapshotReader : IDisposable
     private uint _checksum;
     private bool _isAtEnd;
 
-    internal SnapshotReader(IStorageFile file, string path, bool takesTail = false)
+    internal SnapshotReader(IStorageFile file, string path, bool allowsEtcdctlSuffix = false)
     {
         _file = file;
         _path = path;
-        _takesTail = takesTail;
+        _allowsEtcdctlSuffix = allowsEtcdctlSuffix;
         Info = SnapshotFormat.ReadHeader(file, path, out var size, out _checksum);
         _offset = size;
     }
@@ -40,7 +40,7 @@ public sealed class SnapshotReader : IDisposable
         var file = new DiskFile(path, FileMode.Open, FileAccess.Read);
         try
         {
-            return new SnapshotReader(file, path, takesTail: true);
+            return new SnapshotReader(file, path, allowsEtcdctlSuffix: true);
         }
         catch
         {
@@ -120,7 +120,7 @@ public sealed class SnapshotReader : IDisposable
         _isAtEnd = true;
         (_chunkLength, _chunkRead) = (0, 0);
         if (BinaryPrimitives.ReadInt64LittleEndian(content) != _total
-            || !(_offset == _file.Length || (_takesTail && IsTail())))
+            || !(_offset == _file.Length || (_allowsEtcdctlSuffix && IsEtcdctlSuffix())))
             throw SnapshotFormat.Damaged(_path, _offset, "the snapshot's length does not match its trailer");
         return false;
     }
@@ -129,7 +129,7 @@ public sealed class SnapshotReader : IDisposable
     /// Returns true if the rest of the file is the etcdctl suffix. Its hash is not verified, because the chunk
     /// checksums cover the same bytes.
     /// </summary>
-    private bool IsTail()
+    private bool IsEtcdctlSuffix()
     {
         const int block = 512, hash = 32;
         var padding = new byte[(int)((block - _offset % block) % block)];

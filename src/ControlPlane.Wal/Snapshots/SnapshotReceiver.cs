@@ -7,12 +7,12 @@ namespace ControlPlane.Wal.Snapshots;
 /// </summary>
 public sealed class SnapshotReceiver : IDisposable
 {
-    private readonly SnapshotShelf _shelf;
+    private readonly SnapshotStore _store;
     private readonly PendingFile _file;
 
-    internal SnapshotReceiver(SnapshotShelf shelf, PendingFile file)
+    internal SnapshotReceiver(SnapshotStore store, PendingFile file)
     {
-        _shelf = shelf;
+        _store = store;
         _file = file;
     }
 
@@ -47,7 +47,7 @@ public sealed class SnapshotReceiver : IDisposable
         var reader = new SnapshotReader(_file.File, _file.FullPath);
         var content = read(reader);
         reader.Verify();
-        _shelf.Admit(_file, reader.Info);
+        _store.Commit(_file, reader.Info);
         return content;
     }
 

@@ -8,15 +8,15 @@ namespace ControlPlane.Wal.Snapshots;
 /// </summary>
 public sealed class SnapshotWriter : IDisposable
 {
-    private readonly SnapshotShelf _shelf;
+    private readonly SnapshotStore _store;
     private readonly PendingFile _file;
     private readonly SnapshotInfo _info;
     private readonly UncachedAppender _appender;
     private readonly SnapshotEncoder _encoder;
 
-    internal SnapshotWriter(SnapshotShelf shelf, PendingFile file, SnapshotInfo info)
+    internal SnapshotWriter(SnapshotStore store, PendingFile file, SnapshotInfo info)
     {
-        (_shelf, _file, _info, _appender) = (shelf, file, info, new UncachedAppender(file));
+        (_store, _file, _info, _appender) = (store, file, info, new UncachedAppender(file));
         _encoder = new SnapshotEncoder(_appender.Append);
         _encoder.Begin(info);
     }
@@ -31,7 +31,7 @@ public sealed class SnapshotWriter : IDisposable
     {
         _encoder.End();
         _appender.End();
-        _shelf.Admit(_file, _info);
+        _store.Commit(_file, _info);
     }
 
     /// <summary>Deletes the written data, unless it was completed.</summary>

@@ -9,7 +9,7 @@ public sealed class DiskDirectory : IStorageDirectory
         Path = System.IO.Path.GetFullPath(path);
         if (Directory.Exists(Path)) return;
         Directory.CreateDirectory(Path, UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute);
-        if (System.IO.Path.GetDirectoryName(Path) is { } parent) LinuxCalls.SyncDirectory(parent);
+        if (System.IO.Path.GetDirectoryName(Path) is { } parent) LinuxSyscalls.SyncDirectory(parent);
     }
 
     public string Path { get; }
@@ -27,7 +27,7 @@ public sealed class DiskDirectory : IStorageDirectory
 
     public void Delete(string name) => File.Delete(Full(name));
 
-    public void Sync() => LinuxCalls.SyncDirectory(Path);
+    public void Sync() => LinuxSyscalls.SyncDirectory(Path);
 
     private string Full(string name) => System.IO.Path.Combine(Path, name);
 }

@@ -35,18 +35,21 @@ internal sealed class DiskFile : IStorageFile
     public void WriteUncached(long offset, ReadOnlySpan<byte> bytes)
     {
         // If the direct write fails or is short, the buffered write completes it or reports the error.
-        var written = LinuxCalls.WriteDirect(_handle, _path, offset, bytes);
+        var written = LinuxSyscalls.WriteDirect(_handle, _path, offset, bytes);
         Write(offset + written, bytes[written..]);
     }
 
     public void Allocate(long length)
     {
-        if (Length < length && !LinuxCalls.TryAllocate(_handle, _path, length)) RandomAccess.SetLength(_handle, length);
+        if (Length < length && !LinuxSyscalls.TryAllocate(_handle, _path, length))
+        {
+            RandomAccess.SetLength(_handle, length);
+        }
     }
 
     public void Truncate(long length) => RandomAccess.SetLength(_handle, length);
 
-    public void Sync() => LinuxCalls.SyncData(_handle, _path);
+    public void Sync() => LinuxSyscalls.SyncData(_handle, _path);
 
     public void Dispose() => _handle.Dispose();
 }

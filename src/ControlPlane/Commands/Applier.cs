@@ -55,7 +55,7 @@ internal sealed partial class Applier(
         {
             var hint = body["metadata"]?["generateName"] is null
                 ? "add metadata.name" : "apply needs a fixed name: replace generateName with name";
-            throw Refuse(manifest, "metadata", "metadata.name is missing", hint);
+            throw Invalid(manifest, "metadata", "metadata.name is missing", hint);
         }
 
         if (target is not null) ((JsonObject)body["metadata"]!)["namespace"] = target;
@@ -65,13 +65,13 @@ internal sealed partial class Applier(
         {
             return await ApplyAsync(key, annotated, cancellationToken);
         }
-        catch (ApiException refusal)
+        catch (ApiException rejection)
         {
-            throw new ApiException(refusal.Status with
+            throw new ApiException(rejection.Status with
             {
-                Message = $"{PlaceOf(manifest, refusal.Status)}: "
-                + $"{refusal.Status.Message}"
-            }, refusal);
+                Message = $"{LocationOf(manifest, rejection.Status)}: "
+                + $"{rejection.Status.Message}"
+            }, rejection);
         }
     }
 
@@ -126,18 +126,18 @@ internal sealed partial class Applier(
             served.FirstOrDefault(one => string.Equals(one.Kind.Kind, kind.Kind, StringComparison.OrdinalIgnoreCase));
         if (sameKind is not null)
         {
-            throw Refuse(manifest, "apiVersion", $"no kind {kind.Kind} in {kind.ApiVersion}",
+            throw Invalid(manifest, "apiVersion", $"no kind {kind.Kind} in {kind.ApiVersion}",
                 $"use apiVersion: {sameKind.Kind.ApiVersion} and kind: {sameKind.Kind.Kind}");
         }
 
         if (ResourceFacts.Has(kind))
         {
-            throw Refuse(manifest, "kind", $"this version of the server does not serve {kind.Kind} yet",
+            throw Invalid(manifest, "kind", $"this version of the server does not serve {kind.Kind} yet",
                 "list the served kinds with: kubectl api-resources");
         }
 
         var hint = UsageErrors.DidYouMean(kind.Kind, served.Select(one => one.Kind.Kind).Distinct());
-        throw Refuse(manifest, "kind",
+        throw Invalid(manifest, "kind",
             $"the server does not recognize the kind \"{kind.Kind}\" in \"{kind.ApiVersion}\"",
             hint.Length > 0 ? hint[2..] : "correct the kind, or create its CustomResourceDefinition first");
     }
@@ -149,7 +149,7 @@ internal sealed partial class Applier(
         if (manifest.Namespace.Length == 0) return @namespace;
         if (IsNamespaceFixed && manifest.Namespace != @namespace)
         {
-            throw Refuse(manifest, "metadata.namespace", $"the file specifies namespace \"{manifest.Namespace}\", "
+            throw Invalid(manifest, "metadata.namespace", $"the file specifies namespace \"{manifest.Namespace}\", "
                 + $"the command line \"{@namespace}\"", "make them match, or omit one");
         }
 
@@ -171,14 +171,14 @@ internal sealed partial class Applier(
         _ => node?.DeepClone(),
     };
 
-    private static ManifestException Refuse(ManifestItem manifest, string field, string problem, string remedy) =>
+    private static ManifestException Invalid(ManifestItem manifest, string field, string problem, string remedy) =>
         new(manifest.Document.File,
             manifest.Document.Locate(field)?.Line ?? manifest.Document.Line, 0, problem, remedy);
 
     /// <summary>
     /// Returns the location of the rejected field if the server names one, otherwise that of the object.
     /// </summary>
-    private static string PlaceOf(ManifestItem manifest, ApiStatus status)
+    private static string LocationOf(ManifestItem manifest, ApiStatus status)
     {
         foreach (var cause in status.Details?.Causes ?? [])
         {
@@ -190,7 +190,7 @@ internal sealed partial class Applier(
         return NamedField().Match(status.Message) is { Success: true } match
             && manifest.Document.Locate(match.Groups[1].Value) is { } found
             ? $"{manifest.Document.File}:{found.Line}"
-            : manifest.Place;
+            : manifest.Location;
     }
 
     [GeneratedRegex("""field "?([A-Za-z0-9_.\[\]/-]+)""", RegexOptions.CultureInvariant)]

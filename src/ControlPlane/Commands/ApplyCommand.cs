@@ -32,7 +32,7 @@ internal static class ApplyCommand
             Description = "Stream the progress of the applied objects until every Job has completed or failed",
         };
         var command =
-            new TaughtCommand("apply", "Create or update objects from manifest files.", """
+            new CommandWithExamples("apply", "Create or update objects from manifest files.", """
             controlplane apply pi.yaml                    # one file
             controlplane apply -f manifests/              # every .yaml, .yml and .json in a directory
             controlplane apply -f pi.yaml --follow        # and watch the job run
@@ -56,8 +56,8 @@ internal static class ApplyCommand
             var (applied, failures) =
                 await RunAsync(cluster, manifests, parsed.GetValue(dryRun), terminal, cancellationToken);
             if (failures > 0) return ExitCode.Failed;
-            if (!parsed.GetValue(follow) || parsed.GetValue(dryRun)) return ExitCode.Done;
-            return await FollowApplied.RunAsync(cluster.Client,
+            if (!parsed.GetValue(follow) || parsed.GetValue(dryRun)) return ExitCode.Success;
+            return await JobFollower.RunAsync(cluster.Client,
                 cluster.Logs, applied.Select(one => one.Object), terminal, untilComplete: true, cancellationToken);
         });
         return command;
@@ -91,14 +91,14 @@ internal static class ApplyCommand
         {
             try
             {
-                var applied = await SlowWork.ShowAsync(
-                    terminal, $"applying {manifest.Place}", applier.ApplyAsync(manifest, cancellationToken));
+                var applied = await ProgressIndicator.ShowAsync(
+                    terminal, $"applying {manifest.Location}", applier.ApplyAsync(manifest, cancellationToken));
                 terminal.Out.WriteLine(isDryRun ? $"{applied} (server dry run)" : applied.ToString());
                 done.Add(applied);
             }
-            catch (ApiException refusal)
+            catch (ApiException rejection)
             {
-                terminal.Error.WriteLine(ErrorText.Of(refusal.Status));
+                terminal.Error.WriteLine(ErrorFormatter.Of(rejection.Status));
                 failures++;
             }
             catch (Client.Yaml.ManifestException broken)

@@ -43,7 +43,7 @@ internal static class CommandTree
         root.Add(VersionCommand.Create(terminal));
         foreach (var help in root.Options.OfType<HelpOption>())
         {
-            if (help.Action is HelpAction usual) help.Action = new TeachingHelp(usual);
+            if (help.Action is HelpAction usual) help.Action = new HelpWithExamples(usual);
         }
 
         return root;
@@ -56,16 +56,16 @@ internal static class CommandTree
     public static async Task<int> RunAsync(RootCommand root, IReadOnlyList<string> arguments, Terminal? terminal = null)
     {
         terminal ??= Terminal.OfProcess();
-        arguments = CommandLineHabits.Apply(arguments);
-        if (CommandLineHabits.KubectlCommand(root, arguments) is { } hint)
+        arguments = ArgumentNormalizer.Apply(arguments);
+        if (ArgumentNormalizer.KubectlCommand(root, arguments) is { } hint)
         {
             terminal.Error.WriteLine($"error: {hint}");
-            return ExitCode.WrongUsage;
+            return ExitCode.UsageError;
         }
 
         var parsed = root.Parse(arguments);
         if ((parsed.Errors.Count > 0 || UsageErrors.SwallowedOption(parsed) is not null)
-            && parsed.Action is not TeachingHelp)
+            && parsed.Action is not HelpWithExamples)
         {
             return UsageErrors.Print(parsed, terminal);
         }
@@ -94,11 +94,11 @@ internal static class CommandTree
         catch (UsageException wrong)
         {
             terminal.Error.WriteLine($"error: {wrong.Message}");
-            return ExitCode.WrongUsage;
+            return ExitCode.UsageError;
         }
-        catch (ApiException refusal)
+        catch (ApiException rejection)
         {
-            terminal.Error.WriteLine(ErrorText.Of(refusal.Status));
+            terminal.Error.WriteLine(ErrorFormatter.Of(rejection.Status));
             return ExitCode.Failed;
         }
         catch (Exception failure) when (failure is CommandException or KubeConfigException

@@ -35,7 +35,7 @@ internal static class CompletionCommand
     {
         var shell = new Argument<string>("shell") { Description = "bash, zsh or fish", HelpName = "SHELL" };
         shell.AcceptOnlyFromAmong("bash", "zsh", "fish");
-        var command = new TaughtCommand("completion", "Print a shell completion script.", """
+        var command = new CommandWithExamples("completion", "Print a shell completion script.", """
             source <(controlplane completion bash)        # in ~/.bashrc
             source <(controlplane completion zsh)         # in ~/.zshrc
             controlplane completion fish | source         # in ~/.config/fish/config.fish

@@ -11,7 +11,7 @@ internal static class DashboardCommand
     public static Command Create(Terminal terminal)
     {
         var open = new Option<bool>("--open") { Description = "Also open the link in the default browser" };
-        var command = new TaughtCommand(
+        var command = new CommandWithExamples(
             "dashboard", "Print a single-use login link for the dashboard. It expires after an hour.", """
             controlplane dashboard
             controlplane dashboard --open
@@ -20,10 +20,10 @@ internal static class DashboardCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             using var cluster = options.Connect(parsed, terminal);
-            var answer = await MemberCalls.SendAsync(
+            var response = await MemberApi.SendAsync(
                 cluster, terminal, HttpMethod.Post, "dashboard-links", null, cancellationToken);
             var server = cluster.Connection.CurrentServer;
-            if (answer["link"]?.ToString() is not { } text)
+            if (response["link"]?.ToString() is not { } text)
             {
                 throw new CommandException(
                     $"{server.Authority} has no dashboard; start the server with --dashboard-listen HOST:PORT");
@@ -38,7 +38,7 @@ internal static class DashboardCommand
             }
 
             if (parsed.GetValue(open)) Open(text);
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return command;
     }

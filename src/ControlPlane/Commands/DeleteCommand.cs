@@ -47,7 +47,7 @@ internal static class DeleteCommand
             DefaultValueFactory = _ => true,
         };
         var ignore = new Option<bool>("--ignore-not-found") { Description = "Treat missing objects as deleted" };
-        var command = new TaughtCommand("delete", "Delete objects.", """
+        var command = new CommandWithExamples("delete", "Delete objects.", """
             controlplane delete job/pi
             controlplane delete pods --selector app=web
             controlplane delete -f pi.yaml --wait=false
@@ -87,38 +87,40 @@ internal static class DeleteCommand
         DeleteQuery query, bool waits, bool ignoresAbsent, Terminal terminal, CancellationToken cancellationToken)
     {
         var failures = 0;
-        var going = new List<(ResourceKey Key, string Uid)>();
+        var deleting = new List<(ResourceKey Key, string Uid)>();
         foreach (var key in targets)
         {
             try
             {
-                var deleted = await SlowWork.ShowAsync(terminal, $"deleting {ObjectLabel.Of(key.Resource, key.Name)}",
+                var deleted = await ProgressIndicator.ShowAsync(
+                    terminal, $"deleting {ObjectLabel.Of(key.Resource, key.Name)}",
                     cluster.Client.DeleteAsync(key, query, cancellationToken));
                 terminal.Out.WriteLine($"{ObjectLabel.Quoted(key.Resource, key.Name)} "
                     + $"{(query.GracePeriodSeconds == 0 ? "force deleted" : "deleted")}");
-                going.Add((key, deleted.Uid));
+                deleting.Add((key, deleted.Uid));
             }
             catch (ApiException absent) when (absent.IsNotFound && ignoresAbsent)
             {
                 continue;
             }
-            catch (ApiException refusal)
+            catch (ApiException rejection)
             {
-                terminal.Error.WriteLine(ErrorText.Of(refusal.Status));
+                terminal.Error.WriteLine(ErrorFormatter.Of(rejection.Status));
                 failures++;
             }
         }
 
         if (waits)
         {
-            foreach (var (key, uid) in going)
+            foreach (var (key, uid) in deleting)
             {
-                await SlowWork.ShowAsync(terminal, $"waiting until {ObjectLabel.Of(key.Resource, key.Name)} is deleted",
+                await ProgressIndicator.ShowAsync(
+                    terminal, $"waiting until {ObjectLabel.Of(key.Resource, key.Name)} is deleted",
                     WaitAsync(cluster, key, uid, cancellationToken));
             }
         }
 
-        return failures > 0 ? ExitCode.Failed : ExitCode.Done;
+        return failures > 0 ? ExitCode.Failed : ExitCode.Success;
     }
 
     /// <summary>
@@ -161,7 +163,7 @@ internal static class DeleteCommand
             if (manifest.Name.Length == 0)
             {
                 throw new CommandException(
-                    $"{manifest.Place}: metadata.name is missing; delete needs the object's name");
+                    $"{manifest.Location}: metadata.name is missing; delete needs the object's name");
             }
 
             var resource = await applier.ResourceOf(manifest, cancellationToken);

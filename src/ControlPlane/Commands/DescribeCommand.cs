@@ -25,7 +25,7 @@ internal static class DescribeCommand
             Description = "Filter by label selector",
             HelpName = "LABELS",
         };
-        var command = new TaughtCommand(
+        var command = new CommandWithExamples(
             "describe", "Show the spec, status and events of objects.", """
             controlplane describe job/pi
             controlplane describe nodes
@@ -50,12 +50,13 @@ internal static class DescribeCommand
                 {
                     try
                     {
-                        items = [.. items, await SlowWork.ShowAsync(terminal, $"fetching {resource.Singular}/{name}",
+                        items = [.. items,
+                            await ProgressIndicator.ShowAsync(terminal, $"fetching {resource.Singular}/{name}",
                             cluster.Client.GetAsync(new(resource, @namespace, name), cancellationToken))];
                     }
-                    catch (ApiException refusal)
+                    catch (ApiException rejection)
                     {
-                        terminal.Error.WriteLine(ErrorText.Of(refusal.Status));
+                        terminal.Error.WriteLine(ErrorFormatter.Of(rejection.Status));
                         failures++;
                     }
                 }
@@ -74,7 +75,7 @@ internal static class DescribeCommand
                 terminal.Error.WriteLine($"No resources found in {cluster.Namespace} namespace.");
             }
 
-            return failures > 0 ? ExitCode.Failed : ExitCode.Done;
+            return failures > 0 ? ExitCode.Failed : ExitCode.Success;
         });
         return command;
     }
@@ -83,16 +84,16 @@ internal static class DescribeCommand
     private static async Task<string?> StateOf(
         Cluster cluster, ResourceObject item, CancellationToken cancellationToken)
     {
-        if (item.Resource.Kind == Pod.Resource.Kind) return PodStory.Now(item.As<Pod>());
+        if (item.Resource.Kind == Pod.Resource.Kind) return PodMessages.Current(item.As<Pod>());
         if (item.Resource.Kind != Job.Resource.Kind) return null;
         var job = item.As<Job>();
-        if (!job.IsFailed) return JobStory.Now(job);
+        if (!job.IsFailed) return JobMessages.Current(job);
         var pods = (await cluster.Client.ListAsync(Pod.Resource,
             new(item.Namespace, $"batch.kubernetes.io/controller-uid={item.Uid}"), cancellationToken)).Items;
         var last = pods.Select(pod => pod.As<Pod>())
             .Where(pod => pod.Status.Phase == "Failed").MaxBy(pod => pod.Metadata.CreationTimestamp);
-        return last is null ? JobStory.Now(job)
-            : $"{JobStory.Now(job)}\nits last pod, {last.Metadata.Name}, {PodStory.Ending(last).What}";
+        return last is null ? JobMessages.Current(job)
+            : $"{JobMessages.Current(job)}\nits last pod, {last.Metadata.Name}, {PodMessages.Outcome(last).What}";
     }
 
     private static async Task<IReadOnlyList<Event>> EventsOf(

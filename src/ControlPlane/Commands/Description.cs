@@ -68,8 +68,8 @@ internal static class Description
 
         foreach (var (key, value) in metadata.Where(field => !Hidden.Contains(field.Key))) Field(text, 0, key, value);
         // Only in spec and status. The keys under data are user-defined.
-        if (document["spec"] is JsonObject spec) LeaveOutTheUsual(spec);
-        if (document["status"] is JsonObject reported) LeaveOutTheUsual(reported);
+        if (document["spec"] is JsonObject spec) RemoveDefaults(spec);
+        if (document["status"] is JsonObject reported) RemoveDefaults(reported);
         if (document["kind"]?.ToString() == "Secret") HideValues(document["data"] as JsonObject);
         foreach (var (key, value) in document.Where(
             field => field.Key is not ("apiVersion" or "kind" or "metadata" or "status")))
@@ -127,34 +127,35 @@ internal static class Description
                 Fields(text, indent + 2, inner);
                 break;
             case JsonArray { Count: > 0 } items when items.All(item => item is JsonValue):
-                Line(text, indent, Title(key), string.Join(' ', items.Select(Words)));
+                Line(text, indent, Title(key), string.Join(' ', items.Select(FormatValue)));
                 break;
             case JsonArray { Count: > 0 } items:
                 text.Append(' ', indent).Append(Title(key)).Append(":\n");
                 foreach (var item in items) Item(text, indent + 2, item);
                 break;
             default:
-                Line(text, indent, Title(key), value is null or JsonObject or JsonArray ? "<none>" : Words(value));
+                Line(
+                    text, indent, Title(key), value is null or JsonObject or JsonArray ? "<none>" : FormatValue(value));
                 break;
         }
     }
 
-    private static void LeaveOutTheUsual(JsonNode? node)
+    private static void RemoveDefaults(JsonNode? node)
     {
         if (node is JsonArray items)
         {
-            foreach (var item in items) LeaveOutTheUsual(item);
+            foreach (var item in items) RemoveDefaults(item);
         }
 
         if (node is not JsonObject fields) return;
         foreach (var (key, value) in fields.ToList())
         {
-            LeaveOutTheUsual(value);
-            if (IsUsual(key, value)) fields.Remove(key);
+            RemoveDefaults(value);
+            if (IsDefault(key, value)) fields.Remove(key);
         }
     }
 
-    private static bool IsUsual(string key, JsonNode? value) => value switch
+    private static bool IsDefault(string key, JsonNode? value) => value switch
     {
         null or JsonObject { Count: 0 } or JsonArray { Count: 0 } => true,
         // Every pod has the default tolerations for not-ready and unreachable nodes.
@@ -168,7 +169,7 @@ internal static class Description
     {
         if (item is not JsonObject fields)
         {
-            text.Append(' ', indent).Append("- ").Append(Words(item)).Append('\n');
+            text.Append(' ', indent).Append("- ").Append(FormatValue(item)).Append('\n');
             return;
         }
 
@@ -203,25 +204,25 @@ internal static class Description
 
         text.Append("Events:\n");
         var rows = new List<IReadOnlyList<string>> { (string[])["  TYPE", "REASON", "AGE", "FROM", "MESSAGE"] };
-        foreach (var noted in events.OrderBy(TimeOf))
+        foreach (var item in events.OrderBy(TimeOf))
         {
-            var times = noted.Count > 1 ? $" (x{noted.Count})" : "";
-            var from = string.IsNullOrEmpty(noted.Source?.Component)
-                ? noted.ReportingComponent : noted.Source.Component;
-            rows.Add((string[])[$"  {noted.Type}",
-                noted.Reason ?? "", Durations.Age(now - TimeOf(noted)) + times, from, noted.Message?.Trim() ?? ""]);
+            var times = item.Count > 1 ? $" (x{item.Count})" : "";
+            var from = string.IsNullOrEmpty(item.Source?.Component)
+                ? item.ReportingComponent : item.Source.Component;
+            rows.Add((string[])[$"  {item.Type}",
+                item.Reason ?? "", Durations.Age(now - TimeOf(item)) + times, from, item.Message?.Trim() ?? ""]);
         }
 
         Table(text, rows);
     }
 
-    private static DateTimeOffset TimeOf(Event noted) =>
-        noted.LastTimestamp ?? noted.EventTime ?? noted.FirstTimestamp ?? noted.Metadata.CreationTimestamp;
+    private static DateTimeOffset TimeOf(Event item) =>
+        item.LastTimestamp ?? item.EventTime ?? item.FirstTimestamp ?? item.Metadata.CreationTimestamp;
 
     private static void Table(StringBuilder text, IReadOnlyList<IReadOnlyList<string>> rows)
     {
         var writer = new StringWriter { NewLine = "\n" };
-        new TableText(writer).Print(rows);
+        new TablePrinter(writer).Print(rows);
         text.Append(writer);
     }
 
@@ -243,7 +244,7 @@ internal static class Description
         foreach (var line in lines.Skip(1)) text.Append(' ', ValueColumn).Append(line).Append('\n');
     }
 
-    private static string Words(JsonNode? value) => value is JsonValue known
+    private static string FormatValue(JsonNode? value) => value is JsonValue known
         && known.GetValueKind() == JsonValueKind.String ? known.GetValue<string>() : value?.ToJsonString() ?? "<none>";
 
     private static string Ago(string time, DateTimeOffset now) =>

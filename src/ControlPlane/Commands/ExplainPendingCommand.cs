@@ -24,7 +24,7 @@ internal static class ExplainPendingCommand
             Description = "Filter by label selector",
             HelpName = "LABELS",
         };
-        var command = new TaughtCommand("explain-pending",
+        var command = new CommandWithExamples("explain-pending",
             "Explain why pods are unscheduled, and suggest the smallest change that would let them run.", """
             controlplane explain-pending
             controlplane explain-pending web-0
@@ -37,30 +37,30 @@ internal static class ExplainPendingCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             using var cluster = options.Connect(parsed, terminal);
-            var isEverywhere = parsed.GetValue(allNamespaces);
-            var query = new ListQuery(isEverywhere ? null : cluster.Namespace, parsed.GetValue(labels));
-            var found = await SlowWork.ShowAsync(
+            var isAllNamespaces = parsed.GetValue(allNamespaces);
+            var query = new ListQuery(isAllNamespaces ? null : cluster.Namespace, parsed.GetValue(labels));
+            var found = await ProgressIndicator.ShowAsync(
                 terminal, "fetching pods", cluster.Client.ListAsync(Pod.Resource, query, cancellationToken));
             var pods = found.Items.Select(item => item.As<Pod>()).ToList();
             var wanted = parsed.GetValue(names) ?? [];
             if (wanted.FirstOrDefault(name => pods.All(pod => pod.Metadata.Name != name)) is { } missing)
             {
                 throw new CommandException($"pod \"{missing}\" not found "
-                    + (isEverywhere ? "in any namespace" : $"in namespace {cluster.Namespace}"));
+                    + (isAllNamespaces ? "in any namespace" : $"in namespace {cluster.Namespace}"));
             }
 
             if (wanted.Length > 0) pods.RemoveAll(pod => !wanted.Contains(pod.Metadata.Name));
-            var objects = pods.Any(PendingText.WaitsForGang)
+            var objects = pods.Any(PendingFormatter.WaitsForGang)
                 ? await IfAllowedAsync(PlacementPlanner.ReadAsync(cluster.Client, cancellationToken)) : null;
-            var text = PendingText.Of(pods, isEverywhere, DateTimeOffset.UtcNow, objects);
+            var text = PendingFormatter.Of(pods, isAllNamespaces, DateTimeOffset.UtcNow, objects);
             var unbound = await IfAllowedAsync(
                 cluster.Client.ListAsync(Pod.Resource, new(FieldSelector: "spec.nodeName="), cancellationToken));
             var others = unbound?.Items.ExceptBy(pods.Select(pod => pod.Metadata.Uid), item => item.Uid);
             var scope = wanted.Length > 0 || query.LabelSelector is not null ? "that was selected"
-                : isEverywhere ? "that was listed" : $"in namespace {cluster.Namespace}";
+                : isAllNamespaces ? "that was listed" : $"in namespace {cluster.Namespace}";
             terminal.Out.Write(
-                text + PendingText.Summary(text.Length > 0, others?.Select(item => item.As<Pod>()), scope));
-            return ExitCode.Done;
+                text + PendingFormatter.Summary(text.Length > 0, others?.Select(item => item.As<Pod>()), scope));
+            return ExitCode.Success;
         });
         return command;
     }

@@ -33,7 +33,7 @@ internal static class ForceNewClusterCommand
         {
             Description = "Confirm that writes stored only on the lost servers will be discarded (required)",
         };
-        var command = new TaughtCommand("force-new-cluster",
+        var command = new CommandWithExamples("force-new-cluster",
             "LAST RESORT: create a single-member cluster from a stopped "
             + "server's data after a permanent loss of quorum. Writes may be lost.", """
             controlplane member force-new-cluster --data s1 --name s1 --yes-i-accept-data-loss
@@ -54,36 +54,37 @@ internal static class ForceNewClusterCommand
 
             try
             {
-                var made = ForcedCluster.Make(Path.Combine(parsed.GetValue(data)!, "store"),
+                var report = ForcedCluster.Create(Path.Combine(parsed.GetValue(data)!, "store"),
                     parsed.GetValue(name)!, parsed.GetValue(address), TimeProvider.System.GetUtcNow());
-                Print(made, parsed.GetValue(name)!, parsed.GetValue(data)!, terminal);
-                return ExitCode.Done;
+                Print(report, parsed.GetValue(name)!, parsed.GetValue(data)!, terminal);
+                return ExitCode.Success;
             }
-            catch (UnusableDataDirectoryException refused)
+            catch (UnusableDataDirectoryException rejected)
             {
-                throw new CommandException(refused.Message);
+                throw new CommandException(rejected.Message);
             }
         });
         return command;
     }
 
-    private static void Print(ForcedReport made, string name, string data, Terminal terminal)
+    private static void Print(ForcedReport report, string name, string data, Terminal terminal)
     {
         var output = terminal.Out;
-        output.WriteLine($"NEW CLUSTER {made.ClusterId} of one member: {name}, id {made.Member}, {made.PeerAddress}");
-        output.WriteLine($"  kept: the whole log up to index {made.Index} (term {made.Term}), revision "
-            + $"{made.Revision}, {made.KeyCount} keys; including entries not known to be committed");
-        output.WriteLine($"  LOST: every write that a majority without {name} acknowledged after index {made.Index}");
-        if (made.Others.Count > 0)
+        output.WriteLine(
+            $"NEW CLUSTER {report.ClusterId} of one member: {name}, id {report.Member}, {report.PeerAddress}");
+        output.WriteLine($"  kept: the whole log up to index {report.Index} (term {report.Term}), revision "
+            + $"{report.Revision}, {report.KeyCount} keys; including entries not known to be committed");
+        output.WriteLine($"  LOST: every write that a majority without {name} acknowledged after index {report.Index}");
+        if (report.Others.Count > 0)
         {
             output.WriteLine("  removed "
-                + $"members: {string.Join(", ", made.Others.Select(member => $"{member.Name}={member.Address}"))}");
+                + $"members: {string.Join(", ", report.Others.Select(member => $"{member.Name}={member.Address}"))}");
             output.WriteLine("    Never start them with their old data: they would revive the old cluster. Empty "
                 + "their data directories and add them with `controlplane member add`.");
         }
 
-        output.WriteLine($"  the old data is in {made.KeptDirectory}; delete it once the cluster is healthy");
+        output.WriteLine($"  the old data is in {report.KeptDirectory}; delete it once the cluster is healthy");
         output.WriteLine($"Start it with: controlplane server --name {name} --data {data} --listen HOST:PORT "
-            + $"--peer-listen {made.PeerAddress}");
+            + $"--peer-listen {report.PeerAddress}");
     }
 }

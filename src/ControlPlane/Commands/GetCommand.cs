@@ -52,7 +52,7 @@ internal static class GetCommand
         };
         output.AcceptOnlyFromAmong("wide", "yaml", "json", "name");
         var watch = new Option<bool>("--watch", "-w") { Description = "After listing, watch for changes" };
-        var command = new TaughtCommand("get", "List or show objects.", """
+        var command = new CommandWithExamples("get", "List or show objects.", """
             controlplane get pods                         # a table
             controlplane get jobs,pods -A -o wide         # several kinds, all namespaces, all columns
             controlplane get job/pi -o yaml               # everything about one object
@@ -65,10 +65,10 @@ internal static class GetCommand
         command.SetAction(async (parsed, cancellationToken) =>
         {
             using var cluster = options.Connect(parsed, terminal);
-            var arguments = await SlowWork.ShowAsync(terminal,
+            var arguments = await ProgressIndicator.ShowAsync(terminal,
                 "contacting the server",
                 ResourceArguments.ParseAsync(parsed.GetValue(what)!, cluster, cancellationToken));
-            var form = parsed.GetValue(output) ?? "";
+            var format = parsed.GetValue(output) ?? "";
             var query = new ListQuery(parsed.GetValue(allNamespaces)
                 ? null : cluster.Namespace, parsed.GetValue(labels), parsed.GetValue(fields));
             if (arguments.Any(argument => argument.Names.Count > 0)
@@ -84,9 +84,9 @@ internal static class GetCommand
 
             if (!parsed.GetValue(watch))
             {
-                return form is "" or "wide"
-                    ? await TablesAsync(cluster, arguments, query, form == "wide", terminal, cancellationToken)
-                    : await ObjectsAsync(cluster, arguments, query, form, terminal, cancellationToken);
+                return format is "" or "wide"
+                    ? await TablesAsync(cluster, arguments, query, format == "wide", terminal, cancellationToken)
+                    : await ObjectsAsync(cluster, arguments, query, format, terminal, cancellationToken);
             }
 
             if (arguments.Count != 1 || arguments[0].Names.Count > 1)
@@ -94,7 +94,7 @@ internal static class GetCommand
                 throw new UsageException("-w supports only one kind or one object");
             }
 
-            return await GetWatch.RunAsync(cluster, arguments[0], query, form, terminal, cancellationToken);
+            return await GetWatch.RunAsync(cluster, arguments[0], query, format, terminal, cancellationToken);
         });
         return command;
     }
@@ -107,10 +107,10 @@ internal static class GetCommand
         : resource.Path(@namespace, Uri.EscapeDataString(name));
 
     /// <summary>Prints one object.</summary>
-    public static void PrintObject(ResourceObject item, string form, Terminal terminal)
+    public static void PrintObject(ResourceObject item, string format, Terminal terminal)
     {
-        if (form == "name") terminal.Out.WriteLine(ObjectLabel.Of(item));
-        else Print(Tidy(item.ToDocument()), form, terminal);
+        if (format == "name") terminal.Out.WriteLine(ObjectLabel.Of(item));
+        else Print(WithoutManagedFields(item.ToDocument()), format, terminal);
     }
 
     private static async Task<int> TablesAsync(Cluster cluster, IReadOnlyList<ResourceArgument> arguments,
@@ -123,7 +123,7 @@ internal static class GetCommand
             var hasNamespace = query.Namespace is null && resource.IsNamespaced;
             var prefix = arguments.Select(argument => argument.Resource).Distinct().Count() > 1
                 ? ObjectLabel.Of(resource, "") : "";
-            var table = new TableText(terminal.Out, isWide, hasNamespace, prefix);
+            var table = new TablePrinter(terminal.Out, isWide, hasNamespace, prefix);
             var isFirst = true;
             foreach (var name in names.Count == 0 ? [null] : names.Cast<string?>())
             {
@@ -132,9 +132,10 @@ internal static class GetCommand
                 if (isEvents) path += path.Contains('?') ? "&includeObject=Object" : "?includeObject=Object";
                 try
                 {
-                    var answer = await SlowWork.ShowAsync(terminal, $"fetching {resource.Plural}", cluster.Connection
+                    var response = await ProgressIndicator.ShowAsync(
+                        terminal, $"fetching {resource.Plural}", cluster.Connection
                         .FetchAsync(HttpMethod.Get, path, accept: TableAccept, cancellationToken: cancellationToken));
-                    var document = (JsonObject)JsonNode.Parse(answer)!;
+                    var document = (JsonObject)JsonNode.Parse(response)!;
                     if (document["rows"] is not JsonArray { Count: > 0 } rows) continue;
                     if (isEvents) document["rows"] = SortedByTime(rows);
                     if (isFirst && hasPrinted && arguments.Count > 1 && prefix.Length > 0) terminal.Out.WriteLine();
@@ -142,9 +143,9 @@ internal static class GetCommand
                     hasPrinted = true;
                     table.Print(document);
                 }
-                catch (ApiException refusal) when (name is not null)
+                catch (ApiException rejection) when (name is not null)
                 {
-                    terminal.Error.WriteLine(ErrorText.Of(refusal.Status));
+                    terminal.Error.WriteLine(ErrorFormatter.Of(rejection.Status));
                     failures++;
                 }
             }
@@ -157,7 +158,7 @@ internal static class GetCommand
                 || !isNamespaced ? "No resources found" : $"No resources found in {query.Namespace} namespace.");
         }
 
-        return failures > 0 ? ExitCode.Failed : ExitCode.Done;
+        return failures > 0 ? ExitCode.Failed : ExitCode.Success;
     }
 
     // Sorts events newest last. Lists are returned in name order, which is meaningless for events.
@@ -174,7 +175,7 @@ internal static class GetCommand
     }
 
     private static async Task<int> ObjectsAsync(Cluster cluster, IReadOnlyList<ResourceArgument> arguments,
-        ListQuery query, string form, Terminal terminal, CancellationToken cancellationToken)
+        ListQuery query, string format, Terminal terminal, CancellationToken cancellationToken)
     {
         var items = new List<ResourceObject>();
         var failures = 0;
@@ -192,16 +193,16 @@ internal static class GetCommand
                     items.Add(await cluster.Client.GetAsync(
                         new(resource, resource.IsNamespaced ? cluster.Namespace : null, name), cancellationToken));
                 }
-                catch (ApiException refusal)
+                catch (ApiException rejection)
                 {
-                    terminal.Error.WriteLine(ErrorText.Of(refusal.Status));
+                    terminal.Error.WriteLine(ErrorFormatter.Of(rejection.Status));
                     failures++;
                 }
             }
         }
 
         var isSingle = arguments is [{ Names.Count: 1 }];
-        if (form == "name")
+        if (format == "name")
         {
             foreach (var item in items) terminal.Out.WriteLine(ObjectLabel.Of(item));
         }
@@ -210,27 +211,27 @@ internal static class GetCommand
             Print(new JsonObject
             {
                 ["apiVersion"] = "v1",
-                ["items"] = new JsonArray([.. items.Select(item => Tidy(item.ToDocument()))]),
+                ["items"] = new JsonArray([.. items.Select(item => WithoutManagedFields(item.ToDocument()))]),
                 ["kind"] = "List",
                 ["metadata"] = new JsonObject { ["resourceVersion"] = "" },
-            }, form, terminal);
+            }, format, terminal);
         }
         else if (items.Count == 1)
         {
-            PrintObject(items[0], form, terminal);
+            PrintObject(items[0], format, terminal);
         }
 
-        return failures > 0 ? ExitCode.Failed : ExitCode.Done;
+        return failures > 0 ? ExitCode.Failed : ExitCode.Success;
     }
 
-    private static void Print(JsonObject document, string form, Terminal terminal)
+    private static void Print(JsonObject document, string format, Terminal terminal)
     {
-        if (form == "yaml") terminal.Out.Write(YamlDocuments.Write(document, sortKeys: true));
+        if (format == "yaml") terminal.Out.Write(YamlDocuments.Write(document, sortKeys: true));
         else terminal.Out.WriteLine(Sorted(document)!.ToJsonString(Indented));
     }
 
     // Omits managedFields, which is verbose and rarely useful, as kubectl does.
-    private static JsonObject Tidy(JsonObject document)
+    private static JsonObject WithoutManagedFields(JsonObject document)
     {
         (document["metadata"] as JsonObject)?.Remove("managedFields");
         return document;

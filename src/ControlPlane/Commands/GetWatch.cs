@@ -15,22 +15,24 @@ internal static class GetWatch
 {
     /// <summary>Runs <c>get -w</c>.</summary>
     public static async Task<int> RunAsync(Cluster cluster,
-        ResourceArgument argument, ListQuery query, string form, Terminal terminal, CancellationToken cancellationToken)
+        ResourceArgument argument, ListQuery query, string format, Terminal terminal,
+        CancellationToken cancellationToken)
     {
         var resource = argument.Resource;
         query = Narrow(cluster, argument, query);
-        if (form is "" or "wide")
+        if (format is "" or "wide")
         {
-            var table = new TableText(terminal.Out, form == "wide", query.Namespace is null && resource.IsNamespaced);
+            var table = new TablePrinter(
+                terminal.Out, format == "wide", query.Namespace is null && resource.IsNamespaced);
             await TablesAsync(cluster, resource, query, (_, rows) => table.Print(rows), terminal, cancellationToken);
         }
         else
         {
             await ObjectsAsync(cluster, resource,
-                query, (type, item) => GetCommand.PrintObject(item, form, terminal), terminal, cancellationToken);
+                query, (type, item) => GetCommand.PrintObject(item, format, terminal), terminal, cancellationToken);
         }
 
-        return ExitCode.Done;
+        return ExitCode.Success;
     }
 
     /// <summary>Restricts the query to one object if a name was given.</summary>
@@ -47,7 +49,7 @@ internal static class GetWatch
     /// <param name="print">Called with <c>LIST</c> or the event type, and a Table.</param>
     public static Task TablesAsync(Cluster cluster, ResourceDescriptor resource,
         ListQuery query, Action<string, JsonObject> print, Terminal terminal, CancellationToken cancellationToken) =>
-        FollowAsync(terminal, async revision =>
+        ListAndWatchAsync(terminal, async revision =>
         {
             if (revision is null)
             {
@@ -74,7 +76,7 @@ internal static class GetWatch
     /// <summary>Streams whole objects for the list and then for each event.</summary>
     public static Task ObjectsAsync(Cluster cluster, ResourceDescriptor resource, ListQuery query,
         Action<WatchEventType, ResourceObject> print, Terminal terminal, CancellationToken cancellationToken) =>
-        FollowAsync(terminal, async revision =>
+        ListAndWatchAsync(terminal, async revision =>
         {
             if (revision is not null) return revision;
             var list = await cluster.Client.ListAsync(resource, query, cancellationToken);
@@ -93,7 +95,7 @@ internal static class GetWatch
     /// Lists and then watches from the list's revision. Resumes after a disconnect, and relists if the revision has
     /// been compacted.
     /// </summary>
-    private static async Task FollowAsync(Terminal terminal,
+    private static async Task ListAndWatchAsync(Terminal terminal,
         Func<long?, Task<long?>> list, Func<long, Action<long>, Task> watch, CancellationToken cancellationToken)
     {
         long? revision = null;

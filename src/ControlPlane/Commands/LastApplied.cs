@@ -59,7 +59,7 @@ internal static class LastApplied
                 foreach (var (key, value) in fields.OrderBy(field => field.Key, StringComparer.Ordinal))
                 {
                     if (text[^1] != '{') text.Append(',');
-                    Text(key, text);
+                    WriteString(key, text);
                     text.Append(':');
                     Write(value, text);
                 }
@@ -77,7 +77,7 @@ internal static class LastApplied
                 text.Append(']');
                 break;
             case JsonValue value when value.GetValueKind() == JsonValueKind.String:
-                Text(value.GetValue<string>(), text);
+                WriteString(value.GetValue<string>(), text);
                 break;
             case JsonValue value when value.GetValueKind() == JsonValueKind.Number:
                 text.Append(Number(value));
@@ -103,7 +103,7 @@ internal static class LastApplied
             : text.Replace("E-0", "e-", StringComparison.Ordinal).Replace('E', 'e');
     }
 
-    private static void Text(string value, StringBuilder text)
+    private static void WriteString(string value, StringBuilder text)
     {
         text.Append('"');
         foreach (var c in value)

@@ -14,7 +14,7 @@ namespace ControlPlane.Commands;
 internal static class LogsCommand
 {
     // With -f, the time to wait for the pod of a newly created Job to start.
-    private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(60);
 
     public static Command Create(Terminal terminal)
     {
@@ -37,7 +37,7 @@ internal static class LogsCommand
         };
         var previous = new Option<bool>("--previous", "-p") { Description = "Show the previous container's logs" };
         var timestamps = new Option<bool>("--timestamps") { Description = "Prefix each line with a timestamp" };
-        var command = new TaughtCommand("logs", "Print the logs of a container.", """
+        var command = new CommandWithExamples("logs", "Print the logs of a container.", """
             controlplane logs job/pi
             controlplane logs -f pi-x7k2f                 # stream until the container exits
             controlplane logs web-0 -c sidecar --tail 20 --timestamps
@@ -62,7 +62,7 @@ internal static class LogsCommand
                 parsed.GetValue(since) is { } text ? Durations.Parse(text, "--since") : null);
             using var cluster = options.Connect(parsed, terminal);
             var pod = await PodOf(cluster, parsed.GetValue(what)!, cancellationToken);
-            await using var log = await SlowWork.ShowAsync(
+            await using var log = await ProgressIndicator.ShowAsync(
                 terminal, $"opening the log of {pod}", OpenAsync(cluster, pod, query, terminal, cancellationToken));
             // Flush output as it arrives, including partial lines. A log need not be line-oriented text.
             using var reader = new StreamReader(log);
@@ -73,7 +73,7 @@ internal static class LogsCommand
                 terminal.Out.Flush();
             }
 
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return command;
     }
@@ -129,7 +129,7 @@ internal static class LogsCommand
             }
             catch (ApiException early) when (query.Follow && early.Status is { Code: 400 }
                 && early.Status.Message.Contains("waiting to start", StringComparison.Ordinal)
-                && TimeProvider.System.GetElapsedTime(started) < StartPatience)
+                && TimeProvider.System.GetElapsedTime(started) < StartTimeout)
             {
                 await Task.Delay(TimeSpan.FromMilliseconds(500), cancellationToken);
             }

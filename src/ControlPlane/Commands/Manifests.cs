@@ -19,7 +19,7 @@ internal sealed record ManifestItem(JsonObject Body, ManifestDocument Document)
     public string Namespace => Body.Text("metadata", "namespace");
 
     /// <summary>The location for error messages, such as <c>pi.yaml:3</c>.</summary>
-    public string Place => $"{Document.File}:{Document.Line}";
+    public string Location => $"{Document.File}:{Document.Line}";
 }
 
 /// <summary>Reads the files and directories given with <c>-f</c>.</summary>

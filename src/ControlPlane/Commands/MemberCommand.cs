@@ -14,7 +14,7 @@ internal static class MemberCommand
             Promote(terminal), Remove(terminal), Update(terminal), ForceNewClusterCommand.Create(terminal),
     };
 
-    private static TaughtCommand List(Terminal terminal)
+    private static CommandWithExamples List(Terminal terminal)
     {
         var output = new Option<string?>("--output", "-o")
         {
@@ -22,7 +22,7 @@ internal static class MemberCommand
             HelpName = "FORMAT",
         };
         output.AcceptOnlyFromAmong("json");
-        var list = new TaughtCommand(
+        var list = new CommandWithExamples(
             "list", "List the members, including the leader and any that are unreachable.", """
             controlplane member list
             controlplane member list -o json
@@ -35,15 +35,15 @@ internal static class MemberCommand
         {
             using var cluster = options.Connect(parsed, terminal);
             var document =
-                await MemberCalls.SendAsync(cluster, terminal, HttpMethod.Get, "members", null, cancellationToken);
+                await MemberApi.SendAsync(cluster, terminal, HttpMethod.Get, "members", null, cancellationToken);
             if (parsed.GetValue(output) == "json") terminal.Out.WriteLine(document.ToJsonString());
             else Print(document, terminal);
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return list;
     }
 
-    private static TaughtCommand Add(Terminal terminal)
+    private static CommandWithExamples Add(Terminal terminal)
     {
         var name = new Argument<string>("NAME") { Description = "Name of the new server, such as s4" };
         var address = new Option<string>("--peer-address")
@@ -52,7 +52,7 @@ internal static class MemberCommand
             HelpName = "HOST:PORT",
             Required = true,
         };
-        var add = new TaughtCommand("add",
+        var add = new CommandWithExamples("add",
             "Add a server as a learner and print the command that starts it. Promote it once it has caught up.", """
             controlplane member add s4 --peer-address 10.0.0.4:7000
             """)
@@ -65,8 +65,8 @@ internal static class MemberCommand
             using var cluster = options.Connect(parsed, terminal);
             var body = new JsonObject { ["name"] = parsed.GetValue(name), ["peerAddress"] = parsed.GetValue(address) };
             var added =
-                await MemberCalls.SendAsync(cluster, terminal, HttpMethod.Post, "members", body, cancellationToken);
-            var all = (await MemberCalls.SendAsync(
+                await MemberApi.SendAsync(cluster, terminal, HttpMethod.Post, "members", body, cancellationToken);
+            var all = (await MemberApi.SendAsync(
                 cluster, terminal, HttpMethod.Get, "members", null, cancellationToken))["members"] as JsonArray ?? [];
             var others = all.OfType<JsonObject>()
                 .Where(member => $"{member["id"]}" != $"{added["id"]}" && $"{member["role"]}" != "learner")
@@ -76,12 +76,12 @@ internal static class MemberCommand
             terminal.Out.WriteLine($"  controlplane server --name {added["name"]} --data DIR --listen HOST:PORT "
                 + $"--peer-listen {added["peerAddress"]} --join {string.Join(',', others)}");
             terminal.Out.WriteLine($"and when it has caught up: controlplane member promote {added["name"]}");
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return add;
     }
 
-    private static TaughtCommand Promote(Terminal terminal)
+    private static CommandWithExamples Promote(Terminal terminal)
     {
         var wait = new Option<double>("--wait")
         {
@@ -90,25 +90,26 @@ internal static class MemberCommand
         };
         return Change(terminal, "promote", "Promote a learner to a voter once it has caught up.",
             "controlplane member promote s4\ncontrolplane member promote s4 --wait 60",
-            [wait], async (cluster, parsed, who, cancellationToken) =>
+            [wait], async (cluster, parsed, nameOrId, cancellationToken) =>
             {
-                var promoted = await MemberCalls.PromoteAsync(cluster, terminal, who,
+                var promoted = await MemberApi.PromoteAsync(cluster, terminal, nameOrId,
                     Saturating.Seconds(parsed.GetValue(wait)), cancellationToken);
                 return $"member {promoted["name"]} promoted to voter";
             });
     }
 
-    private static TaughtCommand Remove(Terminal terminal) => Change(
+    private static CommandWithExamples Remove(Terminal terminal) => Change(
         terminal, "remove", "Remove a server permanently. Its ID is never reused, and it cannot rejoin with its data.",
             "controlplane member remove s2",
-        [], async (cluster, _, who, cancellationToken) =>
+        [], async (cluster, _, nameOrId, cancellationToken) =>
         {
-            var removed = await MemberCalls.SendAsync(
-                cluster, terminal, HttpMethod.Delete, $"members/{Uri.EscapeDataString(who)}", null, cancellationToken);
+            var removed = await MemberApi.SendAsync(
+                cluster, terminal, HttpMethod.Delete, $"members/{Uri.EscapeDataString(nameOrId)}",
+                null, cancellationToken);
             return $"member {removed["name"]} removed, id {removed["id"]}";
         });
 
-    private static TaughtCommand Update(Terminal terminal)
+    private static CommandWithExamples Update(Terminal terminal)
     {
         var address = new Option<string>("--peer-address")
         {
@@ -118,31 +119,32 @@ internal static class MemberCommand
         };
         return Change(terminal, "update", "Update the peer address of a member.",
             "controlplane member update s2 --peer-address 10.0.0.9:7000",
-            [address], async (cluster, parsed, who, cancellationToken) =>
+            [address], async (cluster, parsed, nameOrId, cancellationToken) =>
             {
                 var body = new JsonObject { ["peerAddress"] = parsed.GetValue(address) };
-                var updated = await MemberCalls.SendAsync(
-                    cluster, terminal, HttpMethod.Put, $"members/{Uri.EscapeDataString(who)}", body, cancellationToken);
+                var updated = await MemberApi.SendAsync(
+                    cluster, terminal, HttpMethod.Put, $"members/{Uri.EscapeDataString(nameOrId)}",
+                    body, cancellationToken);
                 return $"member {updated["name"]} now has peer address {updated["peerAddress"]}";
             });
     }
 
-    private static TaughtCommand Change(
+    private static CommandWithExamples Change(
         Terminal terminal, string verb, string description, string examples, IReadOnlyList<Option> more,
         Func<Cluster, ParseResult, string, CancellationToken, Task<string>> change)
     {
-        var who = new Argument<string>("MEMBER")
+        var nameOrId = new Argument<string>("MEMBER")
         {
             Description = "Name or ID, as shown by `controlplane member list`",
         };
-        var command = new TaughtCommand(verb, description, examples) { who };
+        var command = new CommandWithExamples(verb, description, examples) { nameOrId };
         foreach (var option in more) command.Add(option);
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             using var cluster = options.Connect(parsed, terminal);
-            terminal.Out.WriteLine(await change(cluster, parsed, parsed.GetValue(who)!, cancellationToken));
-            return ExitCode.Done;
+            terminal.Out.WriteLine(await change(cluster, parsed, parsed.GetValue(nameOrId)!, cancellationToken));
+            return ExitCode.Success;
         });
         return command;
     }
@@ -157,7 +159,7 @@ internal static class MemberCommand
                 $"{member["id"]}", $"{member["role"]}", $"{member["state"]}{since}", $"{member["peerAddress"]}"]);
         }
 
-        new TableText(terminal.Out).Print(rows);
+        new TablePrinter(terminal.Out).Print(rows);
         if (document["versionFloor"] is { } floor) terminal.Out.WriteLine($"version floor {floor}");
     }
 }

@@ -14,7 +14,7 @@ internal static class MoveLeaderCommand
             Description = "Name or ID of the new leader (default: the most up-to-date follower)",
             Arity = ArgumentArity.ZeroOrOne,
         };
-        var command = new TaughtCommand(
+        var command = new CommandWithExamples(
             "move-leader", "Transfer leadership to another server, for example before maintenance.", """
             controlplane move-leader
             controlplane move-leader s2
@@ -29,9 +29,9 @@ internal static class MoveLeaderCommand
             var body = new JsonObject();
             if (parsed.GetValue(target) is { } wanted) body["target"] = wanted;
             var leader =
-                await MemberCalls.SendAsync(cluster, terminal, HttpMethod.Post, "move-leader", body, cancellationToken);
+                await MemberApi.SendAsync(cluster, terminal, HttpMethod.Post, "move-leader", body, cancellationToken);
             terminal.Out.WriteLine($"{leader["name"]} is now the leader");
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return command;
     }

@@ -30,7 +30,7 @@ internal static class PlanCommand
             HelpName = "FORMAT",
         };
         output.AcceptOnlyFromAmong("json");
-        var command = new TaughtCommand("plan",
+        var command = new CommandWithExamples("plan",
             "Show where a manifest's pods would run, which pods they would preempt, and which would stay pending.", """
             controlplane plan -f web.yaml
             controlplane plan -f manifests/ -o json
@@ -43,12 +43,12 @@ internal static class PlanCommand
         {
             var manifests = await Manifests.ReadAsync(parsed.GetValue(files)!, terminal.In, cancellationToken);
             using var cluster = options.Connect(parsed, terminal);
-            var plans = await SlowWork.ShowAsync(
+            var plans = await ProgressIndicator.ShowAsync(
                 terminal, "running the scheduler", PlanAsync(cluster, manifests, cancellationToken));
             terminal.Out.Write(parsed.GetValue(output) == "json"
-                ? PlanText.ToJson(plans).ToJsonString(new() { WriteIndented = true }) + "\n"
-                : PlanText.Of(plans));
-            return ExitCode.Done;
+                ? PlanFormatter.ToJson(plans).ToJsonString(new() { WriteIndented = true }) + "\n"
+                : PlanFormatter.Of(plans));
+            return ExitCode.Success;
         });
         return command;
     }
@@ -56,7 +56,7 @@ internal static class PlanCommand
     private static async Task<List<ObjectPlan>> PlanAsync(
         Cluster cluster, IReadOnlyList<ManifestItem> manifests, CancellationToken cancellationToken)
     {
-        var there = await PlacementPlanner.ReadAsync(cluster.Client, cancellationToken);
+        var existing = await PlacementPlanner.ReadAsync(cluster.Client, cancellationToken);
         await using var dryRun = new DryRun(cluster);
         var objects = new List<ResourceObject>();
         foreach (var manifest in ApplyCommand.Ordered(manifests))
@@ -67,33 +67,33 @@ internal static class PlanCommand
             objects.RemoveAll(item => item.Key == applied.Key);
             objects.Add(applied);
             if (applied.Resource == Pod.Resource || !PlacementPlanner.Kinds.Contains(applied.Resource)) continue;
-            there.RemoveAll(item => item.Key == applied.Key);
-            there.Add(applied);
+            existing.RemoveAll(item => item.Key == applied.Key);
+            existing.Add(applied);
         }
 
-        there = [.. there.OrderBy(item => PlacementPlanner.Kinds.IndexOf(item.Resource))];
-        var nodes = there.FindAll(item => item.Resource.Kind == Node.Resource.Kind);
+        existing = [.. existing.OrderBy(item => PlacementPlanner.Kinds.IndexOf(item.Resource))];
+        var nodes = existing.FindAll(item => item.Resource.Kind == Node.Resource.Kind);
         var wanted = new List<(string Label, int StayingCount, List<ResourceObject> Pods)>();
         foreach (var applied in objects)
         {
             var pods = PodsOf(applied, nodes);
             if (pods.Count == 0 && WorkloadPods.TemplateOf(applied.ToDocument()) is null) continue;
-            var running = there.FindAll(item => item.Resource.Kind == Pod.Resource.Kind && IsOf(item, applied));
+            var running = existing.FindAll(item => item.Resource.Kind == Pod.Resource.Kind && IsOf(item, applied));
             var stays = await HasSameTemplateAsync(cluster.Client, applied, cancellationToken);
-            var present = PresentPods.Of(applied, stays ? running : [], pods);
+            var present = ExistingPods.Of(applied, stays ? running : [], pods);
             // Pods with an outdated template are replaced and free their resources. Pending pods are planned like
             // missing ones.
-            there.RemoveAll(stays
+            existing.RemoveAll(stays
                 ? pod => present.Waiting.Contains(pod) || present.Surplus.Contains(pod)
                 : running.Contains);
             wanted.Add((ObjectLabel.Of(applied), present.PlacedCount,
                 [.. present.Waiting, .. await AdmitAsync(dryRun, applied, present.Missing, cancellationToken)]));
         }
 
-        var answers = PlacementPlanner.Plan(there, [.. wanted.SelectMany(one => one.Pods)])
+        var placements = PlacementPlanner.Plan(existing, [.. wanted.SelectMany(one => one.Pods)])
             .ToDictionary(pod => pod.Pod.Uid);
         return wanted.ConvertAll(one => new ObjectPlan(
-            one.Label, one.StayingCount, one.Pods.ConvertAll(pod => answers[pod.Uid])));
+            one.Label, one.StayingCount, one.Pods.ConvertAll(pod => placements[pod.Uid])));
     }
 
     private static IReadOnlyList<JsonObject> PodsOf(ResourceObject workload, IEnumerable<ResourceObject> nodes)

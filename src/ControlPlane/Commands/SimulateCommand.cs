@@ -63,7 +63,7 @@ internal static class SimulateCommand
             Arity = ArgumentArity.ZeroOrOne,
         };
         compare.AcceptOnlyFromAmong(Both, "static", "shared");
-        var picture = new Option<string?>("--svg")
+        var chart = new Option<string?>("--svg")
         {
             Description = "With --compare, write a chart of pool usage over time",
             HelpName = "FILE",
@@ -74,7 +74,7 @@ internal static class SimulateCommand
             HelpName = "FORMAT",
         };
         output.AcceptOnlyFromAmong("json");
-        var command = new TaughtCommand("simulate",
+        var command = new CommandWithExamples("simulate",
             "Replay a cluster trace through the scheduler and report how well it packs the nodes.", """
             controlplane simulate --nodes nodes.csv --trace pods.csv
             controlplane simulate --nodes nodes.csv --trace pods.csv --load 95
@@ -82,7 +82,7 @@ internal static class SimulateCommand
             controlplane simulate --nodes nodes.csv --trace pods.csv --seeds 1-3 --policy best-fit -o json
             """)
         {
-            nodes, pods, seeds, window, load, policy, team, compare, picture, output,
+            nodes, pods, seeds, window, load, policy, team, compare, chart, output,
         };
         command.SetAction(parsed =>
         {
@@ -90,13 +90,13 @@ internal static class SimulateCommand
             if (parsed.GetResult(compare) is not null)
             {
                 Compare(terminal, parsed.GetValue(compare) ?? Both, parsed.GetValue(nodes)!, parsed.GetValue(pods)!,
-                    parsed.GetValue(team), parsed.GetValue(picture), isJson);
-                return ExitCode.Done;
+                    parsed.GetValue(team), parsed.GetValue(chart), isJson);
+                return ExitCode.Success;
             }
 
-            if (parsed.GetValue(picture) is not null) throw new UsageException("--svg requires --compare");
+            if (parsed.GetValue(chart) is not null) throw new UsageException("--svg requires --compare");
             var name = parsed.GetValue(policy)!;
-            var rule = name == "prices" ? PackingRule.Prices : PackingRule.BestFit;
+            var rule = name == "prices" ? PackingPolicy.Prices : PackingPolicy.BestFit;
             var windowMax = parsed.GetValue(window);
             if (windowMax < 0) throw new UsageException($"--window: {windowMax} is invalid; must be 0 or more");
             var range = SeedRange.Parse(parsed.GetValue(seeds)!);
@@ -111,15 +111,15 @@ internal static class SimulateCommand
             {
                 if (windowMax > 0) throw new UsageException("--window cannot be combined with --load");
                 var churn = new ChurnReport(trace, name, percent, range,
-                    [.. range.Select(seed => ChurnGame.Play(trace, rule, seed, percent / 100.0))]);
+                    [.. range.Select(seed => ChurnSimulation.Run(trace, rule, seed, percent / 100.0))]);
                 Print(terminal, isJson ? churn.ToJson() : null, churn);
-                return ExitCode.Done;
+                return ExitCode.Success;
             }
 
-            var games = range.Select(seed => FillGame.Play(trace, rule, seed, windowMax)).ToList();
-            var report = new FillReport(trace, name, range, games);
+            var results = range.Select(seed => FillSimulation.Run(trace, rule, seed, windowMax)).ToList();
+            var report = new FillReport(trace, name, range, results);
             Print(terminal, isJson ? report.ToJson() : null, report);
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return command;
     }
@@ -128,7 +128,7 @@ internal static class SimulateCommand
         terminal.Out.WriteLine(document?.ToJsonString(new() { WriteIndented = true }) ?? text.ToString());
 
     private static void Compare(Terminal terminal, string which, string nodesPath, string podsPath, string? teamColumn,
-        string? picturePath, bool isJson)
+        string? chartPath, bool isJson)
     {
         var nodes = Trace.Read(nodesPath, podsPath, teamColumn).Nodes;
         var hasGpus = nodes.Any(node => node.GpuCount > 0);
@@ -149,11 +149,11 @@ internal static class SimulateCommand
         var unit = hasGpus ? "GPUs" : "cores";
         var report = new PoolReport(separate, shared, unit);
         if (isJson) terminal.Out.WriteLine(report.ToJson().ToJsonString(new() { WriteIndented = true }));
-        else new TableText(terminal.Out).Print(report.ToRows());
-        if (picturePath is null) return;
+        else new TablePrinter(terminal.Out).Print(report.ToRows());
+        if (chartPath is null) return;
         var panels = new List<PoolPanel>();
         if (separate.Count > 0) panels.Add(new("One pool per team", separate));
         if (shared is not null) panels.Add(new("One shared pool", [shared]));
-        File.WriteAllText(picturePath, PoolPicture.Draw(panels, unit));
+        File.WriteAllText(chartPath, PoolChart.Draw(panels, unit));
     }
 }

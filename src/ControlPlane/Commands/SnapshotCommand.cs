@@ -18,13 +18,13 @@ internal static class SnapshotCommand
         Save(terminal), Inspect(terminal), Restore(terminal),
     };
 
-    private static TaughtCommand Save(Terminal terminal)
+    private static CommandWithExamples Save(Terminal terminal)
     {
         var file = new Argument<string>("FILE")
         {
             Description = "Output file; an existing file is replaced atomically",
         };
-        var save = new TaughtCommand(
+        var save = new CommandWithExamples(
             "save", "Save a snapshot that includes every acknowledged write, and verify it.", """
             controlplane snapshot save backup.snap
             """)
@@ -40,12 +40,12 @@ internal static class SnapshotCommand
             terminal.Out.WriteLine(string.Create(
                 CultureInfo.InvariantCulture, $"saved {path}: revision {report.Revision}, {report.KeyCount} "
                     + $"keys, {report.SizeBytes} bytes, checksums verified"));
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return save;
     }
 
-    private static TaughtCommand Inspect(Terminal terminal)
+    private static CommandWithExamples Inspect(Terminal terminal)
     {
         var file = new Argument<string>("FILE")
         {
@@ -57,7 +57,7 @@ internal static class SnapshotCommand
             HelpName = "FORMAT",
         };
         output.AcceptOnlyFromAmong("json");
-        var inspect = new TaughtCommand(
+        var inspect = new CommandWithExamples(
             "inspect", "Verify a snapshot file and summarize its contents. Does not need a server.", """
             controlplane snapshot inspect backup.snap
             controlplane snapshot inspect backup.snap -o json
@@ -73,12 +73,12 @@ internal static class SnapshotCommand
                 terminal.Out.WriteLine(ToJson(report).ToJsonString(new() { WriteIndented = true }));
             }
             else Print(report, terminal);
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return inspect;
     }
 
-    private static TaughtCommand Restore(Terminal terminal)
+    private static CommandWithExamples Restore(Terminal terminal)
     {
         var file = new Argument<string>("FILE") { Description = "File from `snapshot save`" };
         var data = new Option<string>("--data")
@@ -106,7 +106,8 @@ internal static class SnapshotCommand
             DefaultValueFactory = _ => "",
         };
         var dryRun = new Option<bool>("--dry-run") { Description = "Validate without writing anything" };
-        var restore = new TaughtCommand("restore", "Initialize a server of a new cluster from a snapshot, on any host. "
+        var restore = new CommandWithExamples(
+            "restore", "Initialize a server of a new cluster from a snapshot, on any host. "
             + "Run it once per server, with the same file.", """
             controlplane snapshot restore backup.snap --data s1 --name s1 --initial-cluster s1=10.0.0.1:7000 --dry-run
             controlplane snapshot restore backup.snap --data s1 --name s1 \
@@ -134,18 +135,18 @@ internal static class SnapshotCommand
                 $"becomes member {parsed.GetValue(name)}, id {plan.Member}, of the new cluster {plan.ClusterId}: "
                 + $"{string.Join(", ", members.Select(member => $"{member.Name}={member.Address}"))}");
             terminal.Out.WriteLine(
-                $"resumes at revision {Text(plan.Revision)}, which forces clients of the old cluster to relist");
+                $"resumes at revision {Format(plan.Revision)}, which forces clients of the old cluster to relist");
             if (parsed.GetValue(dryRun))
             {
                 terminal.Out.WriteLine($"dry run: nothing was written; {store} is empty");
-                return ExitCode.Done;
+                return ExitCode.Success;
             }
 
-            plan.CarryOut(store);
+            plan.Execute(store);
             terminal.Out.WriteLine(
                 $"restored to {store}; start it with `controlplane server --name {parsed.GetValue(name)} --data "
                 + $"{parsed.GetValue(data)} …` once every listed server has been restored");
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return restore;
     }
@@ -192,29 +193,29 @@ internal static class SnapshotCommand
 
     private static void Print(SnapshotReport report, Terminal terminal)
     {
-        new TableText(terminal.Out).Print([
+        new TablePrinter(terminal.Out).Print([
             ["cluster", report.ClusterId?.ToString() ?? "unknown (a member's local snapshot)"],
             ["members", string.Join(", ", report.Members.Select(member => $"{member.Name}={member.Address}"))],
-            ["version floor", Text(report.VersionFloor)],
-            ["log index", $"{Text(report.Index)}, term {Text(report.Term)}"],
-            ["revision", $"{Text(report.Revision)}, history from {Text(report.CompactionFloor)}"],
-            ["keys", Text(report.KeyCount)],
-            ["leases", Text(report.LeaseCount)],
+            ["version floor", Format(report.VersionFloor)],
+            ["log index", $"{Format(report.Index)}, term {Format(report.Term)}"],
+            ["revision", $"{Format(report.Revision)}, history from {Format(report.CompactionFloor)}"],
+            ["keys", Format(report.KeyCount)],
+            ["leases", Format(report.LeaseCount)],
             ["state hash", report.StateHash.ToString("x16", CultureInfo.InvariantCulture)],
-            ["size", $"{Text(report.SizeBytes)} bytes, all checksums verified"],
+            ["size", $"{Format(report.SizeBytes)} bytes, all checksums verified"],
         ]);
         terminal.Out.WriteLine();
         var rows = new List<IReadOnlyList<string>> { (string[])["PREFIX", "KEYS", "VALUE BYTES"] };
         rows.AddRange(report.Prefixes.Take(PrefixesShownMax).Select(prefix => (string[])[prefix.Prefix.Length == 0
-            ? "(no slash)" : prefix.Prefix, Text(prefix.KeyCount), Text(prefix.ValueBytes)]));
+            ? "(no slash)" : prefix.Prefix, Format(prefix.KeyCount), Format(prefix.ValueBytes)]));
         if (report.Prefixes.Count > PrefixesShownMax)
         {
             var rest = report.Prefixes.Skip(PrefixesShownMax).ToList();
             rows.Add((string[])[$"({rest.Count} more)",
-                Text(rest.Sum(prefix => prefix.KeyCount)), Text(rest.Sum(prefix => prefix.ValueBytes))]);
+                Format(rest.Sum(prefix => prefix.KeyCount)), Format(rest.Sum(prefix => prefix.ValueBytes))]);
         }
 
-        new TableText(terminal.Out).Print(rows);
+        new TablePrinter(terminal.Out).Print(rows);
     }
 
     private static JsonObject ToJson(SnapshotReport report) => new()
@@ -242,5 +243,5 @@ internal static class SnapshotCommand
         })]),
     };
 
-    private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
+    private static string Format(long number) => number.ToString(CultureInfo.InvariantCulture);
 }

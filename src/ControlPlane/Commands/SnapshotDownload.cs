@@ -15,19 +15,19 @@ internal static class SnapshotDownload
         Cluster cluster, Terminal terminal, string path, CancellationToken cancellationToken)
     {
         var full = Path.GetFullPath(path);
-        var beside = full + ".part";
+        var temporary = full + ".part";
         try
         {
-            await SlowWork.ShowAsync(terminal, "saving", FetchAsync(cluster, beside, cancellationToken));
-            return SnapshotFile.Admit(beside, full);
+            await ProgressIndicator.ShowAsync(terminal, "saving", FetchAsync(cluster, temporary, cancellationToken));
+            return SnapshotFile.VerifyAndRename(temporary, full);
         }
         catch (InvalidDataException cut)
         {
             throw new CommandException($"the downloaded snapshot is incomplete; try again: {cut.Message}");
         }
-        catch (UnauthorizedAccessException refused)
+        catch (UnauthorizedAccessException rejected)
         {
-            throw new CommandException($"cannot write {path}: {refused.Message}");
+            throw new CommandException($"cannot write {path}: {rejected.Message}");
         }
         catch (DirectoryNotFoundException missing)
         {
@@ -35,7 +35,7 @@ internal static class SnapshotDownload
         }
         finally
         {
-            File.Delete(beside);
+            File.Delete(temporary);
         }
     }
 
@@ -49,7 +49,7 @@ internal static class SnapshotDownload
             UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite,
         });
         using var response = await cluster.Connection.SendAsync(HttpMethod.Get,
-            MemberCalls.Root + "snapshot", accept: "application/octet-stream", cancellationToken: cancellationToken);
+            MemberApi.Root + "snapshot", accept: "application/octet-stream", cancellationToken: cancellationToken);
         await using var body = await response.Content.ReadAsStreamAsync(cancellationToken);
         await body.CopyToAsync(file, cancellationToken);
         file.Flush(flushToDisk: true);

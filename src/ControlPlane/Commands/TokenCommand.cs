@@ -16,7 +16,7 @@ internal static class TokenCommand
             HelpName = "24h",
             DefaultValueFactory = _ => "24h",
         };
-        var create = new TaughtCommand("create", "Print a new join token. It is valid only for joining: an agent "
+        var create = new CommandWithExamples("create", "Print a new join token. It is valid only for joining: an agent "
             + "exchanges it for a certificate for its node.",
             """
             controlplane token create > join-token        # then copy the file to the new host
@@ -28,11 +28,11 @@ internal static class TokenCommand
             using var cluster = options.Connect(parsed, terminal);
             var duration = Durations.Parse(parsed.GetValue(lifetime)!, "--ttl");
             var body = new JsonObject { ["lifetimeSeconds"] = (long)duration.TotalSeconds };
-            var answer =
-                await MemberCalls.SendAsync(cluster, terminal, HttpMethod.Post, "join-tokens", body, cancellationToken);
-            terminal.Out.WriteLine(answer["token"]);
-            terminal.Error.WriteLine($"valid until {answer["expires"]}");
-            return ExitCode.Done;
+            var response =
+                await MemberApi.SendAsync(cluster, terminal, HttpMethod.Post, "join-tokens", body, cancellationToken);
+            terminal.Out.WriteLine(response["token"]);
+            terminal.Error.WriteLine($"valid until {response["expires"]}");
+            return ExitCode.Success;
         });
         command.Add(create);
         return command;

@@ -23,23 +23,23 @@ internal static class UsageErrors
         }
         else
         {
-            terminal.Error.WriteLine($"error: {Sentence(parsed.Errors[0], command)}");
+            terminal.Error.WriteLine($"error: {MessageOf(parsed.Errors[0], command)}");
         }
 
         terminal.Error.WriteLine($"See '{PathOf(parsed.CommandResult)} --help'.");
-        return ExitCode.WrongUsage;
+        return ExitCode.UsageError;
     }
 
     /// <summary>Returns an unknown option that the parser consumed as a positional argument, or null.</summary>
     public static string? SwallowedOption(ParseResult parsed)
     {
         // Tokens after "--" are never options.
-        var looked = parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash).ToHashSet();
+        var candidates = parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash).ToHashSet();
         foreach (var argument in parsed.CommandResult.Children.OfType<ArgumentResult>())
         {
             foreach (var token in argument.Tokens)
             {
-                if (token.Value.Length > 1 && token.Value[0] == '-' && looked.Contains(token)) return token.Value;
+                if (token.Value.Length > 1 && token.Value[0] == '-' && candidates.Contains(token)) return token.Value;
             }
         }
 
@@ -50,7 +50,7 @@ internal static class UsageErrors
     public static string DidYouMean(string typed, IEnumerable<string> candidates) =>
         Nearest.To(typed, candidates) is { } best ? $"; did you mean \"{best}\"?" : "";
 
-    private static string Sentence(ParseError error, Command command)
+    private static string MessageOf(ParseError error, Command command)
     {
         // The library's messages do not list the valid values, so reword the common ones.
         if (error.Message.StartsWith("Required command was not provided", StringComparison.Ordinal))

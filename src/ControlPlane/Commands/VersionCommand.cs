@@ -23,7 +23,7 @@ internal static class VersionCommand
         };
         output.AcceptOnlyFromAmong("json");
         var clientOnly = new Option<bool>("--client") { Description = "Show only the client version" };
-        var command = new TaughtCommand("version", "Show the client and server versions.", """
+        var command = new CommandWithExamples("version", "Show the client and server versions.", """
             controlplane version
             controlplane version --client -o json
             """)
@@ -47,7 +47,7 @@ internal static class VersionCommand
                 if (server is not null) terminal.Out.WriteLine($"server {server["gitVersion"]}");
             }
 
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return command;
     }

@@ -33,7 +33,7 @@ internal static class WatchCommand
             HelpName = "FORMAT",
         };
         output.AcceptOnlyFromAmong("json");
-        var command = new TaughtCommand("watch", "Print a line for every change until interrupted.", """
+        var command = new CommandWithExamples("watch", "Print a line for every change until interrupted.", """
             controlplane watch pods
             controlplane watch job/pi
             controlplane watch pods -A -o json | your-program    # {"type":"ADDED","object":{...}}
@@ -66,12 +66,12 @@ internal static class WatchCommand
                     }.ToJsonString());
                     terminal.Out.Flush();
                 }, terminal, cancellationToken);
-                return ExitCode.Done;
+                return ExitCode.Success;
             }
 
             var lines = new WatchLines(terminal, resource.IsNamespaced && query.Namespace is null);
             await GetWatch.TablesAsync(cluster, resource, query, lines.Print, terminal, cancellationToken);
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return command;
     }
@@ -108,8 +108,8 @@ internal static class WatchCommand
                 var cells = row["cells"] as JsonArray ?? [];
                 var texts = _columns.Where(column => column.Index < cells.Count)
                     .Select(column => $"{column.Name}={Cell(cells[column.Index])}");
-                terminal.Out.WriteLine($"{terminal.Paint($"{DateTime.Now:HH:mm:ss}", Color.Gray)} "
-                    + $"{terminal.Paint(sign, color)} {terminal.Paint(name, Color.Cyan)}  {string.Join("  ", texts)}");
+                terminal.Out.WriteLine($"{terminal.Colorize($"{DateTime.Now:HH:mm:ss}", Color.Gray)} "
+                    + $"{terminal.Colorize(sign, color)} {terminal.Colorize(name, Color.Cyan)}  {string.Join("  ", texts)}");
             }
 
             terminal.Out.Flush();

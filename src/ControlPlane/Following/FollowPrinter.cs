@@ -16,11 +16,11 @@ internal sealed class FollowPrinter(Terminal terminal, TimeProvider time)
     private int _nameWidth = NameWidthMin;
 
     /// <summary>Prints a status message for an object.</summary>
-    public void Say(string who, string what, Color? color = null)
+    public void PrintStatus(string source, string message, Color? color = null)
     {
-        what = PrintableText.Of(what);
-        var text = color is { } tint ? terminal.Paint(what, tint) : what;
-        terminal.Out.WriteLine($"{Time()}  {Name(who)}  {text}");
+        message = PrintableText.Of(message);
+        var text = color is { } tint ? terminal.Colorize(message, tint) : message;
+        terminal.Out.WriteLine($"{Time()}  {Name(source)}  {text}");
         terminal.Out.Flush();
     }
 
@@ -28,30 +28,30 @@ internal sealed class FollowPrinter(Terminal terminal, TimeProvider time)
     /// Prints a line of container output. On a terminal, long lines are truncated with a count of the omitted
     /// characters.
     /// </summary>
-    public void Log(string who, string line)
+    public void Log(string source, string line)
     {
-        var room = Math.Max(20, terminal.Width - _nameWidth - 32);
-        if (terminal.HasColor && line.Length > room)
+        var maxLength = Math.Max(20, terminal.Width - _nameWidth - 32);
+        if (terminal.HasColor && line.Length > maxLength)
         {
-            line = line[..room] + terminal.Paint($" ... {line.Length - room} more characters", Color.Gray);
+            line = line[..maxLength] + terminal.Colorize($" ... {line.Length - maxLength} more characters", Color.Gray);
         }
 
-        terminal.Out.WriteLine($"{Time()}  {Name(who)}{terminal.Paint("|", Color.Gray)} {line}");
+        terminal.Out.WriteLine($"{Time()}  {Name(source)}{terminal.Colorize("|", Color.Gray)} {line}");
         terminal.Out.Flush();
     }
 
     /// <summary>Prints a standalone message.</summary>
-    public void Close(string sentence, Color color)
+    public void PrintMessage(string message, Color color)
     {
-        terminal.Out.WriteLine(terminal.Paint(sentence, color));
+        terminal.Out.WriteLine(terminal.Colorize(message, color));
         terminal.Out.Flush();
     }
 
-    private string Time() => terminal.Paint($"{time.GetElapsedTime(_started).TotalSeconds,6:F1}s", Color.Gray);
+    private string Time() => terminal.Colorize($"{time.GetElapsedTime(_started).TotalSeconds,6:F1}s", Color.Gray);
 
-    private string Name(string who)
+    private string Name(string source)
     {
-        _nameWidth = Math.Max(_nameWidth, Math.Min(who.Length + 1, NameWidthMax));
-        return terminal.Paint(who.PadRight(_nameWidth), Color.Cyan);
+        _nameWidth = Math.Max(_nameWidth, Math.Min(source.Length + 1, NameWidthMax));
+        return terminal.Colorize(source.PadRight(_nameWidth), Color.Cyan);
     }
 }

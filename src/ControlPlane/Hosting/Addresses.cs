@@ -9,7 +9,7 @@ internal static class Addresses
     /// <exception cref="UsageException">
     /// The value is not a listen address. The message names the flag and gives an example.
     /// </exception>
-    public static IPEndPoint ToListen(string text, string flag)
+    public static IPEndPoint ParseListenAddress(string text, string flag)
     {
         var (host, port) = Split(text, flag);
         if (host is "localhost") return new(IPAddress.Loopback, port);
@@ -22,7 +22,7 @@ internal static class Addresses
 
     /// <summary>Parses a list of CORS origins: scheme, host and port, without a path.</summary>
     /// <exception cref="UsageException">An entry is not an origin. The message gives an example.</exception>
-    public static IReadOnlyCollection<string> ToOrigins(string text, string flag)
+    public static IReadOnlyCollection<string> ParseOrigins(string text, string flag)
     {
         var origins = text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
         foreach (var origin in origins)
@@ -44,7 +44,7 @@ internal static class Addresses
     /// Converts a listen address to one that clients can connect to, by replacing a wildcard such as <c>0.0.0.0</c>.
     /// </summary>
     /// <param name="host">A name or address of this host.</param>
-    public static Uri ToReach(Uri listened, string host) =>
+    public static Uri ToClientUrl(Uri listened, string host) =>
         listened.Host is "0.0.0.0" or "[::]" ? new UriBuilder(listened) { Host = host }.Uri : listened;
 
     private static (string Host, int Port) Split(string text, string flag)

@@ -25,7 +25,7 @@ internal static class AgentCommand
 
     public static Command Create()
     {
-        var command = new TaughtCommand("agent", "Run this host as a cluster node: register it, run its "
+        var command = new CommandWithExamples("agent", "Run this host as a cluster node: register it, run its "
             + "pods and store their logs. The agent makes only outbound connections.",
             """
             controlplane agent --server https://10.0.0.1:6443 --token-file join-token
@@ -43,8 +43,8 @@ internal static class AgentCommand
                     + "--token-file or CONTROLPLANE_TOKEN");
             }
 
-            var folder = Path.GetFullPath(given[AgentFlags.Data] ?? ".controlplane-agent");
-            using var taken = AgentFolder.Take(folder);
+            var directory = Path.GetFullPath(given[AgentFlags.Data] ?? ".controlplane-agent");
+            using var taken = AgentDirectoryLock.Acquire(directory);
             var (name, simulatedCount) = (given[AgentFlags.Name], given[AgentFlags.SimulatedNodes]);
             var scope = simulatedCount is null
                 ? new NodeScope(name ?? AgentOptions.DefaultNodeName) : SimulatedScope(name);
@@ -52,15 +52,15 @@ internal static class AgentCommand
             var runtime = RuntimeOf(given[AgentFlags.Runtime]);
             var registries = RegistriesOf(given[AgentFlags.Registries]);
             var address = Read(given, AgentFlags.Address, ParseAddress);
-            var labels = Read(given, AgentFlags.Labels, NodeMarks.ParseLabels);
-            var taints = Read(given, AgentFlags.Taints, NodeMarks.ParseTaints);
+            var labels = Read(given, AgentFlags.Labels, NodeFlagParser.ParseLabels);
+            var taints = Read(given, AgentFlags.Taints, NodeFlagParser.ParseTaints);
             var capacity = Read(given, AgentFlags.SimulatedCapacity, NodeCapacity.Parse);
             var count = simulatedCount is null ? (int?)null : Positive(AgentFlags.SimulatedNodes, simulatedCount);
             var runTime = given[AgentFlags.SimulatedRunSeconds] is { } seconds
                 ? Saturating.Seconds(Positive(AgentFlags.SimulatedRunSeconds, seconds)) : (TimeSpan?)null;
-            var credentials = await ConnectAsync(folder, scope, given, log, stop);
+            var credentials = await ConnectAsync(directory, scope, given, log, stop);
             using var connector = new AgentConnector(credentials.Config);
-            var options = connector.Options(folder) with { NodeName = name, Logger = log };
+            var options = connector.Options(directory) with { NodeName = name, Logger = log };
             options = options with
             {
                 Runtime = runtime.Kind,
@@ -74,7 +74,7 @@ internal static class AgentCommand
             };
             if (count is not null) options = Simulated(options, count.Value);
             using var stopping = CancellationTokenSource.CreateLinkedTokenSource(stop);
-            var renewal = credentials.KeepAsync(connector.Client.Connection, log, stopping.Token);
+            var renewal = credentials.RenewAsync(connector.Client.Connection, log, stopping.Token);
             var code = await RunAsync(options, log, stop);
             await stopping.CancelAsync();
             await renewal;
@@ -102,7 +102,7 @@ internal static class AgentCommand
     {
         try
         {
-            return text is null ? RegistryAddresses.Usual : RegistryAddresses.Parse(text);
+            return text is null ? RegistryAddresses.Default : RegistryAddresses.Parse(text);
         }
         catch (FormatException wrong)
         {
@@ -151,19 +151,19 @@ internal static class AgentCommand
             agent.PodCount);
         // The stop token is already canceled, and in-flight status updates should still be delivered.
         await agent.StopAsync(killPods: false, CancellationToken.None);
-        return ExitCode.Done;
+        return ExitCode.Success;
     }
 
     private static async Task<NodeCredentials> ConnectAsync(
-        string folder, NodeScope scope, Settings given, ConsoleLog log, CancellationToken stop)
+        string directory, NodeScope scope, Settings given, ConsoleLog log, CancellationToken stop)
     {
         var servers = given[AgentFlags.Server];
-        if (NodeCredentials.Open(folder, scope, servers, TimeProvider.System) is { } known) return known;
+        if (NodeCredentials.Open(directory, scope, servers, TimeProvider.System) is { } known) return known;
         if (given[AgentFlags.KubeConfig] is { } kubeconfig)
         {
             var config = KubeConfig.Load(kubeconfig).Resolve();
-            return await WhenAnsweredAsync(
-                () => NodeCredentials.JoinAsync(folder, scope, config, TimeProvider.System, stop), log, stop);
+            return await RetryUntilReachableAsync(
+                () => NodeCredentials.JoinAsync(directory, scope, config, TimeProvider.System, stop), log, stop);
         }
 
         var token = given[AgentFlags.Token];
@@ -175,27 +175,28 @@ internal static class AgentCommand
         if (servers is null || token is null)
         {
             throw new UsageException(
-                $"{folder} has no certificate for node {scope} yet: specify --server URL and --token-file FILE "
+                $"{directory} has no certificate for node {scope} yet: specify --server URL and --token-file FILE "
                 + "(or the token in CONTROLPLANE_TOKEN). Create a token with `controlplane token create`.");
         }
 
         var join = JoinToken.Parse(token.Trim());
-        return await WhenAnsweredAsync(async () => await NodeCredentials.JoinAsync(
-            folder, scope, await join.RecogniseAsync(servers, stop), TimeProvider.System, stop), log, stop);
+        return await RetryUntilReachableAsync(async () => await NodeCredentials.JoinAsync(
+            directory, scope, await join.DiscoverAsync(servers, stop), TimeProvider.System, stop), log, stop);
     }
 
     // A cluster's hosts often boot together, so an agent may start before the servers.
-    private static async Task<T> WhenAnsweredAsync<T>(Func<Task<T>> ask, ConsoleLog log, CancellationToken stop)
+    private static async Task<T> RetryUntilReachableAsync<T>(
+        Func<Task<T>> request, ConsoleLog log, CancellationToken stop)
     {
         for (var isFirst = true; ; isFirst = false)
         {
             try
             {
-                return await ask();
+                return await request();
             }
-            catch (ServerUnreachableException away)
+            catch (ServerUnreachableException unreachable)
             {
-                if (isFirst) log.LogInformation("{Reason}; waiting for a server", away.Message);
+                if (isFirst) log.LogInformation("{Reason}; waiting for a server", unreachable.Message);
                 await Task.Delay(JoinRetryInterval, stop);
             }
         }
@@ -207,9 +208,9 @@ internal static class AgentCommand
         {
             return await File.ReadAllTextAsync(path, stop);
         }
-        catch (Exception refused) when (refused is IOException or UnauthorizedAccessException)
+        catch (Exception rejected) when (rejected is IOException or UnauthorizedAccessException)
         {
-            throw new CommandException($"--token-file {path}: {refused.Message}");
+            throw new CommandException($"--token-file {path}: {rejected.Message}");
         }
     }
 

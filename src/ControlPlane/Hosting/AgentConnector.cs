@@ -27,10 +27,10 @@ internal sealed class AgentConnector : IDisposable
     public HttpResourceClient Client { get; }
 
     /// <summary>Returns agent options that use these connections. The caller sets the remaining options.</summary>
-    public AgentOptions Options(string dataFolder) => new()
+    public AgentOptions Options(string dataDirectory) => new()
     {
         Client = Client,
-        DataDirectory = dataFolder,
+        DataDirectory = dataDirectory,
         Servers = _config.Servers,
         ConnectStreamAsync = ConnectAsync,
         OnServersKnown = servers => _connection.LearnServers(servers),

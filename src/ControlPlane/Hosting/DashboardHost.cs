@@ -35,20 +35,20 @@ internal sealed class DashboardHost : IAsyncDisposable
     /// <summary>Creates a single-use login link.</summary>
     /// <param name="host">A name or address of this host, used if the dashboard listens on a wildcard address.</param>
     public Uri NewLink(string host) =>
-        new(Addresses.ToReach(new Uri(_app.Urls.First()), host), $"/#{_login.IssueLink()}");
+        new(Addresses.ToClientUrl(new Uri(_app.Urls.First()), host), $"/#{_login.IssueLink()}");
 
     /// <exception cref="CommandException">The port is in use.</exception>
     public static async Task<DashboardHost> StartAsync(IPEndPoint listen, IReplicatedStore store,
-        ApiServerHost api, PkiFolder identity, ConsoleLog log, CancellationToken cancellationToken)
+        ApiServerHost api, PkiDirectory identity, ConsoleLog log, CancellationToken cancellationToken)
     {
-        var isPrivate = IPAddress.IsLoopback(listen.Address);
+        var isLoopback = IPAddress.IsLoopback(listen.Address);
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel =>
         {
             kestrel.AddServerHeader = false;
             kestrel.Listen(listen, options =>
             {
-                if (!isPrivate)
+                if (!isLoopback)
                 {
                     options.UseHttps(identity.Certificate.Current, https =>
                         https.OnAuthenticate = (_, tls) => tls.ServerCertificateContext = identity.Certificate.Context);
@@ -86,9 +86,9 @@ internal sealed class DashboardHost : IAsyncDisposable
             return YamlDocuments.Read(text, "line") is [{ Root: JsonObject document }] ? document
                 : throw ApiErrors.BadRequest("the YAML must be a single object, without \"---\"");
         }
-        catch (ManifestException mistake)
+        catch (ManifestException error)
         {
-            throw ApiErrors.BadRequest(mistake.Message);
+            throw ApiErrors.BadRequest(error.Message);
         }
     }
 

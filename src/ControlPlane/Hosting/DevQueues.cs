@@ -36,13 +36,13 @@ internal static class DevQueues
                     Queue.Resource, null, Encoding.UTF8.GetBytes(json), WriteQuery.Default, cancellationToken);
             }
         }
-        catch (ApiException refusal)
+        catch (ApiException rejection)
         {
             // Another server that shares the same etcd created them first.
-            if (refusal.IsAlreadyExists) return;
+            if (rejection.IsAlreadyExists) return;
             log.LogWarning("failed to create the default queues: {Reason} "
                 + "\"kubectl get queues\" lists the existing ones; see docs/queues.md to add one.",
-                refusal.Status.Message);
+                rejection.Status.Message);
         }
     }
 }

@@ -66,7 +66,7 @@ internal sealed record EtcdSettings(
     }
 
     /// <exception cref="UsageException">Settings for the embedded store are combined with an external etcd.</exception>
-    public static ServerSettings Checked(ServerSettings settings)
+    public static ServerSettings Validate(ServerSettings settings)
     {
         if (settings.Etcd is null) return settings;
         if ((settings.Members ?? settings.Join) is not null

@@ -10,7 +10,8 @@ namespace ControlPlane.Hosting;
 /// <summary><c>controlplane image</c>: manages the images in a local agent's data directory.</summary>
 internal static class ImageCommand
 {
-    private static readonly string[] UsualFolders = [".controlplane-agent", Path.Combine(".controlplane", "agent")];
+    private static readonly string[] DefaultDirectories = [".controlplane-agent",
+        Path.Combine(".controlplane", "agent")];
 
     public static Command Create(Terminal terminal)
     {
@@ -26,7 +27,7 @@ internal static class ImageCommand
         return command;
     }
 
-    private static TaughtCommand Load(Terminal terminal, Option<string?> data)
+    private static CommandWithExamples Load(Terminal terminal, Option<string?> data)
     {
         var archive = new Argument<string>("archive")
         {
@@ -38,7 +39,7 @@ internal static class ImageCommand
             Description = "Name for an image that is unnamed in the archive.",
             HelpName = "NAME:TAG",
         };
-        var load = new TaughtCommand("load", "Load images from a file, without a registry.",
+        var load = new CommandWithExamples("load", "Load images from a file, without a registry.",
             """
             docker save web:1 -o web.tar
             sudo controlplane image load web.tar       # pods with image web:1 start from it
@@ -51,10 +52,10 @@ internal static class ImageCommand
             try
             {
                 var given = parsed.GetValue(name) is { } text ? ImageReference.Parse(text) : null;
-                var shelf = ShelfOf(terminal, parsed.GetValue(data));
+                var localImages = OpenImages(terminal, parsed.GetValue(data));
                 var loaded = path == "-"
-                    ? await shelf.LoadAsync(Console.OpenStandardInput(), "standard input", given, stop)
-                    : await shelf.LoadAsync(path, given, stop);
+                    ? await localImages.LoadAsync(Console.OpenStandardInput(), "standard input", given, stop)
+                    : await localImages.LoadAsync(path, given, stop);
                 foreach (var image in loaded) terminal.Out.WriteLine($"{image.Name} loaded");
             }
             catch (FormatException wrong)
@@ -71,7 +72,7 @@ internal static class ImageCommand
                 throw new CommandException($"{path} cannot be loaded: {failure.Message}");
             }
 
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return load;
     }
@@ -81,11 +82,11 @@ internal static class ImageCommand
         var list = new Command("list", "List the images on this host.") { data };
         list.SetAction(parsed =>
         {
-            var images = ShelfOf(terminal, parsed.GetValue(data)).List();
+            var images = OpenImages(terminal, parsed.GetValue(data)).List();
             if (images.Count == 0) terminal.Error.WriteLine("no images");
             else
             {
-                new TableText(terminal.Out).Print([["NAME", "SIZE", "DIGEST"], .. images.Select(image => (string[])
+                new TablePrinter(terminal.Out).Print([["NAME", "SIZE", "DIGEST"], .. images.Select(image => (string[])
                 [
                     image.Name,
                     string.Create(CultureInfo.InvariantCulture, $"{image.SizeBytes / (double)(1 << 20):0.0} MiB"),
@@ -93,7 +94,7 @@ internal static class ImageCommand
                 ])]);
             }
 
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return list;
     }
@@ -103,17 +104,17 @@ internal static class ImageCommand
         var prune = new Command("prune", "Remove the images that no pod on this host uses.") { data };
         prune.SetAction(parsed =>
         {
-            var removed = ShelfOf(terminal, parsed.GetValue(data)).Prune();
+            var removed = OpenImages(terminal, parsed.GetValue(data)).Prune();
             foreach (var name in removed) terminal.Out.WriteLine($"{name} removed");
             if (removed.Count == 0) terminal.Error.WriteLine("every image is in use");
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return prune;
     }
 
-    private static ImageShelf ShelfOf(Terminal terminal, string? data)
+    private static LocalImages OpenImages(Terminal terminal, string? data)
     {
-        var directory = data ?? UsualFolders.FirstOrDefault(Directory.Exists)
+        var directory = data ?? DefaultDirectories.FirstOrDefault(Directory.Exists)
             ?? throw new UsageException("no agent data directory found here: specify it with --data DIR");
         try
         {
@@ -124,10 +125,10 @@ internal static class ImageCommand
             throw new CommandException($"{directory} belongs to the user that runs the agent: use sudo");
         }
 
-        var shelf = new ImageShelf(directory, TimeProvider.System);
-        return shelf.OtherOwner() switch
+        var localImages = new LocalImages(directory, TimeProvider.System);
+        return localImages.OtherOwner() switch
         {
-            null => shelf,
+            null => localImages,
             0 => throw new CommandException("the images are owned by root, like the agent that runs them: use sudo"),
             var user => throw new CommandException(
                 $"the agent of {directory} runs as user {user}: run this command as that user too"),

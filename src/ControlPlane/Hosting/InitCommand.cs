@@ -31,7 +31,7 @@ internal static class InitCommand
             Description = "Port of the API in the kubeconfig.",
             DefaultValueFactory = _ => 6443,
         };
-        var command = new TaughtCommand("init",
+        var command = new CommandWithExamples("init",
             "Create a cluster's identity: CA, certificates, kubeconfig and join token. Every server starts on "
                 + "its own copy of the directory. It contains the CA's private key, so copy it only over a secure "
                 + "channel.",
@@ -49,27 +49,27 @@ internal static class InitCommand
         return command;
     }
 
-    private static int Run(string folder, List<string> hosts, int port, TextWriter output)
+    private static int Run(string directory, List<string> hosts, int port, TextWriter output)
     {
-        if (PkiFolder.ExistsIn(folder))
+        if (PkiDirectory.ExistsIn(directory))
         {
-            throw new CommandException($"{folder} already contains a cluster identity; its certificates are renewed "
+            throw new CommandException($"{directory} already contains a cluster identity; its certificates are renewed "
                 + "by the servers themselves. For a new cluster, choose another directory.");
         }
 
-        Directory.CreateDirectory(folder);
-        var identity = PkiFolder.OpenOrCreate(folder, hosts, TimeProvider.System);
+        Directory.CreateDirectory(directory);
+        var identity = PkiDirectory.OpenOrCreate(directory, hosts, TimeProvider.System);
         var servers = hosts.DefaultIfEmpty("127.0.0.1")
             .Select(host => new Uri($"https://{(host.Contains(':') ? $"[{host}]" : host)}:{port}")).ToList();
-        var kubeconfig = Path.Combine(folder, "kubeconfig");
+        var kubeconfig = Path.Combine(directory, "kubeconfig");
         AdminKubeConfig.Write(kubeconfig, servers, identity);
-        output.WriteLine($"Identity:   {Path.GetFullPath(folder)} (CA, server and administrator certificates)");
+        output.WriteLine($"Identity:   {Path.GetFullPath(directory)} (CA, server and administrator certificates)");
         output.WriteLine($"Kubeconfig: {Path.GetFullPath(kubeconfig)} for {string.Join(" ", servers)}");
         var (token, expires) = identity.Nodes.IssueJoinToken(TokenLifetime);
-        var tokenFile = Path.Combine(folder, "join-token");
+        var tokenFile = Path.Combine(directory, "join-token");
         KubeConfigWriter.Write(tokenFile, token + "\n");
         // Scripts written for version 0.1 read the token from this path.
-        File.CreateSymbolicLink(Path.Combine(folder, "pki", "join-token"), Path.Combine("..", "join-token"));
+        File.CreateSymbolicLink(Path.Combine(directory, "pki", "join-token"), Path.Combine("..", "join-token"));
         output.WriteLine($"Join token: {Path.GetFullPath(tokenFile)} lets agents join until {expires:yyyy-MM-dd HH:mm} "
             + "UTC; later: controlplane token create");
         output.WriteLine("Start each server on a copy of the directory: controlplane server --help");

@@ -8,7 +8,7 @@ namespace ControlPlane.Hosting;
 /// <summary><c>controlplane install</c>: writes a systemd unit for a server or an agent.</summary>
 internal static class InstallCommand
 {
-    private const string Folder = "/etc/systemd/system";
+    private const string UnitDirectory = "/etc/systemd/system";
 
     /// <param name="server">Used to validate a server's arguments.</param>
     /// <param name="agent">Used to validate an agent's arguments.</param>
@@ -23,8 +23,8 @@ internal static class InstallCommand
             HelpName = "ARGUMENTS",
             Arity = ArgumentArity.ZeroOrMore,
         };
-        var command = new TaughtCommand("install", "Write a systemd unit that starts a server or an agent at "
-            + $"boot and after a crash ({Folder}/controlplane-….service).",
+        var command = new CommandWithExamples("install", "Write a systemd unit that starts a server or an agent at "
+            + $"boot and after a crash ({UnitDirectory}/controlplane-….service).",
             """
             controlplane install server -- --name s1 --data /var/lib/controlplane --listen 10.0.0.1:6443
             controlplane install agent -- --server https://10.0.0.1:6443 --token-file /etc/controlplane/join-token
@@ -45,34 +45,34 @@ internal static class InstallCommand
             if (parsed.GetValue(print))
             {
                 terminal.Out.Write(unit);
-                return ExitCode.Done;
+                return ExitCode.Success;
             }
 
-            var path = Path.Combine(Folder, $"controlplane-{name}.service");
+            var path = Path.Combine(UnitDirectory, $"controlplane-{name}.service");
             try
             {
                 File.WriteAllText(path, unit);
             }
-            catch (Exception refused) when (refused is IOException or UnauthorizedAccessException)
+            catch (Exception rejected) when (rejected is IOException or UnauthorizedAccessException)
             {
-                throw new CommandException($"cannot write {path}: {refused.Message} Run this as root on a host "
+                throw new CommandException($"cannot write {path}: {rejected.Message} Run this as root on a host "
                     + "with systemd, or use --print.");
             }
 
             terminal.Out.WriteLine($"Wrote {path}. To start it now and at boot: systemctl daemon-reload "
                 + $"&& systemctl enable --now controlplane-{name}");
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return command;
     }
 
     /// <summary>Returns the text of the unit file. Pure.</summary>
-    /// <param name="folder">The working directory, so that relative paths in the arguments keep their meaning.</param>
-    internal static string Unit(string what, string program, string folder, IReadOnlyList<string> arguments)
+    /// <param name="directory">The working directory, so that relative paths in the arguments keep their meaning.</param>
+    internal static string Unit(string what, string executable, string directory, IReadOnlyList<string> arguments)
     {
-        var line = string.Join(' ', new[] { program, what }.Concat(arguments).Select(Quoted));
+        var line = string.Join(' ', new[] { executable, what }.Concat(arguments).Select(Quoted));
         // Pods are children of shim processes and must keep running while the agent restarts.
-        var killing = what == "agent" ? "KillMode=process\nDelegate=yes\n" : "";
+        var killMode = what == "agent" ? "KillMode=process\nDelegate=yes\n" : "";
         return $"""
             [Unit]
             Description=ControlPlane {what}
@@ -85,12 +85,12 @@ internal static class InstallCommand
             Type=exec
             EnvironmentFile=-/etc/default/controlplane-{what}
             ExecStart={line}
-            WorkingDirectory={folder.Replace("%", "%%", StringComparison.Ordinal)}
+            WorkingDirectory={directory.Replace("%", "%%", StringComparison.Ordinal)}
             Restart=always
             RestartSec=1
             TimeoutStopSec=40
             LimitNOFILE=1048576
-            {killing}
+            {killMode}
             [Install]
             WantedBy=multi-user.target
 

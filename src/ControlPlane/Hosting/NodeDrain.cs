@@ -35,13 +35,17 @@ internal sealed class NodeDrain(InProcessClient client) : INodeDrain
             AddLines(text, group.Select(pod => $"  {pod.Pod.Name}"));
         }
 
-        var alone = (await PodsOnAsync(node, cancellationToken)).Where(IsAlone).ToList();
-        if (alone.Count > 0) text.Append($"{Count(alone.Count)} would stay: no controller would recreate them.\n");
-        AddLines(text, alone.Select(pod => $"  {pod.Metadata.Name}"));
+        var unmanaged = (await PodsOnAsync(node, cancellationToken)).Where(IsUnmanaged).ToList();
+        if (unmanaged.Count > 0)
+        {
+            text.Append($"{Count(unmanaged.Count)} would stay: no controller would recreate them.\n");
+        }
+
+        AddLines(text, unmanaged.Select(pod => $"  {pod.Metadata.Name}"));
         return text.ToString();
     }
 
-    public async Task<DrainStep> GoOnAsync(string node, CancellationToken cancellationToken)
+    public async Task<DrainStep> StepAsync(string node, CancellationToken cancellationToken)
     {
         await client.PatchAsync(new(Node.Resource, null, node), null, PatchKind.Merge,
             """{"spec":{"unschedulable":true}}"""u8.ToArray(), WriteQuery.Default, cancellationToken);
@@ -54,9 +58,9 @@ internal sealed class NodeDrain(InProcessClient client) : INodeDrain
                 await client.EvictAsync(
                     new(Pod.Resource, pod.Metadata.Namespace, pod.Metadata.Name), pod.Metadata.Uid, cancellationToken);
             }
-            catch (ApiException refusal) when (refusal.Status.Code is 429)
+            catch (ApiException rejection) when (rejection.Status.Code is 429)
             {
-                reasons.Add($"  {pod.Metadata.Name}: {refusal.Message}");
+                reasons.Add($"  {pod.Metadata.Name}: {rejection.Message}");
             }
             catch (ApiException gone) when (gone.IsNotFound || gone.IsConflict)
             {
@@ -66,11 +70,11 @@ internal sealed class NodeDrain(InProcessClient client) : INodeDrain
 
         // An evicted pod counts until it has terminated.
         var left = pods.Count(pod => DrainPlanner.IsMoved(pod) || pod.Metadata.IsBeingDeleted);
-        var alone = pods.Count(IsAlone);
+        var unmanaged = pods.Count(IsUnmanaged);
         if (left == 0)
         {
-            return new(alone == 0 ? $"{node} is drained."
-                : $"{node} is drained; {Count(alone)} without a controller stayed.", IsDone: true);
+            return new(unmanaged == 0 ? $"{node} is drained."
+                : $"{node} is drained; {Count(unmanaged)} without a controller stayed.", IsDone: true);
         }
 
         var text = new StringBuilder($"{Count(left)} remaining on {node}.\n");
@@ -78,7 +82,7 @@ internal sealed class NodeDrain(InProcessClient client) : INodeDrain
         return new(text.ToString(), IsDone: false);
     }
 
-    private static bool IsAlone(Pod pod) => pod.IsAlive && pod.Metadata.ControllerRef is null;
+    private static bool IsUnmanaged(Pod pod) => pod.IsAlive && pod.Metadata.ControllerRef is null;
 
     private static string Count(int pods) => pods == 1 ? "1 pod" : $"{pods} pods";
 

@@ -12,14 +12,14 @@ internal static class NodeLossSettings
     /// <exception cref="UsageException">A value is invalid.</exception>
     public static NodeLossTimes Of(Settings settings)
     {
-        var usual = new NodeLossTimes();
+        var defaults = new NodeLossTimes();
         return new()
         {
-            GracePeriod = settings[ServerFlags.NodeGrace] is { } grace ? GraceOf(grace) : usual.GracePeriod,
+            GracePeriod = settings[ServerFlags.NodeGrace] is { } grace ? GraceOf(grace) : defaults.GracePeriod,
             NotReadyTolerationSeconds = Seconds(settings, ServerFlags.NotReadyToleration)
-                ?? usual.NotReadyTolerationSeconds,
+                ?? defaults.NotReadyTolerationSeconds,
             UnreachableTolerationSeconds = Seconds(settings, ServerFlags.UnreachableToleration)
-                ?? usual.UnreachableTolerationSeconds,
+                ?? defaults.UnreachableTolerationSeconds,
         };
     }
 

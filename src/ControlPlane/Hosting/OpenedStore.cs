@@ -28,7 +28,7 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
     /// The data directory or a credentials file is unusable, or a port is in use. The message gives the next step.
     /// </exception>
     public static async Task<OpenedStore> OpenAsync(
-        ServerSettings settings, PkiFolder identity, ConsoleLog log, CancellationToken cancellationToken)
+        ServerSettings settings, PkiDirectory identity, ConsoleLog log, CancellationToken cancellationToken)
     {
         if (settings.Etcd is { } etcd)
         {
@@ -42,9 +42,9 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
     public ValueTask DisposeAsync() => ((IAsyncDisposable)Store).DisposeAsync();
 
     private static async Task<ReplicaHost> OpenMemberAsync(
-        ServerSettings settings, PkiFolder identity, ConsoleLog log, CancellationToken cancellationToken)
+        ServerSettings settings, PkiDirectory identity, ConsoleLog log, CancellationToken cancellationToken)
     {
-        if (settings.IsNewCluster && Directory.Exists(Path.Combine(settings.DataFolder, "store")))
+        if (settings.IsNewCluster && Directory.Exists(Path.Combine(settings.DataDirectory, "store")))
         {
             log.LogWarning(
                 "--initial-cluster-state new is only for a cluster's first start, and {Name} has data: remove the "
@@ -54,10 +54,10 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
 
         try
         {
-            var usual = new ReplicaOptions
+            var defaults = new ReplicaOptions
             {
                 Name = settings.Name,
-                DataDirectory = Path.Combine(settings.DataFolder, "store"),
+                DataDirectory = Path.Combine(settings.DataDirectory, "store"),
                 InitialCluster = settings.Members ?? (settings.Join is null
                     ? [new PeerAddress(settings.Name, settings.PeerListen ?? "127.0.0.1:0")] : []),
                 IsNewCluster = settings.IsNewCluster,
@@ -69,13 +69,13 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
                 Logger = log,
                 QuotaBytes = settings.QuotaBytes,
             };
-            var snapshotEntries = settings.SnapshotEntries ?? usual.SnapshotEntries;
-            return await ReplicaHost.OpenAsync(usual with
+            var snapshotEntries = settings.SnapshotEntries ?? defaults.SnapshotEntries;
+            return await ReplicaHost.OpenAsync(defaults with
             {
-                HistoryDuration = settings.HistoryDuration ?? usual.HistoryDuration,
+                HistoryDuration = settings.HistoryDuration ?? defaults.HistoryDuration,
                 SnapshotEntries = snapshotEntries,
                 // Retaining more entries than one snapshot interval would only lengthen replay.
-                KeptEntries = (int)Math.Min(usual.KeptEntries, snapshotEntries),
+                KeptEntries = (int)Math.Min(defaults.KeptEntries, snapshotEntries),
             }, cancellationToken);
         }
         catch (UnusableDataDirectoryException unusable)
@@ -91,7 +91,7 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
 
     private static EtcdStoreOptions OptionsOf(ServerSettings settings, EtcdSettings etcd, ConsoleLog log)
     {
-        var usual = new EtcdStoreOptions
+        var defaults = new EtcdStoreOptions
         {
             Endpoints = etcd.Servers,
             Name = settings.Name,
@@ -99,11 +99,11 @@ internal sealed record OpenedStore(IReplicatedStore Store, ReplicaHost? Member) 
             Credentials = CredentialsOf(etcd),
             Logger = log,
         };
-        return usual with
+        return defaults with
         {
-            Prefix = etcd.Prefix ?? usual.Prefix,
+            Prefix = etcd.Prefix ?? defaults.Prefix,
             HistoryDuration = settings.HistoryDuration is { } history
-                ? history > TimeSpan.Zero ? history : null : usual.HistoryDuration,
+                ? history > TimeSpan.Zero ? history : null : defaults.HistoryDuration,
         };
     }
 

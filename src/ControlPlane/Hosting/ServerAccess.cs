@@ -12,16 +12,16 @@ using ControlPlane.Security;
 namespace ControlPlane.Hosting;
 
 /// <summary>Gives the dashboard access to this server.</summary>
-internal sealed class ServerAccess(ApiServerHost api, IReplicatedStore store, PkiFolder identity) : IServerAccess
+internal sealed class ServerAccess(ApiServerHost api, IReplicatedStore store, PkiDirectory identity) : IServerAccess
 {
     public async Task<IReadOnlyList<StatusTable>> ReadFactsAsync(CancellationToken cancellationToken) =>
     [
         Servers(),
         new("Certificates", "of this server", ["Certificate", "Expires"],
         [
-            ["cluster CA", EndOf(identity.AuthorityPem)],
-            ["server", EndOf(identity.Server.CertificatePem)],
-            ["administrator", EndOf(identity.Admin.CertificatePem)],
+            ["cluster CA", ExpiryOf(identity.AuthorityPem)],
+            ["server", ExpiryOf(identity.Server.CertificatePem)],
+            ["administrator", ExpiryOf(identity.Admin.CertificatePem)],
         ]),
         // Read at this server's local revision, because the page matters most when there is no leader.
         new("Plug-ins", "", PluginTable.Columns,
@@ -34,7 +34,7 @@ internal sealed class ServerAccess(ApiServerHost api, IReplicatedStore store, Pk
         CancellationToken cancellationToken) =>
         api.RunTerminalAsync(pod, container, command, browser, cancellationToken);
 
-    private static string EndOf(string pem)
+    private static string ExpiryOf(string pem)
     {
         using var certificate = X509Certificate2.CreateFromPem(pem);
         var end = certificate.NotAfter.ToUniversalTime();

@@ -16,7 +16,7 @@ internal static class ServerCommand
 {
     public static Command Create()
     {
-        var command = new TaughtCommand("server", "Run one server of a cluster (1, 3, 5 or 7 of them).",
+        var command = new CommandWithExamples("server", "Run one server of a cluster (1, 3, 5 or 7 of them).",
             """
             controlplane server --name s1 --data s1                       # a single-server cluster
             controlplane server --name s1 --data s1 --listen 10.0.0.1:6443 --peer-listen 10.0.0.1:7000 \
@@ -51,7 +51,8 @@ internal static class ServerCommand
         var settings = new ServerSettings(
             given.Required(ServerFlags.Name),
             given.Required(ServerFlags.Data),
-            Listen(given, ServerFlags.Listen) ?? Addresses.ToListen("127.0.0.1:6443", ServerFlags.Listen.Flag),
+            Listen(given, ServerFlags.Listen)
+                ?? Addresses.ParseListenAddress("127.0.0.1:6443", ServerFlags.Listen.Flag),
             given[ServerFlags.Advertise],
             given[ServerFlags.PeerListen],
             Members(given, ServerFlags.InitialCluster))
@@ -61,10 +62,10 @@ internal static class ServerCommand
             Join = Members(given, ServerFlags.Join),
             DashboardListen = Listen(given, ServerFlags.DashboardListen),
             AllowedOrigins = given[ServerFlags.AllowedOrigins] is { } origins
-                ? Addresses.ToOrigins(origins, ServerFlags.AllowedOrigins.Flag)
+                ? Addresses.ParseOrigins(origins, ServerFlags.AllowedOrigins.Flag)
                 : [],
             EtcdListen = Listen(given, ServerFlags.EtcdListen),
-            HasEtcdTls = YesOrNo(given, ServerFlags.EtcdTls) ?? true,
+            HasEtcdTls = ParseBool(given, ServerFlags.EtcdTls) ?? true,
             Etcd = EtcdSettings.Of(
                 given[ServerFlags.EtcdServers], given[ServerFlags.EtcdPrefix],
                 given[ServerFlags.EtcdCaFile], given[ServerFlags.EtcdCertFile], given[ServerFlags.EtcdKeyFile]),
@@ -78,7 +79,7 @@ internal static class ServerCommand
                 ? Durations.Parse(history, ServerFlags.History.Flag)
                 : null,
         };
-        return Checked(EtcdSettings.Checked(settings));
+        return Validate(EtcdSettings.Validate(settings));
     }
 
     private static async Task<int> RunAsync(ServerSettings settings, CancellationToken stop)
@@ -88,16 +89,16 @@ internal static class ServerCommand
         // In a multi-server cluster, each server starts on a copy of `init`'s directory, whose kubeconfig lists all
         // servers.
         var kubeconfig = settings is { Join: null, Members: null or [_] }
-            ? AdminKubeConfig.Refresh(Path.Combine(settings.DataFolder, "kubeconfig"),
+            ? AdminKubeConfig.Refresh(Path.Combine(settings.DataDirectory, "kubeconfig"),
                 settings.Advertise is { } advertised ? new($"https://{advertised}") : server.Url, server.Identity)
             : null;
         Console.Out.WriteLine($"Ready: {server.Url} in {ServerHost.SinceProcessStart().TotalSeconds:0.0} s");
         if (kubeconfig is not null) Console.Out.WriteLine($"export KUBECONFIG={kubeconfig}");
         if (server.NewDashboardLink("127.0.0.1") is { } login) Console.Out.WriteLine($"Dashboard: {login}");
-        if (server.EtcdUrl is { } etcd) EtcdFace.Print(etcd, settings.DataFolder, Console.Out);
+        if (server.EtcdUrl is { } etcd) EtcdEndpoint.Print(etcd, settings.DataDirectory, Console.Out);
         await server.RunUntilAsync(stop);
         log.LogInformation("stopping (Ctrl-C again to force)");
-        return ExitCode.Done;
+        return ExitCode.Success;
     }
 
     private static bool IsNew(string text) => text switch
@@ -108,9 +109,9 @@ internal static class ServerCommand
     };
 
     private static IPEndPoint? Listen(Settings given, Setting setting) =>
-        given[setting] is { } address ? Addresses.ToListen(address, setting.Flag) : null;
+        given[setting] is { } address ? Addresses.ParseListenAddress(address, setting.Flag) : null;
 
-    private static bool? YesOrNo(Settings given, Setting setting)
+    private static bool? ParseBool(Settings given, Setting setting)
     {
         if (given[setting] is not { } text) return null;
         if (bool.TryParse(text, out var value)) return value;
@@ -144,7 +145,7 @@ internal static class ServerCommand
         }
     }
 
-    private static ServerSettings Checked(ServerSettings settings)
+    private static ServerSettings Validate(ServerSettings settings)
     {
         if (settings.IsNewCluster && settings.Members is null)
         {
@@ -192,9 +193,9 @@ internal static class ServerCommand
 
     private static void RequireIdentity(ServerSettings settings)
     {
-        if (!PkiFolder.ExistsIn(settings.DataFolder))
+        if (!PkiDirectory.ExistsIn(settings.DataDirectory))
         {
-            throw new CommandException($"{settings.DataFolder}/pki is missing: servers of one cluster share "
+            throw new CommandException($"{settings.DataDirectory}/pki is missing: servers of one cluster share "
                 + "one identity. Create it once with `controlplane init --data DIR`, and start each server on a copy.");
         }
     }

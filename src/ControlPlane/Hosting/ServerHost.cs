@@ -22,42 +22,42 @@ internal sealed class ServerHost : IAsyncDisposable
     private readonly OpenedStore _opened;
     private readonly ApiServerHost _api;
     private readonly CancellationTokenSource _stopping = new();
-    private readonly Task _duties;
+    private readonly Task _leaderTasks;
     private readonly Task _renewal;
-    private readonly Task _collection;
+    private readonly Task _gc;
     private DashboardHost? _dashboard;
     private EtcdHost? _etcd;
 
-    private ServerHost(OpenedStore opened, ApiServerHost api, PkiFolder identity, ServerSettings settings,
-        BeatListener beats, ConsoleLog log)
+    private ServerHost(OpenedStore opened, ApiServerHost api, PkiDirectory identity, ServerSettings settings,
+        HeartbeatListener heartbeats, ConsoleLog log)
     {
         _opened = opened;
         _api = api;
         Identity = identity;
         // The port and certificates can change, so the kubeconfig is rewritten on each plug-in start.
         PluginHost NewPluginHost(ControllerContext context) => new(
-            context, Path.Combine(settings.DataFolder, "plugins"),
+            context, Path.Combine(settings.DataDirectory, "plugins"),
             path => AdminKubeConfig.Write(path, [Url], Identity));
-        var nodes = NodeOptions.Of(settings.NodeLoss) with { Beats = beats };
+        var nodes = NodeOptions.Of(settings.NodeLoss) with { Heartbeats = heartbeats };
         var controllers = new ControllerRuntime(
             api.Client,
             new ControllerOptions { CaCertificate = identity.AuthorityPem, Nodes = nodes },
             logger: log,
             others: [context => new SchedulingLoop(context), NewPluginHost]);
-        _collection = Task.WhenAll(
-            QuietCollection.RunAsync(_stopping.Token),
-            GrowthCollection.RunAsync(() => opened.Member?.LogSizeBytes ?? 0, _stopping.Token));
-        _duties = new LeaderWork(opened.Store, controllers.RunAsync, log).RunAsync(_stopping.Token);
+        _gc = Task.WhenAll(
+            IdleGc.RunAsync(_stopping.Token),
+            HeapGrowthGc.RunAsync(() => opened.Member?.LogSizeBytes ?? 0, _stopping.Token));
+        _leaderTasks = new LeaderRunner(opened.Store, controllers.RunAsync, log).RunAsync(_stopping.Token);
         _renewal = new CertificateRenewal(identity, TimeProvider.System, log).RunAsync(_stopping.Token);
     }
 
-    public PkiFolder Identity { get; }
+    public PkiDirectory Identity { get; }
 
     /// <summary>The in-process API client.</summary>
     public IResourceClient Client => _api.Client;
 
     /// <summary>The API's URL for clients on this host.</summary>
-    public Uri Url => Addresses.ToReach(_api.Addresses[0], "127.0.0.1");
+    public Uri Url => Addresses.ToClientUrl(_api.Addresses[0], "127.0.0.1");
 
     /// <summary>Creates a single-use login link, or returns null if the dashboard is disabled.</summary>
     /// <param name="host">A name or address at which the browser reaches this host.</param>
@@ -86,22 +86,22 @@ internal sealed class ServerHost : IAsyncDisposable
         string[] hosts = settings.Advertise is { } advertised ? [settings.Listen.Address.ToString(),
             advertised[..advertised.LastIndexOf(':')]] : [settings.Listen.Address.ToString()];
         // Parallelize startup: preload the API server's code while opening the keys and the log.
-        var loading = Task.Run(ApiServerHost.LoadCode, CancellationToken.None);
-        var identity = OpenIdentity(settings.DataFolder, [.. hosts, settings.Ranges.ForNewCluster().ApiAddress]);
+        var loading = Task.Run(ApiServerHost.WarmUp, CancellationToken.None);
+        var identity = OpenIdentity(settings.DataDirectory, [.. hosts, settings.Ranges.ForNewCluster().ApiAddress]);
         var opened = await OpenedStore.OpenAsync(settings, identity, log, cancellationToken);
         try
         {
             await loading;
             ServerHost? running = null;
-            var beats = new BeatListener();
-            var api = await ListenAsync(settings, identity, opened.Store, beats,
+            var heartbeats = new HeartbeatListener();
+            var api = await ListenAsync(settings, identity, opened.Store, heartbeats,
                 host => running?.NewDashboardLink(host), log, cancellationToken);
-            var server = running = new ServerHost(opened, api, identity, settings, beats, log);
+            var server = running = new ServerHost(opened, api, identity, settings, heartbeats, log);
             try
             {
                 if (settings.EtcdListen is not null && opened.Member is { } member)
                 {
-                    server._etcd = await EtcdFace.StartAsync(settings, identity, member, log, cancellationToken);
+                    server._etcd = await EtcdEndpoint.StartAsync(settings, identity, member, log, cancellationToken);
                 }
 
                 await server.WaitUntilReadyAsync(log, cancellationToken);
@@ -131,7 +131,7 @@ internal sealed class ServerHost : IAsyncDisposable
     {
         var cancelled = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var registration = cancellationToken.Register(cancelled.SetResult);
-        await await Task.WhenAny(cancelled.Task, _duties, _opened.Expelled);
+        await await Task.WhenAny(cancelled.Task, _leaderTasks, _opened.Expelled);
         ThrowIfExpelled();
     }
 
@@ -147,9 +147,9 @@ internal sealed class ServerHost : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
-        await _duties;
+        await _leaderTasks;
         await _renewal;
-        await _collection;
+        await _gc;
         if (_dashboard is not null) await _dashboard.DisposeAsync();
         if (_etcd is not null) await _etcd.DisposeAsync();
         await _api.DisposeAsync();
@@ -159,11 +159,11 @@ internal sealed class ServerHost : IAsyncDisposable
 
     private async Task WaitUntilReadyAsync(ConsoleLog log, CancellationToken cancellationToken)
     {
-        for (var patience = TimeSpan.FromSeconds(1); ; patience = TimeSpan.FromSeconds(5))
+        for (var timeout = TimeSpan.FromSeconds(1); ; timeout = TimeSpan.FromSeconds(5))
         {
             try
             {
-                await Task.WhenAny(_api.Ready, _opened.Expelled).WaitAsync(patience, cancellationToken);
+                await Task.WhenAny(_api.Ready, _opened.Expelled).WaitAsync(timeout, cancellationToken);
                 ThrowIfExpelled();
                 await _api.Ready;
                 return;
@@ -176,21 +176,21 @@ internal sealed class ServerHost : IAsyncDisposable
         }
     }
 
-    private static PkiFolder OpenIdentity(string dataFolder, string[] hosts)
+    private static PkiDirectory OpenIdentity(string dataDirectory, string[] hosts)
     {
         try
         {
-            return PkiFolder.OpenOrCreate(dataFolder, hosts, TimeProvider.System);
+            return PkiDirectory.OpenOrCreate(dataDirectory, hosts, TimeProvider.System);
         }
-        catch (Exception refused) when (refused is IOException or UnauthorizedAccessException)
+        catch (Exception rejected) when (rejected is IOException or UnauthorizedAccessException)
         {
-            throw new CommandException($"cannot use {dataFolder} as the data directory: {refused.Message} Choose a "
+            throw new CommandException($"cannot use {dataDirectory} as the data directory: {rejected.Message} Choose a "
                 + "writable directory with --data.");
         }
     }
 
     private static async Task<ApiServerHost> ListenAsync(
-        ServerSettings settings, PkiFolder identity, IReplicatedStore store, BeatListener beats,
+        ServerSettings settings, PkiDirectory identity, IReplicatedStore store, HeartbeatListener heartbeats,
         Func<string, Uri?> dashboardLink, ConsoleLog log, CancellationToken cancellationToken)
     {
         try
@@ -205,7 +205,7 @@ internal sealed class ServerHost : IAsyncDisposable
                 DashboardLink = dashboardLink,
                 NodeLoss = settings.NodeLoss,
                 Ranges = settings.Ranges,
-                HearBeat = beats.Hear,
+                OnHeartbeat = heartbeats.OnHeartbeat,
                 AllowedOrigins = settings.AllowedOrigins,
                 Yaml = new YamlCodec(),
                 AdvertisedAddress = settings.Advertise,

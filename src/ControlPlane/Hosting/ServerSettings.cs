@@ -7,14 +7,14 @@ namespace ControlPlane.Hosting;
 
 /// <summary>The settings of one server.</summary>
 /// <param name="Name">This member's name in <paramref name="Members"/>.</param>
-/// <param name="DataFolder">The directory that holds the PKI (<c>pki</c>) and the Raft log.</param>
+/// <param name="DataDirectory">The directory that holds the PKI (<c>pki</c>) and the Raft log.</param>
 /// <param name="Listen">The API's listen address.</param>
 /// <param name="Advertise">The <c>host:port</c> at which agents reach the API, or null for the bound address.</param>
 /// <param name="PeerListen">The listen address for peers, or null for a standalone server.</param>
 /// <param name="Members">The names and peer addresses of the initial members, or null for a standalone server.</param>
 internal sealed record ServerSettings(
     string Name,
-    string DataFolder,
+    string DataDirectory,
     IPEndPoint Listen,
     string? Advertise = null,
     string? PeerListen = null,

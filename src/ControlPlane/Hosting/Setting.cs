@@ -5,9 +5,9 @@ namespace ControlPlane.Hosting;
 /// text.
 /// </summary>
 /// <param name="Name">The key in the config file, such as <c>peer-listen</c>.</param>
-/// <param name="Form">The value's placeholder in the help, such as <c>HOST:PORT</c>.</param>
+/// <param name="Placeholder">The value's placeholder in the help, such as <c>HOST:PORT</c>.</param>
 /// <param name="Help">One or two sentences, including the default.</param>
-internal sealed record Setting(string Name, string Form, string Help)
+internal sealed record Setting(string Name, string Placeholder, string Help)
 {
     /// <summary>
     /// Whether the value is a secret. Its flag is deprecated and hidden, because every local user can read a command

@@ -12,7 +12,7 @@ internal sealed class SettingTable
 
     public IReadOnlyList<Setting> Rows => _rows;
 
-    public Setting Add(string name, string form, string help) => Add(new Setting(name, form, help));
+    public Setting Add(string name, string placeholder, string help) => Add(new Setting(name, placeholder, help));
 
     public Setting Add(Setting row)
     {
@@ -26,7 +26,8 @@ internal sealed class SettingTable
         foreach (var row in _rows)
         {
             command.Add(
-                new Option<string?>(row.Flag) { Description = row.Help, HelpName = row.Form, Hidden = row.IsSecret });
+                new Option<string?>(
+                    row.Flag) { Description = row.Help, HelpName = row.Placeholder, Hidden = row.IsSecret });
         }
 
         command.Add(new Option<string?>(ConfigFlag)

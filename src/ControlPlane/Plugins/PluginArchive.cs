@@ -17,7 +17,7 @@ namespace ControlPlane.Plugins;
 /// </summary>
 /// <param name="Name">The plug-in's name, such as <c>website</c>.</param>
 /// <param name="Version">A prefix of the hash of all files.</param>
-internal sealed record PluginArchive(string Name, string Version, int PieceCount)
+internal sealed record PluginArchive(string Name, string Version, int ChunkCount)
 {
     public const string Namespace = "kube-system";
 
@@ -28,7 +28,7 @@ internal sealed record PluginArchive(string Name, string Version, int PieceCount
     public const string HeadType = "controlplane.dev/plugin";
 
     // A Secret is limited to 1 MiB.
-    private const int PieceSizeMaxBytes = 700_000;
+    private const int ChunkSizeMaxBytes = 700_000;
 
     private static readonly WriteQuery Write = new("controlplane-plugin");
 
@@ -39,8 +39,8 @@ internal sealed record PluginArchive(string Name, string Version, int PieceCount
     public static PluginArchive? Of(ResourceObject item) =>
         item.As<Secret>() is { Type: HeadType, Data: { } data, Metadata.Labels: { } labels }
             && labels.TryGetValue(Label, out var name)
-            && data.TryGetValue("version", out var version) && data.TryGetValue("pieces", out var pieces)
-            && int.TryParse(Encoding.UTF8.GetString(pieces), out var count)
+            && data.TryGetValue("version", out var version) && data.TryGetValue("pieces", out var chunks)
+            && int.TryParse(Encoding.UTF8.GetString(chunks), out var count)
             && Encoding.UTF8.GetString(version) is var hash && hash.All(char.IsAsciiHexDigitLower)
             ? new(name, hash, count)
             : null;
@@ -49,24 +49,25 @@ internal sealed record PluginArchive(string Name, string Version, int PieceCount
     /// Stores the files of a directory. The previous version stays intact until the new one is complete.
     /// </summary>
     public static async Task<PluginArchive> StoreAsync(
-        IResourceClient client, string name, string folder, CancellationToken cancellationToken)
+        IResourceClient client, string name, string directory, CancellationToken cancellationToken)
     {
         var zip = new MemoryStream();
-        await ZipFile.CreateFromDirectoryAsync(folder, zip, CompressionLevel.Optimal, false, cancellationToken);
-        var pieces = zip.ToArray().Chunk(PieceSizeMaxBytes).ToList();
-        var archive = new PluginArchive(name, VersionOf(folder), pieces.Count);
-        for (var i = 0; i < pieces.Count; i++)
+        await ZipFile.CreateFromDirectoryAsync(directory, zip, CompressionLevel.Optimal, false, cancellationToken);
+        var chunks = zip.ToArray().Chunk(ChunkSizeMaxBytes).ToList();
+        var archive = new PluginArchive(name, VersionOf(directory), chunks.Count);
+        for (var i = 0; i < chunks.Count; i++)
         {
-            await PutAsync(client, archive.Piece(i), "controlplane.dev/plugin-piece", name,
-                new() { ["piece"] = Convert.ToBase64String(pieces[i]) }, cancellationToken);
+            await PutAsync(client, archive.ChunkKey(i), "controlplane.dev/plugin-piece", name,
+                new() { ["piece"] = Convert.ToBase64String(chunks[i]) }, cancellationToken);
         }
 
         await PutAsync(client, archive.Head, HeadType, name, new()
         {
             ["version"] = Convert.ToBase64String(Encoding.UTF8.GetBytes(archive.Version)),
-            ["pieces"] = Convert.ToBase64String(Encoding.UTF8.GetBytes($"{pieces.Count}")),
+            ["pieces"] = Convert.ToBase64String(Encoding.UTF8.GetBytes($"{chunks.Count}")),
         }, cancellationToken);
-        await DeleteAsync(client, name, key => key == archive.Head || archive.Pieces.Contains(key), cancellationToken);
+        await DeleteAsync(
+            client, name, key => key == archive.Head || archive.ChunkKeys.Contains(key), cancellationToken);
         return archive;
     }
 
@@ -88,31 +89,32 @@ internal sealed record PluginArchive(string Name, string Version, int PieceCount
     }
 
     /// <summary>Extracts the files into a directory, which must not exist.</summary>
-    public async Task UnpackAsync(IResourceClient client, string folder, CancellationToken cancellationToken)
+    public async Task UnpackAsync(IResourceClient client, string directory, CancellationToken cancellationToken)
     {
         var zip = new MemoryStream();
-        foreach (var piece in Pieces)
+        foreach (var chunk in ChunkKeys)
         {
-            var item = await client.GetAsync(piece, cancellationToken);
+            var item = await client.GetAsync(chunk, cancellationToken);
             zip.Write(item.As<Secret>().Data!["piece"]);
         }
 
-        var beside = $"{folder}.{Environment.ProcessId}";
-        if (Directory.Exists(beside)) Directory.Delete(beside, recursive: true);
-        await ZipFile.ExtractToDirectoryAsync(zip, beside, cancellationToken);
-        Directory.Move(beside, folder);
+        var temporary = $"{directory}.{Environment.ProcessId}";
+        if (Directory.Exists(temporary)) Directory.Delete(temporary, recursive: true);
+        await ZipFile.ExtractToDirectoryAsync(zip, temporary, cancellationToken);
+        Directory.Move(temporary, directory);
     }
 
-    private IEnumerable<ResourceKey> Pieces => Enumerable.Range(0, PieceCount).Select(Piece);
+    private IEnumerable<ResourceKey> ChunkKeys => Enumerable.Range(0, ChunkCount).Select(ChunkKey);
 
-    private ResourceKey Piece(int index) => new(Secret.Resource, Namespace, $"plugin.{Name}.{Version}.{index}");
+    private ResourceKey ChunkKey(int index) => new(Secret.Resource, Namespace, $"plugin.{Name}.{Version}.{index}");
 
-    private static string VersionOf(string folder)
+    private static string VersionOf(string directory)
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        foreach (var file in Directory.GetFiles(folder, "*", SearchOption.AllDirectories).Order(StringComparer.Ordinal))
+        foreach (var file in Directory.GetFiles(directory, "*", SearchOption.AllDirectories).Order(
+            StringComparer.Ordinal))
         {
-            hash.AppendData(Encoding.UTF8.GetBytes(Path.GetRelativePath(folder, file)));
+            hash.AppendData(Encoding.UTF8.GetBytes(Path.GetRelativePath(directory, file)));
             hash.AppendData(SHA256.HashData(File.ReadAllBytes(file)));
         }
 
@@ -140,7 +142,7 @@ internal sealed record PluginArchive(string Name, string Version, int PieceCount
         {
             await client.CreateAsync(key.Resource, key.Namespace, body, Write, cancellationToken);
         }
-        catch (ApiException there) when (there.IsAlreadyExists)
+        catch (ApiException exists) when (exists.IsAlreadyExists)
         {
             await client.UpdateAsync(key, null, body, Write, cancellationToken);
         }

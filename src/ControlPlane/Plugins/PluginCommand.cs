@@ -13,14 +13,14 @@ internal static class PluginCommand
             New(terminal), Add(terminal), List(terminal), Remove(terminal), Run(),
         };
 
-    private static TaughtCommand New(Terminal terminal)
+    private static CommandWithExamples New(Terminal terminal)
     {
         var name = new Argument<string>("name")
         {
             Description = "Name of the kind that it manages, in lowercase",
             HelpName = "NAME",
         };
-        var command = new TaughtCommand(
+        var command = new CommandWithExamples(
             "new", "Create the source file of a new plug-in. It runs with the .NET SDK; nothing is downloaded.", """
             controlplane plugin new website
             dotnet watch run website.cs
@@ -33,10 +33,10 @@ internal static class PluginCommand
             if (File.Exists(file))
             {
                 terminal.Out.WriteLine($"{file} already exists and was not changed; its package is installed");
-                return ExitCode.Done;
+                return ExitCode.Success;
             }
 
-            await File.WriteAllTextAsync(file, template.Text(), cancellationToken);
+            await File.WriteAllTextAsync(file, template.Render(), cancellationToken);
             terminal.Out.WriteLine($"""
                 {file} written. Run it; it reloads when you edit the file:
 
@@ -53,15 +53,15 @@ internal static class PluginCommand
                   html: Hello
                 EOF
                 """);
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return command;
     }
 
-    private static TaughtCommand Add(Terminal terminal)
+    private static CommandWithExamples Add(Terminal terminal)
     {
         var file = new Argument<string>("file") { Description = "The plug-in's source file", HelpName = "FILE.cs" };
-        var command = new TaughtCommand(
+        var command = new CommandWithExamples(
             "add", "Build a plug-in and run it on the leader, replacing any previous version.",
             "controlplane plugin add website.cs") { file };
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
@@ -74,66 +74,67 @@ internal static class PluginCommand
                     $"\"{path}\" is not a C# file; create one with: controlplane plugin new website");
             }
 
-            var name = PluginTemplate.CheckedName(Path.GetFileNameWithoutExtension(path));
+            var name = PluginTemplate.ValidateName(Path.GetFileNameWithoutExtension(path));
             using var cluster = options.Connect(parsed, terminal);
-            var folder = Directory.CreateTempSubdirectory("controlplane-plugin-").FullName;
+            var directory = Directory.CreateTempSubdirectory("controlplane-plugin-").FullName;
             try
             {
-                await SlowWork.ShowAsync(terminal, $"building {path}", BuildAsync(path, folder, cancellationToken));
-                await PluginArchive.StoreAsync(cluster.Client, name, folder, cancellationToken);
+                await ProgressIndicator.ShowAsync(
+                    terminal, $"building {path}", BuildAsync(path, directory, cancellationToken));
+                await PluginArchive.StoreAsync(cluster.Client, name, directory, cancellationToken);
             }
             finally
             {
-                Directory.Delete(folder, recursive: true);
+                Directory.Delete(directory, recursive: true);
             }
 
             terminal.Out.WriteLine($"{name} added; check its status with: controlplane plugin list");
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return command;
     }
 
-    private static async Task<bool> BuildAsync(string file, string folder, CancellationToken cancellationToken)
+    private static async Task<bool> BuildAsync(string file, string directory, CancellationToken cancellationToken)
     {
-        await PluginBuild.RunAsync(file, folder, cancellationToken);
+        await PluginBuild.RunAsync(file, directory, cancellationToken);
         return true;
     }
 
-    private static TaughtCommand List(Terminal terminal)
+    private static CommandWithExamples List(Terminal terminal)
     {
-        var command = new TaughtCommand(
+        var command = new CommandWithExamples(
             "list", "List the installed plug-ins.", "controlplane plugin list");
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             using var cluster = options.Connect(parsed, terminal);
             var rows = await PluginTable.ReadAsync(cluster.Client, revision: null, cancellationToken);
-            string[] heads = [.. PluginTable.Columns.Select(column => column.ToUpperInvariant())];
-            if (rows.Count > 0) new TableText(terminal.Out).Print([heads, .. rows]);
+            string[] headers = [.. PluginTable.Columns.Select(column => column.ToUpperInvariant())];
+            if (rows.Count > 0) new TablePrinter(terminal.Out).Print([headers, .. rows]);
             else terminal.Out.WriteLine("no plug-ins; create one with: controlplane plugin new website");
-            return ExitCode.Done;
+            return ExitCode.Success;
         });
         return command;
     }
 
-    private static TaughtCommand Remove(Terminal terminal)
+    private static CommandWithExamples Remove(Terminal terminal)
     {
         var name = new Argument<string>("name") { Description = "Name of the plug-in", HelpName = "NAME" };
-        var command = new TaughtCommand(
+        var command = new CommandWithExamples(
             "remove", "Stop a plug-in and delete its files. Its CRD and objects are kept.",
             "controlplane plugin remove website") { name };
         var options = ClusterOptions.AddTo(command, hasNamespace: false);
         command.SetAction(async (parsed, cancellationToken) =>
         {
             using var cluster = options.Connect(parsed, terminal);
-            var asked = PluginTemplate.CheckedName(parsed.GetValue(name)!);
-            if (await PluginArchive.DeleteAsync(cluster.Client, asked, _ => false, cancellationToken) == 0)
+            var pluginName = PluginTemplate.ValidateName(parsed.GetValue(name)!);
+            if (await PluginArchive.DeleteAsync(cluster.Client, pluginName, _ => false, cancellationToken) == 0)
             {
-                throw new CommandException($"there is no plug-in \"{asked}\"; see: controlplane plugin list");
+                throw new CommandException($"there is no plug-in \"{pluginName}\"; see: controlplane plugin list");
             }
 
-            terminal.Out.WriteLine($"{asked} removed");
-            return ExitCode.Done;
+            terminal.Out.WriteLine($"{pluginName} removed");
+            return ExitCode.Success;
         });
         return command;
     }
@@ -145,7 +146,7 @@ internal static class PluginCommand
         var arguments = new Argument<string[]>("arguments") { Arity = ArgumentArity.ZeroOrMore };
         var command = new Command("run", "Run a built plug-in.") { file, arguments };
         command.Hidden = true;
-        command.SetAction(parsed => PluginProgram.Run(parsed.GetValue(file)!, parsed.GetValue(arguments)!));
+        command.SetAction(parsed => PluginLoadContext.Run(parsed.GetValue(file)!, parsed.GetValue(arguments)!));
         return command;
     }
 }

@@ -13,25 +13,25 @@ namespace ControlPlane.Plugins;
 /// <summary>Runs the cluster's plug-ins on the leader, each in its own process.</summary>
 internal sealed class PluginHost : IController
 {
-    private static readonly TimeSpan RetryPause = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan RetryInterval = TimeSpan.FromSeconds(5);
 
     // Rate-limits state updates, which are frequent while a plug-in starts.
-    private static readonly TimeSpan TellPause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan ReportInterval = TimeSpan.FromSeconds(1);
 
     private readonly ControllerContext _context;
-    private readonly string _folder;
+    private readonly string _directory;
     private readonly Action<string> _writeKubeConfig;
     private readonly Informer _secrets;
-    private readonly Dictionary<string, Running> _running = [];
+    private readonly Dictionary<string, RunningPlugin> _running = [];
     private readonly Channel<bool> _changes = Channel.CreateBounded<bool>(
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
 
-    /// <param name="folder">The directory into which plug-ins are unpacked. Created on demand.</param>
+    /// <param name="directory">The directory into which plug-ins are unpacked. Created on demand.</param>
     /// <param name="writeKubeConfig">Writes the kubeconfig with which plug-ins reach this server.</param>
-    public PluginHost(ControllerContext context, string folder, Action<string> writeKubeConfig)
+    public PluginHost(ControllerContext context, string directory, Action<string> writeKubeConfig)
     {
         _context = context;
-        _folder = Path.GetFullPath(folder);
+        _directory = Path.GetFullPath(directory);
         _writeKubeConfig = writeKubeConfig;
         _secrets = context.Informers.For(Secret.Resource);
         _secrets.OnChange(change =>
@@ -49,9 +49,9 @@ internal sealed class PluginHost : IController
             await _secrets.WhenSynced(cancellationToken);
             while (true)
             {
-                var isDone = await LookAsync(cancellationToken);
+                var isDone = await SyncAsync(cancellationToken);
                 if (isDone) await _changes.Reader.ReadAsync(cancellationToken);
-                else await Task.Delay(RetryPause, _context.Time, cancellationToken);
+                else await Task.Delay(RetryInterval, _context.Time, cancellationToken);
             }
         }
         catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
@@ -60,12 +60,12 @@ internal sealed class PluginHost : IController
         }
         finally
         {
-            await Task.WhenAll(_running.Values.Select(running => running.EndAsync()));
+            await Task.WhenAll(_running.Values.Select(running => running.StopAsync()));
         }
     }
 
     /// <returns>False if a plug-in failed to start and must be retried.</returns>
-    private async Task<bool> LookAsync(CancellationToken cancellationToken)
+    private async Task<bool> SyncAsync(CancellationToken cancellationToken)
     {
         var wanted = _secrets.Cache.InNamespace(PluginArchive.Namespace)
             .Select(PluginArchive.Of).OfType<PluginArchive>()
@@ -74,8 +74,8 @@ internal sealed class PluginHost : IController
         {
             if (wanted.GetValueOrDefault(name)?.Version == running.Version) continue;
             _running.Remove(name);
-            await running.EndAsync();
-            Forget(FolderOf(name, running.Version));
+            await running.StopAsync();
+            DeleteDirectory(DirectoryOf(name, running.Version));
         }
 
         var isDone = true;
@@ -91,74 +91,75 @@ internal sealed class PluginHost : IController
                 isDone = false;
                 _context.Logger.LogWarning(
                     "plug-in {Name} cannot be unpacked, retrying in {Seconds} s: {Reason}",
-                    archive.Name, RetryPause.TotalSeconds, problem.Message);
+                    archive.Name, RetryInterval.TotalSeconds, problem.Message);
             }
         }
 
         return isDone;
     }
 
-    private async Task<Running> StartAsync(PluginArchive archive, CancellationToken cancellationToken)
+    private async Task<RunningPlugin> StartAsync(PluginArchive archive, CancellationToken cancellationToken)
     {
-        var folder = FolderOf(archive.Name, archive.Version);
-        Directory.CreateDirectory(_folder);
+        var directory = DirectoryOf(archive.Name, archive.Version);
+        Directory.CreateDirectory(_directory);
         // Remove versions that were replaced while this server was not the leader.
         var anyVersion = new string('?', archive.Version.Length);
-        foreach (var other in Directory.GetDirectories(_folder, $"{archive.Name}-{anyVersion}"))
+        foreach (var other in Directory.GetDirectories(_directory, $"{archive.Name}-{anyVersion}"))
         {
-            if (other != folder) Forget(other);
+            if (other != directory) DeleteDirectory(other);
         }
 
-        if (!Directory.Exists(folder)) await archive.UnpackAsync(_context.Client, folder, cancellationToken);
-        var kubeconfig = Path.Combine(_folder, "kubeconfig");
+        if (!Directory.Exists(directory)) await archive.UnpackAsync(_context.Client, directory, cancellationToken);
+        var kubeconfig = Path.Combine(_directory, "kubeconfig");
         _writeKubeConfig(kubeconfig);
-        return new(archive, Path.Combine(folder, $"{archive.Name}.dll"), kubeconfig, _context);
+        return new(archive, Path.Combine(directory, $"{archive.Name}.dll"), kubeconfig, _context);
     }
 
-    private void Forget(string folder)
+    private void DeleteDirectory(string directory)
     {
         try
         {
-            Directory.Delete(folder, recursive: true);
+            Directory.Delete(directory, recursive: true);
         }
         catch (Exception problem) when (problem is IOException or UnauthorizedAccessException)
         {
             _context.Logger.LogWarning(
-                "{Folder} is no longer needed but cannot be deleted: {Reason}", folder, problem.Message);
+                "{Folder} is no longer needed but cannot be deleted: {Reason}", directory, problem.Message);
         }
     }
 
-    private string FolderOf(string name, string version) => Path.Combine(_folder, $"{name}-{version}");
+    private string DirectoryOf(string name, string version) => Path.Combine(_directory, $"{name}-{version}");
 
     /// <summary>A running plug-in: its process and the task that reports its state.</summary>
-    private sealed class Running
+    private sealed class RunningPlugin
     {
-        private readonly CancellationTokenSource _end = new();
+        private readonly CancellationTokenSource _stop = new();
         private readonly Task _process;
-        private readonly Task _telling;
+        private readonly Task _reporting;
         private readonly Channel<PluginState> _states = Channel.CreateBounded<PluginState>(
             new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest });
 
-        public Running(PluginArchive archive, string file, string kubeconfig, ControllerContext context)
+        public RunningPlugin(PluginArchive archive, string file, string kubeconfig, ControllerContext context)
         {
             Version = archive.Version;
             var process = new PluginProcess(
                 archive.Name, file, kubeconfig, state => _states.Writer.TryWrite(state), context.Time, context.Logger);
-            _process = process.RunAsync(_end.Token);
-            _telling = TellAsync(archive.Head, context, _end.Token);
+            _process = process.RunAsync(_stop.Token);
+            _reporting = ReportStateAsync(archive.Head, context, _stop.Token);
         }
 
         public string Version { get; }
 
-        public async Task EndAsync()
+        public async Task StopAsync()
         {
-            await _end.CancelAsync();
+            await _stop.CancelAsync();
             await _process;
-            await _telling;
-            _end.Dispose();
+            await _reporting;
+            _stop.Dispose();
         }
 
-        private async Task TellAsync(ResourceKey head, ControllerContext context, CancellationToken cancellationToken)
+        private async Task ReportStateAsync(
+            ResourceKey head, ControllerContext context, CancellationToken cancellationToken)
         {
             try
             {
@@ -170,15 +171,15 @@ internal sealed class PluginHost : IController
                             head, null, PatchKind.Merge, Manifests.Bytes(state.ToPatch()), WriteQuery.Default,
                             cancellationToken);
                     }
-                    catch (Exception refusal) when (!cancellationToken.IsCancellationRequested)
+                    catch (Exception rejection) when (!cancellationToken.IsCancellationRequested)
                     {
                         // The plug-in was just removed, or the store is busy. The next state update supersedes this
                         // one.
                         context.Logger.LogDebug(
-                            "failed to write the state of {Plugin}: {Reason}", head, refusal.Message);
+                            "failed to write the state of {Plugin}: {Reason}", head, rejection.Message);
                     }
 
-                    await Task.Delay(TellPause, context.Time, cancellationToken);
+                    await Task.Delay(ReportInterval, context.Time, cancellationToken);
                 }
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)

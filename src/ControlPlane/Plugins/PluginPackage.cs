@@ -27,7 +27,7 @@ internal static class PluginPackage
     /// <summary>Unpacks the package into the local .NET SDK's global packages directory.</summary>
     /// <exception cref="CommandException">No SDK is installed.</exception>
     public static async Task UnpackAsync(CancellationToken cancellationToken) =>
-        Unpack(await PackagesFolderAsync(cancellationToken));
+        Unpack(await PackagesDirectoryAsync(cancellationToken));
 
     /// <summary>Unpacks the package, unless it is already present.</summary>
     /// <param name="packages">NuGet's global packages directory.</param>
@@ -40,49 +40,49 @@ internal static class PluginPackage
     private static void Unpack(string packages, string version, string hash)
     {
         var id = Id.ToLowerInvariant();
-        var folder = Path.Combine(packages, id, version);
-        var mark = Path.Combine(folder, $"{id}.{version}.nupkg.sha512");
+        var directory = Path.Combine(packages, id, version);
+        var mark = Path.Combine(directory, $"{id}.{version}.nupkg.sha512");
         if (File.Exists(mark) && File.ReadAllText(mark) == hash) return;
 
         // Build in a temporary directory and rename it, so that no other process sees a partial package.
-        var made = Path.Combine(packages, id, $".{Environment.ProcessId}");
-        Directory.CreateDirectory(Path.Combine(made, "lib", "net10.0"));
-        Directory.CreateDirectory(Path.Combine(made, "build"));
+        var temporary = Path.Combine(packages, id, $".{Environment.ProcessId}");
+        Directory.CreateDirectory(Path.Combine(temporary, "lib", "net10.0"));
+        Directory.CreateDirectory(Path.Combine(temporary, "build"));
         foreach (var part in Parts())
         {
             using var from = Open(part);
-            using var to = File.Create(Path.Combine(made, "lib", "net10.0", part[Prefix.Length..]));
+            using var to = File.Create(Path.Combine(temporary, "lib", "net10.0", part[Prefix.Length..]));
             from.CopyTo(to);
         }
 
-        File.WriteAllText(Path.Combine(made, "build", $"{Id}.props"), Props());
-        File.WriteAllText(Path.Combine(made, $"{id}.nuspec"), Specification(version));
-        File.WriteAllText(Path.Combine(made, $"{id}.{version}.nupkg.sha512"), hash);
+        File.WriteAllText(Path.Combine(temporary, "build", $"{Id}.props"), Props());
+        File.WriteAllText(Path.Combine(temporary, $"{id}.nuspec"), Nuspec(version));
+        File.WriteAllText(Path.Combine(temporary, $"{id}.{version}.nupkg.sha512"), hash);
         var metadata = new JsonObject { ["version"] = 2, ["contentHash"] = hash, ["source"] = null };
-        File.WriteAllText(Path.Combine(made, ".nupkg.metadata"), metadata.ToJsonString());
-        if (Directory.Exists(folder)) Directory.Delete(folder, recursive: true);
-        Directory.Move(made, folder);
+        File.WriteAllText(Path.Combine(temporary, ".nupkg.metadata"), metadata.ToJsonString());
+        if (Directory.Exists(directory)) Directory.Delete(directory, recursive: true);
+        Directory.Move(temporary, directory);
     }
 
-    private static async Task<string> PackagesFolderAsync(CancellationToken cancellationToken)
+    private static async Task<string> PackagesDirectoryAsync(CancellationToken cancellationToken)
     {
-        var output = await DotNet.RunAsync(
+        var output = await DotNetSdk.RunAsync(
             "cannot locate the NuGet packages directory", ["nuget", "locals", "global-packages", "--list"],
             cancellationToken);
         return output[(output.IndexOf(':') + 1)..].Trim();
     }
 
-    private static Assembly Program => typeof(PluginPackage).Assembly;
+    private static Assembly OwnAssembly => typeof(PluginPackage).Assembly;
 
-    private static IEnumerable<string> Parts() => Program.GetManifestResourceNames()
+    private static IEnumerable<string> Parts() => OwnAssembly.GetManifestResourceNames()
         .Where(name => name.StartsWith(Prefix, StringComparison.Ordinal)).Order(StringComparer.Ordinal);
 
-    private static Stream Open(string part) => Program.GetManifestResourceStream(part)!;
+    private static Stream Open(string part) => OwnAssembly.GetManifestResourceStream(part)!;
 
     private static string Hash()
     {
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA512);
-        hash.AppendData(Encoding.UTF8.GetBytes(Props() + Specification(Version)));
+        hash.AppendData(Encoding.UTF8.GetBytes(Props() + Nuspec(Version)));
         foreach (var part in Parts())
         {
             using var stream = Open(part);
@@ -94,7 +94,7 @@ internal static class PluginPackage
 
     private static string Props() => Read("plugin.props");
 
-    private static string Specification(string version) =>
+    private static string Nuspec(string version) =>
         Read("plugin.nuspec").Replace("$version$", version, StringComparison.Ordinal);
 
     private static string Read(string resource)

@@ -13,7 +13,7 @@ internal sealed partial record PluginTemplate(string Name, string Kind, string P
     /// <exception cref="UsageException">The name is not valid for a new kind.</exception>
     public static PluginTemplate For(string name)
     {
-        name = CheckedName(name.EndsWith(".cs", StringComparison.Ordinal) ? name[..^3] : name);
+        name = ValidateName(name.EndsWith(".cs", StringComparison.Ordinal) ? name[..^3] : name);
         var kind = string.Concat(name.Split('-').Select(word => char.ToUpperInvariant(word[0]) + word[1..]));
         return KindTable.Served.All.Any(served => served.Kind.Kind == kind)
             ? throw new UsageException($"the kind {kind} already exists: choose another name")
@@ -22,13 +22,13 @@ internal sealed partial record PluginTemplate(string Name, string Kind, string P
 
     /// <summary>Validates and returns a plug-in name.</summary>
     /// <exception cref="UsageException">The name is not valid for a kind.</exception>
-    public static string CheckedName(string name) => NamePattern().IsMatch(name) ? name
+    public static string ValidateName(string name) => NamePattern().IsMatch(name) ? name
         : throw new UsageException(
             $"\"{name}\" is not a valid name: use 2 to 40 lowercase letters, digits and single dashes,"
                 + " starting with a letter, such as website or nightly-backup");
 
     /// <summary>Returns the generated source.</summary>
-    public string Text()
+    public string Render()
     {
         using var stream = typeof(PluginTemplate).Assembly.GetManifestResourceStream("website.cs")!;
         using var reader = new StreamReader(stream);

@@ -6,7 +6,7 @@ namespace ControlPlane.Security;
 internal static class AdminKubeConfig
 {
     /// <param name="servers">The server URLs. kubectl uses the first.</param>
-    public static void Write(string path, IReadOnlyList<Uri> servers, PkiFolder identity) =>
+    public static void Write(string path, IReadOnlyList<Uri> servers, PkiDirectory identity) =>
         KubeConfigWriter.Write(path, KubeConfigWriter.ToYaml(
             "controlplane", "kubernetes-admin",
                 servers, identity.AuthorityPem, identity.Admin.CertificatePem, identity.Admin.KeyPem));
@@ -14,7 +14,7 @@ internal static class AdminKubeConfig
     /// <summary>Writes the file unless it already has the current certificate and the server's port. Server addresses
     /// from <c>controlplane init</c> are kept.</summary>
     /// <returns>The file's full path.</returns>
-    public static string Refresh(string path, Uri server, PkiFolder identity)
+    public static string Refresh(string path, Uri server, PkiDirectory identity)
     {
         path = Path.GetFullPath(path);
         var existing = TryLoad(path);

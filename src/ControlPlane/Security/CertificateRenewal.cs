@@ -3,7 +3,7 @@ using Microsoft.Extensions.Logging;
 namespace ControlPlane.Security;
 
 /// <summary>Renews a running server's certificates before they expire, without a restart.</summary>
-internal sealed class CertificateRenewal(PkiFolder identity, TimeProvider time, ILogger logger)
+internal sealed class CertificateRenewal(PkiDirectory identity, TimeProvider time, ILogger logger)
 {
     // Renewal starts 30 days before expiry, which allows about sixty attempts.
     private static readonly TimeSpan Interval = TimeSpan.FromHours(12);
@@ -15,20 +15,20 @@ internal sealed class CertificateRenewal(PkiFolder identity, TimeProvider time, 
         {
             try
             {
-                if (identity.TryRenew(out var adminEnds))
+                if (identity.TryRenew(out var adminExpiry))
                 {
-                    var old = adminEnds is { } end
+                    var old = adminExpiry is { } end
                         ? $"; kubeconfigs with the old administrator certificate work until {end:yyyy-MM-dd}"
                         : "";
                     logger.LogInformation("renewed certificates in {Folder}{Old}", identity, old);
                 }
             }
-            catch (Exception refused) when (refused is CommandException or IOException or UnauthorizedAccessException)
+            catch (Exception rejected) when (rejected is CommandException or IOException or UnauthorizedAccessException)
             {
                 logger.LogError(
                     "cannot renew the certificates in {Folder}; the server certificate expires on "
                     + "{End:yyyy-MM-dd}: {Reason}",
-                    identity, identity.Certificate.Current.NotAfter, refused.Message);
+                    identity, identity.Certificate.Current.NotAfter, rejected.Message);
             }
         }
     }

@@ -16,9 +16,9 @@ internal sealed class DashboardLogin(CertificateAuthority authority, TimeProvide
     /// <summary>Issues the ticket for a new login link. It can be redeemed once per server.</summary>
     public string IssueLink() => _links.Issue(LinkLifetime).Ticket;
 
-    public string? Redeem(string ticket) => _links.End(ticket) ? _sessions.Issue(SessionLifetime).Ticket : null;
+    public string? Redeem(string ticket) => _links.Revoke(ticket) ? _sessions.Issue(SessionLifetime).Ticket : null;
 
-    public bool IsSession(string session) => _sessions.IsGood(session);
+    public bool IsSession(string session) => _sessions.IsValid(session);
 
-    public void End(string session) => _sessions.End(session);
+    public void LogOut(string session) => _sessions.Revoke(session);
 }

@@ -11,7 +11,7 @@ namespace ControlPlane.Security;
 /// </summary>
 internal sealed record JoinToken(string Fingerprint, string Secret)
 {
-    private static readonly TimeSpan FetchPatience = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan FetchTimeout = TimeSpan.FromSeconds(10);
 
     /// <exception cref="CommandException">The string is not a join token.</exception>
     public static JoinToken Parse(string text)
@@ -33,18 +33,18 @@ internal sealed record JoinToken(string Fingerprint, string Secret)
     /// <param name="servers">One or more comma-separated URLs.</param>
     /// <exception cref="ServerUnreachableException">No server is reachable yet.</exception>
     /// <exception cref="CommandException">The servers belong to another cluster.</exception>
-    public async Task<ClientConfig> RecogniseAsync(string servers, CancellationToken cancellationToken)
+    public async Task<ClientConfig> DiscoverAsync(string servers, CancellationToken cancellationToken)
     {
         var config = ClientConfig.ForToken(servers, Secret);
         using var handler = new SocketsHttpHandler
         {
             // The connection is untrusted. The CA that it returns is checked against the fingerprint.
             SslOptions = ClientTls.AcceptingAnyServer(),
-            ConnectTimeout = FetchPatience,
+            ConnectTimeout = FetchTimeout,
         };
-        using var http = new HttpClient(handler) { Timeout = FetchPatience };
+        using var http = new HttpClient(handler) { Timeout = FetchTimeout };
         var problems = new List<string>();
-        var hasAnswer = false;
+        var hasResponse = false;
         foreach (var server in config.Servers)
         {
             try
@@ -52,10 +52,10 @@ internal sealed record JoinToken(string Fingerprint, string Secret)
                 var pem = await http.GetStringAsync(new Uri(server, "/cacerts"), cancellationToken);
                 var authorities = new X509Certificate2Collection();
                 authorities.ImportFromPem(pem);
-                var recognised = authorities.FirstOrDefault(
+                var matching = authorities.FirstOrDefault(
                     authority => Convert.ToHexStringLower(SHA256.HashData(authority.RawData)) == Fingerprint);
-                if (recognised is not null) return ClientConfig.ForToken(servers, Secret, [recognised]);
-                hasAnswer = true;
+                if (matching is not null) return ClientConfig.ForToken(servers, Secret, [matching]);
+                hasResponse = true;
                 problems.Add($"{server} belongs to a different cluster than the token");
             }
             catch (Exception exception) when (exception is HttpRequestException or CryptographicException
@@ -65,7 +65,7 @@ internal sealed record JoinToken(string Fingerprint, string Secret)
             }
         }
 
-        var sentence = $"cannot join: {string.Join("; ", problems)}";
-        throw hasAnswer ? new CommandException(sentence) : new ServerUnreachableException(sentence, wasSent: false);
+        var message = $"cannot join: {string.Join("; ", problems)}";
+        throw hasResponse ? new CommandException(message) : new ServerUnreachableException(message, wasSent: false);
     }
 }

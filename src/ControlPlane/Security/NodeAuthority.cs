@@ -9,7 +9,7 @@ internal sealed class NodeAuthority(CertificateAuthority authority, TimeProvider
 {
     private readonly SignedTickets _tokens = new(authority.DeriveKey("controlplane join tokens"), time);
 
-    public bool IsJoinToken(string secret) => _tokens.IsGood(secret);
+    public bool IsJoinToken(string secret) => _tokens.IsValid(secret);
 
     public (string Token, DateTimeOffset Expires) IssueJoinToken(TimeSpan lifetime)
     {

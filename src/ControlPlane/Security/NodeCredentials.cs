@@ -23,7 +23,7 @@ internal sealed class NodeCredentials
     private static readonly TimeSpan RenewalRetryInterval = TimeSpan.FromHours(1);
 
     // Timers support delays of at most 49 days.
-    private static readonly TimeSpan LookIntervalMax = TimeSpan.FromDays(1);
+    private static readonly TimeSpan DelayMax = TimeSpan.FromDays(1);
 
     private readonly string _path;
     private readonly NodeScope _scope;
@@ -51,9 +51,9 @@ internal sealed class NodeCredentials
     /// Loads the stored certificate. Returns null if it is missing, has expired or is for other nodes.
     /// </summary>
     /// <param name="servers">The current server URLs, or null to use the stored ones.</param>
-    public static NodeCredentials? Open(string folder, NodeScope scope, string? servers, TimeProvider time)
+    public static NodeCredentials? Open(string directory, NodeScope scope, string? servers, TimeProvider time)
     {
-        var path = PathIn(folder);
+        var path = PathIn(directory);
         if (!File.Exists(path)) return null;
         var config = KubeConfig.Load(path).Resolve();
         if (config.ClientCertificate?.Invoke() is not { } certificate
@@ -68,24 +68,24 @@ internal sealed class NodeCredentials
     }
 
     /// <summary>Requests a certificate from a server and stores it.</summary>
-    /// <param name="introduction">
+    /// <param name="bootstrap">
     /// The bootstrap configuration, with a join token or an administrator's certificate.
     /// </param>
     /// <exception cref="ServerUnreachableException">
     /// No server is reachable yet, or the cluster has no leader.
     /// </exception>
     /// <exception cref="CommandException">The server rejected the request. The message gives the next step.</exception>
-    public static async Task<NodeCredentials> JoinAsync(string folder,
-        NodeScope scope, ClientConfig introduction, TimeProvider time, CancellationToken cancellationToken)
+    public static async Task<NodeCredentials> JoinAsync(string directory,
+        NodeScope scope, ClientConfig bootstrap, TimeProvider time, CancellationToken cancellationToken)
     {
-        using var connection = new ApiConnection(introduction);
-        var path = PathIn(folder);
-        await RequestAsync(connection, path, scope, introduction, cancellationToken);
+        using var connection = new ApiConnection(bootstrap);
+        var path = PathIn(directory);
+        await RequestAsync(connection, path, scope, bootstrap, cancellationToken);
         return new(path, scope, KubeConfig.Load(path).Resolve(), time);
     }
 
     /// <summary>Renews the certificate each time two thirds of its lifetime have passed, until canceled.</summary>
-    public async Task KeepAsync(ApiConnection connection, ILogger logger, CancellationToken cancellationToken)
+    public async Task RenewAsync(ApiConnection connection, ILogger logger, CancellationToken cancellationToken)
     {
         try
         {
@@ -96,7 +96,7 @@ internal sealed class NodeCredentials
                 var wait = due - _time.GetUtcNow().UtcDateTime;
                 if (wait > TimeSpan.Zero)
                 {
-                    await Task.Delay(wait < LookIntervalMax ? wait : LookIntervalMax, _time, cancellationToken);
+                    await Task.Delay(wait < DelayMax ? wait : DelayMax, _time, cancellationToken);
                     continue;
                 }
 
@@ -106,12 +106,12 @@ internal sealed class NodeCredentials
                     logger.LogInformation("the certificate of {Nodes} was renewed until {End:yyyy-MM-dd}",
                         _scope, _certificate.NotAfter.ToUniversalTime());
                 }
-                catch (Exception refusal) when (refusal is CommandException
+                catch (Exception rejection) when (rejection is CommandException
                     or ServerUnreachableException or IOException or UnauthorizedAccessException)
                 {
                     logger.LogWarning(
                         "the certificate of {Nodes} expires on {End:yyyy-MM-dd} and could not be renewed yet: {Reason}",
-                        _scope, certificate.NotAfter.ToUniversalTime(), refusal.Message);
+                        _scope, certificate.NotAfter.ToUniversalTime(), rejection.Message);
                     await Task.Delay(RenewalRetryInterval, _time, cancellationToken);
                 }
             }
@@ -136,13 +136,13 @@ internal sealed class NodeCredentials
             body["podUids"] = new JsonArray([.. pods.EnumerateDirectories().Take(PodUidsMax).Select(pod => pod.Name)]);
         }
 
-        JsonNode? answer;
+        JsonNode? response;
         try
         {
-            answer = JsonNode.Parse(await connection.FetchAsync(HttpMethod.Post, INodeAuthority.JoinPath,
+            response = JsonNode.Parse(await connection.FetchAsync(HttpMethod.Post, INodeAuthority.JoinPath,
                 Encoding.UTF8.GetBytes(body.ToJsonString()), cancellationToken: cancellationToken));
         }
-        catch (ApiException refusal) when (refusal.Status.Code == 401)
+        catch (ApiException rejection) when (rejection.Status.Code == 401)
         {
             throw new CommandException("the servers do not accept the join token: it has expired, or was created "
                 + "for another cluster. Create a new one with `controlplane token create`");
@@ -151,13 +151,13 @@ internal sealed class NodeCredentials
         {
             throw new ServerUnreachableException(busy.Message, wasSent: false, busy);
         }
-        catch (ApiException refusal)
+        catch (ApiException rejection)
         {
-            var hint = refusal.IsNotFound ? "; if the servers are older than this agent, upgrade them first" : "";
-            throw new CommandException($"cannot join as node {scope}: {refusal.Message}{hint}");
+            var hint = rejection.IsNotFound ? "; if the servers are older than this agent, upgrade them first" : "";
+            throw new CommandException($"cannot join as node {scope}: {rejection.Message}{hint}");
         }
 
-        var certificate = answer?["certificate"]?.ToString() ?? throw new CommandException(
+        var certificate = response?["certificate"]?.ToString() ?? throw new CommandException(
             "the server's response has no certificate; check that the agent and server versions match");
         var authorities =
             string.Join('\n', config.CertificateAuthorities.Select(authority => authority.ExportCertificatePem()));
@@ -167,5 +167,5 @@ internal sealed class NodeCredentials
         return X509Certificate2.CreateFromPem(certificate, keyPem);
     }
 
-    private static string PathIn(string folder) => Path.Combine(folder, "kubeconfig");
+    private static string PathIn(string directory) => Path.Combine(directory, "kubeconfig");
 }

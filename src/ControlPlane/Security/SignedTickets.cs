@@ -14,33 +14,34 @@ namespace ControlPlane.Security;
 internal sealed class SignedTickets(byte[] key, TimeProvider time)
 {
     // Tickets redeemed or revoked on this server, kept until they expire. Not shared with other servers.
-    private readonly ConcurrentDictionary<string, long> _ended = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, long> _revoked = new(StringComparer.Ordinal);
 
     public (string Ticket, DateTimeOffset Expires) Issue(TimeSpan lifetime)
     {
         var expires = DateTimeOffset.FromUnixTimeSeconds((time.GetUtcNow() + lifetime).ToUnixTimeSeconds());
-        var chance = Base64Url.EncodeToString(RandomNumberGenerator.GetBytes(12));
-        var claim = $"{expires.ToUnixTimeSeconds().ToString(CultureInfo.InvariantCulture)}.{chance}";
+        var nonce = Base64Url.EncodeToString(RandomNumberGenerator.GetBytes(12));
+        var claim = $"{expires.ToUnixTimeSeconds().ToString(CultureInfo.InvariantCulture)}.{nonce}";
         return ($"{claim}.{SignatureOf(claim)}", expires);
     }
 
     /// <summary>
     /// Returns whether a ticket was issued by this cluster, has not expired and was not revoked on this server.
     /// </summary>
-    public bool IsGood(string ticket) =>
-        ExpiryOf(ticket) is { } expiry && time.GetUtcNow().ToUnixTimeSeconds() < expiry && !_ended.ContainsKey(ticket);
+    public bool IsValid(string ticket) =>
+        ExpiryOf(ticket) is { } expiry && time.GetUtcNow().ToUnixTimeSeconds() < expiry
+            && !_revoked.ContainsKey(ticket);
 
     /// <summary>Revokes a ticket.</summary>
     /// <returns>False if it was invalid or another caller revoked it first.</returns>
-    public bool End(string ticket)
+    public bool Revoke(string ticket)
     {
         var now = time.GetUtcNow().ToUnixTimeSeconds();
-        foreach (var (old, end) in _ended)
+        foreach (var (old, end) in _revoked)
         {
-            if (end <= now) _ended.TryRemove(old, out _);
+            if (end <= now) _revoked.TryRemove(old, out _);
         }
 
-        return IsGood(ticket) && _ended.TryAdd(ticket, ExpiryOf(ticket)!.Value);
+        return IsValid(ticket) && _revoked.TryAdd(ticket, ExpiryOf(ticket)!.Value);
     }
 
     // Returns null if the ticket was not signed by this cluster.

@@ -10,10 +10,10 @@ internal static class Arrivals
     /// <param name="seed">The same seed gives the same order.</param>
     public static IEnumerable<TracePod> Of(IReadOnlyList<TracePod> pods, int seed)
     {
-        var chance = new Random(seed);
+        var random = new Random(seed);
         var shuffled = pods.ToList();
-        chance.Shuffle(CollectionsMarshal.AsSpan(shuffled));
+        random.Shuffle(CollectionsMarshal.AsSpan(shuffled));
         foreach (var pod in shuffled) yield return pod;
-        while (true) yield return pods[chance.Next(pods.Count)];
+        while (true) yield return pods[random.Next(pods.Count)];
     }
 }

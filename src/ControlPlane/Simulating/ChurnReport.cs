@@ -4,12 +4,12 @@ namespace ControlPlane.Simulating;
 
 /// <summary>Formats the means of several churn simulations as text and JSON.</summary>
 internal sealed class ChurnReport(
-    Trace trace, string policy, int loadPercent, IReadOnlyList<int> seeds, IReadOnlyList<ChurnResult> games)
+    Trace trace, string policy, int loadPercent, IReadOnlyList<int> seeds, IReadOnlyList<ChurnResult> results)
 {
-    private double Refused => Math.Round(100 * games.Average(game => game.Refused), 2);
+    private double Rejected => Math.Round(100 * results.Average(result => result.Rejected), 2);
 
     private double DecisionsPerSecond => Math.Round(
-        games.Sum(game => (double)game.DecisionCount) / games.Sum(game => game.Duration.TotalSeconds));
+        results.Sum(result => (double)result.DecisionCount) / results.Sum(result => result.Duration.TotalSeconds));
 
     public JsonObject ToJson() => new()
     {
@@ -18,16 +18,16 @@ internal sealed class ChurnReport(
         ["policy"] = policy,
         ["loadPercent"] = loadPercent,
         ["seeds"] = new JsonArray([.. seeds.Select(seed => JsonValue.Create(seed))]),
-        ["refusedPercent"] = Refused,
+        ["refusedPercent"] = Rejected,
         ["decisionsPerSecond"] = DecisionsPerSecond,
     };
 
     public override string ToString() => FormattableString.Invariant($"""
         {trace.Nodes.Count} nodes; churn sampled from {trace.Pods.Count} pods with {seeds.Count} seeds; policy {policy}
-        measured: {trace.Counted}
+        measured: {trace.MeasuredResource}
 
         offered load            {loadPercent} %
-        demand not placed       {Refused:f2} %
+        demand not placed       {Rejected:f2} %
         decisions per second    {DecisionsPerSecond:n0}
         """);
 }

@@ -25,7 +25,7 @@ internal sealed partial record CsvLine(
 
     /// <summary>Parses an integer. Accepts <c>1.0</c>, <c>1.2E+04</c> and unambiguous thousands separators.</summary>
     /// <exception cref="CommandException">The value is not an integer in the range.</exception>
-    public long Number(string column, long least, long most)
+    public long Number(string column, long min, long max)
     {
         var text = Text(column);
         if (Grouped().Match(text) is { Success: true } grouped)
@@ -34,7 +34,7 @@ internal sealed partial record CsvLine(
             var separator = grouped.Groups["separator"].Value;
             if (grouped.Groups["more"].Length == 0 && (separator == "." || (separator == "," && Delimiter != ',')))
             {
-                throw Wrong(column, "may have a decimal or a thousands separator; export numbers without separators");
+                throw Invalid(column, "may have a decimal or a thousands separator; export numbers without separators");
             }
 
             text = text.Replace(separator, "", StringComparison.Ordinal);
@@ -42,14 +42,14 @@ internal sealed partial record CsvLine(
 
         if (Delimiter != ',') text = text.Replace(',', '.');
         return decimal.TryParse(text, NumberStyles.Float, CultureInfo.InvariantCulture, out var value)
-            && decimal.IsInteger(value) && value >= least && value <= most
+            && decimal.IsInteger(value) && value >= min && value <= max
             ? (long)value
-            : throw Wrong(column, $"is not a whole number from {least} to {most}");
+            : throw Invalid(column, $"is not a whole number from {min} to {max}");
     }
 
     /// <summary>Creates an error that names the file, line, column and value.</summary>
     /// <param name="problem">The rest of the message, which follows the value.</param>
-    public CommandException Wrong(string column, string problem) =>
+    public CommandException Invalid(string column, string problem) =>
         new($"{Path}:{LineNumber}: {column}: \"{Text(column)}\" {problem}");
 
     [GeneratedRegex(@"^[1-9][0-9]{0,2}(?<separator>[.,' \u00A0\u202F])[0-9]{3}(?<more>(\k<separator>[0-9]{3})*)"

@@ -3,21 +3,22 @@ using System.Text.Json.Nodes;
 namespace ControlPlane.Simulating;
 
 /// <summary>Formats the means of several fill simulations as text and JSON.</summary>
-internal sealed class FillReport(Trace trace, string policy, IReadOnlyList<int> seeds, IReadOnlyList<FillResult> games)
+internal sealed class FillReport(
+    Trace trace, string policy, IReadOnlyList<int> seeds, IReadOnlyList<FillResult> results)
 {
-    private double At100 => Percent(games.Average(game => game.At100));
+    private double At100 => Percent(results.Average(result => result.At100));
 
-    private double At130 => Percent(games.Average(game => game.At130));
+    private double At130 => Percent(results.Average(result => result.At130));
 
-    private double Fragmentation => Percent(games.Average(game => game.Fragmentation));
+    private double Fragmentation => Percent(results.Average(result => result.Fragmentation));
 
-    private int OvertakenMax => games.Max(game => game.OvertakenMax);
+    private int OvertakenMax => results.Max(result => result.OvertakenMax);
 
     private double DecisionsPerSecond => Math.Round(
-        games.Sum(game => (double)game.DecisionCount) / games.Sum(game => game.Duration.TotalSeconds));
+        results.Sum(result => (double)result.DecisionCount) / results.Sum(result => result.Duration.TotalSeconds));
 
-    private IEnumerable<KeyValuePair<string, double>> Granted => games
-        .SelectMany(game => game.Granted).GroupBy(team => team.Key, team => team.Value)
+    private IEnumerable<KeyValuePair<string, double>> Granted => results
+        .SelectMany(result => result.Granted).GroupBy(team => team.Key, team => team.Value)
         .OrderBy(team => team.Key, StringComparer.Ordinal)
         .Select(team => KeyValuePair.Create(team.Key.Length == 0 ? "(none)" : team.Key, Percent(team.Average())));
 
@@ -59,7 +60,7 @@ internal sealed class FillReport(Trace trace, string policy, IReadOnlyList<int> 
             ", ", Granted.Select(team => FormattableString.Invariant($"{team.Key} {team.Value} %")));
         return FormattableString.Invariant($"""
             {trace.Nodes.Count} nodes, {trace.Pods.Count} pods, {seeds.Count} seeds; policy {policy}
-            measured: {trace.Counted}
+            measured: {trace.MeasuredResource}
 
             allocated at 100 % demand   {At100:f2} %
             allocated at 130 % demand   {At130:f2} %

@@ -32,13 +32,13 @@ internal sealed record Pool(
         nodes = [.. nodes.OrderByDescending(node => node.GpuCount)
             .ThenByDescending(node => node.CpuMilli).ThenByDescending(node => node.MemoryMib)];
         var (tooFew, enough) = (0, nodes.Count);
-        var best = Play(nodes, teams, runs) ?? throw new CommandException(
+        var best = Simulate(nodes, teams, runs) ?? throw new CommandException(
             $"the {nodes.Count} nodes lack the capacity for the pods of {string.Join(", ", teams)}; "
                 + "add more nodes");
         while (enough - tooFew > 1)
         {
             var count = tooFew + ((enough - tooFew) / 2);
-            if (Play([.. nodes.Take(count)], teams, runs) is { } pool) (best, enough) = (pool, count);
+            if (Simulate([.. nodes.Take(count)], teams, runs) is { } pool) (best, enough) = (pool, count);
             else tooFew = count;
         }
 
@@ -46,31 +46,32 @@ internal sealed record Pool(
     }
 
     /// <returns>Null if a pod did not fit on arrival.</returns>
-    private static Pool? Play(IReadOnlyList<TraceNode> nodes, IReadOnlyList<string> teams, IReadOnlyList<TraceRun> runs)
+    private static Pool? Simulate(
+        IReadOnlyList<TraceNode> nodes, IReadOnlyList<string> teams, IReadOnlyList<TraceRun> runs)
     {
-        var cluster = new TraceCluster(nodes, PackingRule.Prices);
+        var cluster = new TraceCluster(nodes, PackingPolicy.Prices);
         var hasGpus = nodes.Any(node => node.GpuCount > 0);
         var teamOf = teams.Select((team, index) => (team, index)).ToDictionary(team => team.team, team => team.index);
-        var ending = new PriorityQueue<(TraceRun Run, TracePlace Place), long>();
+        var ending = new PriorityQueue<(TraceRun Run, TracePlacement Place), long>();
         var used = new double[teams.Count];
         var steps = new List<(long, double[])>();
         foreach (var run in runs.OrderBy(run => run.Start))
         {
-            while (ending.TryPeek(out _, out var end) && end <= run.Start) End();
+            while (ending.TryPeek(out _, out var end) && end <= run.Start) FinishNext();
             cluster.Arrive(run.Pod);
             if (cluster.Place(run.Pod) is not { } place) return null;
             ending.Enqueue((run, place), run.End);
             Count(run, run.Start, 1);
         }
 
-        while (ending.Count > 0) End();
+        while (ending.Count > 0) FinishNext();
         var capacity = nodes.Sum(node => hasGpus ? node.GpuCount : node.CpuMilli / 1000.0);
         return new(teams, nodes.Count, capacity, steps);
 
-        void End()
+        void FinishNext()
         {
             var (run, place) = ending.Dequeue();
-            cluster.Leave(place);
+            cluster.Release(place);
             Count(run, run.End, -1);
         }
 

@@ -25,7 +25,7 @@ internal sealed record Trace(IReadOnlyList<TraceNode> Nodes, IReadOnlyList<Trace
     private const long MemoryMibMax = 1L << 33;
 
     /// <summary>The resource that a simulation measures.</summary>
-    public string Counted => Nodes.Any(node => node.GpuCount > 0) ? "GPUs" : "the scarcer of CPU and memory";
+    public string MeasuredResource => Nodes.Any(node => node.GpuCount > 0) ? "GPUs" : "the scarcer of CPU and memory";
 
     /// <param name="teamColumn">The column that holds a pod's team. Null selects <c>qos</c>, if present.</param>
     /// <exception cref="CommandException">
@@ -63,7 +63,7 @@ internal sealed record Trace(IReadOnlyList<TraceNode> Nodes, IReadOnlyList<Trace
             && IsSum("cpu_milli") && IsSum("memory_mib");
         if (isLastTotal) rows.RemoveAt(rows.Count - 1);
         return rows.Find(IsTotal) is not { } total ? rows
-            : throw total.Wrong(nameColumn, "looks like a row of totals; remove it or give it another name");
+            : throw total.Invalid(nameColumn, "looks like a row of totals; remove it or give it another name");
 
         bool IsTotal(CsvLine row) => CsvFile.ColumnName(row.Text(nameColumn).TrimEnd(':'))
             is "total" or "totals" or "subtotal" or "grand_total" or "sum" or "summe" or "gesamt";
@@ -73,7 +73,7 @@ internal sealed record Trace(IReadOnlyList<TraceNode> Nodes, IReadOnlyList<Trace
     }
 
     private static TraceNode NodeOf(CsvLine line) => new(
-        line.Text("sn") is { Length: > 0 } name ? name : throw line.Wrong("sn", "is not a name"),
+        line.Text("sn") is { Length: > 0 } name ? name : throw line.Invalid("sn", "is not a name"),
         line.Number("cpu_milli", 0, CpuMilliMax),
         line.Number("memory_mib", 0, MemoryMibMax),
         line.Optional("gpu").Length == 0 ? 0 : (int)line.Number("gpu", 0, GpuSet.CountMax),
@@ -86,7 +86,7 @@ internal sealed record Trace(IReadOnlyList<TraceNode> Nodes, IReadOnlyList<Trace
             ? 1000 : line.Number("gpu_milli", 1, 1000);
         if (gpuCount > 1 && part < 1000)
         {
-            throw line.Wrong("gpu_milli", $"is a fraction of one GPU, but num_gpu is {gpuCount}");
+            throw line.Invalid("gpu_milli", $"is a fraction of one GPU, but num_gpu is {gpuCount}");
         }
 
         return new(line.Number("cpu_milli", 0, CpuMilliMax), line.Number("memory_mib", 0, MemoryMibMax),

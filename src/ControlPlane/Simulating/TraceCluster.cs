@@ -20,9 +20,9 @@ internal sealed class TraceCluster
     private readonly Dictionary<TracePod, PodClass> _classes = [];
     private readonly int[] _resources;
 
-    public TraceCluster(IEnumerable<TraceNode> nodes, PackingRule rule)
+    public TraceCluster(IEnumerable<TraceNode> nodes, PackingPolicy rule)
     {
-        if (rule == PackingRule.Prices) _packing = new(_table);
+        if (rule == PackingPolicy.Prices) _packing = new(_table);
         _resources = [.. new[] { "cpu", "memory", NodeTable.GpuName, "pods" }.Select(_table.ResourceId)];
         foreach (var node in nodes)
         {
@@ -39,10 +39,10 @@ internal sealed class TraceCluster
     /// Returns a pod's requests as fractions of the cluster's CPU, memory and GPUs. 0 for a resource that the cluster
     /// lacks.
     /// </summary>
-    public double[] PartsOf(TracePod pod) =>
+    public double[] FractionsOf(TracePod pod) =>
     [
-        PartOf(pod.CpuMilli, _resources[0]), PartOf(pod.MemoryMib << 20, _resources[1]),
-        PartOf(pod.GpuMilli, _resources[2]),
+        FractionOf(pod.CpuMilli, _resources[0]), FractionOf(pod.MemoryMib << 20, _resources[1]),
+        FractionOf(pod.GpuMilli, _resources[2]),
     ];
 
     /// <summary>Whether any node has GPUs.</summary>
@@ -51,7 +51,7 @@ internal sealed class TraceCluster
     /// <exception cref="CommandException">The pods request none of the measured resource.</exception>
     public void RequireDemand(IEnumerable<TracePod> pods)
     {
-        if (pods.Select(PartsOf).Any(parts => HasGpus ? parts[2] > 0 : parts[0] + parts[1] > 0)) return;
+        if (pods.Select(FractionsOf).Any(parts => HasGpus ? parts[2] > 0 : parts[0] + parts[1] > 0)) return;
         throw new CommandException(HasGpus
             ? "the nodes have GPUs, but no pod of the trace requests one; use nodes without GPUs"
             : "no pod of the trace requests any resource that the nodes have");
@@ -62,45 +62,45 @@ internal sealed class TraceCluster
     public bool Arrive(TracePod pod)
     {
         if (_packing is null) return false;
-        var wanted = ClassOf(pod);
-        wanted.Arrive(_table, _packing);
-        return wanted.FitsBadly(_packing);
+        var podClass = ClassOf(pod);
+        podClass.RecordArrival(_table, _packing);
+        return podClass.FitsBadly(_packing);
     }
 
     /// <summary>Places a pod on a node.</summary>
-    /// <returns>The placement, for <see cref="Leave"/>, or null if the pod fits nowhere.</returns>
-    public TracePlace? Place(TracePod pod)
+    /// <returns>The placement, for <see cref="Release"/>, or null if the pod fits nowhere.</returns>
+    public TracePlacement? Place(TracePod pod)
     {
-        var line = new QueueLine(_queue, [ClassOf(pod)]);
+        var line = new QueueBacklog(_queue, [ClassOf(pod)]);
         Round.Place(_table, _queues, [line], 1, _packing);
         return line.Placed.Count == 0 ? null : new(line.Pods[0], line.Placed[0].Row, line.Placed[0].Gpus);
     }
 
     /// <summary>Releases the resources of a finished pod.</summary>
-    public void Leave(TracePlace place)
+    public void Release(TracePlacement place)
     {
-        place.Class.Leave(_table, place.Row, place.Gpus);
-        _queues.Give(_queue, place.Class.Requests);
+        place.Class.Unassign(_table, place.Row, place.Gpus);
+        _queues.Release(_queue, place.Class.Requests);
     }
 
     /// <summary>
     /// Returns the fraction of a resource that is idle on nodes where the next pod that requests it does not fit.
     /// </summary>
     /// <param name="pods">The possible next pods, all equally likely.</param>
-    /// <param name="resource">The resource's index in <see cref="PartsOf"/>.</param>
+    /// <param name="resource">The resource's index in <see cref="FractionsOf"/>.</param>
     public double FragmentationOf(IEnumerable<TracePod> pods, int resource)
     {
         var column = _resources[resource];
         var (unusable, podCount) = (0.0, 0);
         foreach (var shape in pods.GroupBy(pod => pod with { Team = "" }))
         {
-            var wanted = ClassOf(shape.Key);
-            if (wanted.Requests[resource].Amount == 0) continue;
+            var podClass = ClassOf(shape.Key);
+            if (podClass.Requests[resource].Amount == 0) continue;
             podCount += shape.Count();
             for (var row = 0; row < _table.RowCount; row++)
             {
-                var fits = wanted.IsAdmittedBy(_table, row)
-                    && wanted.Requests.All(asked => _table.UsableOf(row, asked) >= asked.Amount);
+                var fits = podClass.IsAdmittedBy(_table, row)
+                    && podClass.Requests.All(request => _table.UsableOf(row, request) >= request.Amount);
                 if (!fits) unusable += (double)_table.FreeOf(row, column) * shape.Count();
             }
         }
@@ -108,7 +108,7 @@ internal sealed class TraceCluster
         return podCount == 0 ? 0 : unusable / podCount / (double)_table.TotalOf(column);
     }
 
-    private double PartOf(long amount, int resource) =>
+    private double FractionOf(long amount, int resource) =>
         _table.TotalOf(resource) is var total && total > 0 ? amount / (double)total : 0;
 
     private PodClass ClassOf(TracePod pod)
@@ -131,4 +131,4 @@ internal sealed class TraceCluster
 }
 
 /// <summary>A pod's placement.</summary>
-internal readonly record struct TracePlace(PodClass Class, int Row, GpuSet Gpus);
+internal readonly record struct TracePlacement(PodClass Class, int Row, GpuSet Gpus);

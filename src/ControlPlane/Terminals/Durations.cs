@@ -48,25 +48,25 @@ internal static class Durations
             if (digits <= 0 || !double.TryParse(
                 rest[..digits], NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number))
             {
-                throw Wrong(text, option);
+                throw Invalid(text, option);
             }
 
             rest = rest[digits..];
             var isMilliseconds = rest.StartsWith("ms", StringComparison.Ordinal);
-            seconds += isMilliseconds ? number / 1000 : rest.IsEmpty ? throw Wrong(text, option) : rest[0] switch
+            seconds += isMilliseconds ? number / 1000 : rest.IsEmpty ? throw Invalid(text, option) : rest[0] switch
             {
                 's' => number,
                 'm' => number * 60,
                 'h' => number * 3600,
                 'd' => number * 86_400,
-                _ => throw Wrong(text, option),
+                _ => throw Invalid(text, option),
             };
             rest = rest[(isMilliseconds ? 2 : 1)..];
         }
 
-        return text.Length > 0 && seconds < LongestSeconds ? Saturating.Seconds(seconds) : throw Wrong(text, option);
+        return text.Length > 0 && seconds < LongestSeconds ? Saturating.Seconds(seconds) : throw Invalid(text, option);
     }
 
-    private static UsageException Wrong(string text, string option) =>
+    private static UsageException Invalid(string text, string option) =>
         new($"{option}: \"{text}\" is not a duration; use a value such as 30s, 5m or 1h30m");
 }

@@ -37,7 +37,7 @@ internal sealed class Terminal(TextWriter @out,
     }
 
     /// <summary>Colors the text if color is enabled.</summary>
-    public string Paint(string text, Color color) => hasColor ? $"\e[{(int)color}m{text}\e[0m" : text;
+    public string Colorize(string text, Color color) => hasColor ? $"\e[{(int)color}m{text}\e[0m" : text;
 }
 
 /// <summary>Semantic colors. The text always conveys the same meaning without them.</summary>

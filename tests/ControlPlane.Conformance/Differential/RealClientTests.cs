@@ -64,7 +64,7 @@ public sealed class RealClientTests
             profiles: [{schedulerName: second}]
             """);
         await using var scheduler =
-            BinaryProcess.Start(program, scratch.Folder, null, ["--config=scheduler.yaml", "--secure-port=0"]);
+            BinaryProcess.Start(program, scratch.DirectoryPath, null, ["--config=scheduler.yaml", "--secure-port=0"]);
         await KubectlAsync(scratch, "create -f -", """
             apiVersion: v1
             kind: Pod
@@ -120,7 +120,8 @@ public sealed class RealClientTests
 
     private static async Task<BinaryProcess> StartAsync(Scratch scratch)
     {
-        var cluster = BinaryProcess.Start(scratch.Folder, ("dev --runtime process --simulated-nodes 2 --data data"
+        var cluster = BinaryProcess.Start(
+            scratch.DirectoryPath, ("dev --runtime process --simulated-nodes 2 --data data"
             + " --listen 127.0.0.1:0 --dashboard-listen 127.0.0.1:0 --kubeconfig kubeconfig").Split(' '));
         await cluster.WaitForLineAsync("Ready: ", StartTimeout);
         return cluster;

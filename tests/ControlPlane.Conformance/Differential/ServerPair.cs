@@ -71,10 +71,10 @@ internal sealed class ServerPair : IAsyncDisposable
         var etcd = await EtcdServer.StartAsync(_scratch["etcd"]);
         _processes.Push(etcd);
         var ours = BinaryProcess.Start(
-            _scratch.Folder, $"server --name s --data s --listen 127.0.0.1:{_ports[1]}".Split(' '));
+            _scratch.DirectoryPath, $"server --name s --data s --listen 127.0.0.1:{_ports[1]}".Split(' '));
         _processes.Push(ours);
         await ours.WaitForLineAsync("Ready: ", StartTimeout);
-        var real = BinaryProcess.Start(apiServer, _scratch.Folder, null, $"""
+        var real = BinaryProcess.Start(apiServer, _scratch.DirectoryPath, null, $"""
             --etcd-servers={etcd.Url} --bind-address=127.0.0.1 --advertise-address=127.0.0.1 --secure-port={_ports[0]}
             --endpoint-reconciler-type=none --service-cluster-ip-range=10.96.0.0/16 --allow-privileged
             --tls-cert-file=s/pki/server.crt --tls-private-key-file=s/pki/server.key --client-ca-file=s/pki/ca.crt

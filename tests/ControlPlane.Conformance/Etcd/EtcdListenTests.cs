@@ -7,16 +7,16 @@ namespace ControlPlane.Conformance.Etcd;
 /// <summary>Tests <c>--etcd-listen</c> and <c>--etcd-tls</c> from the command line.</summary>
 public sealed class EtcdListenTests
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     [Fact]
-    public async Task The_administrators_certificate_opens_the_port_and_nothing_else_does()
+    public async Task Only_the_administrator_certificate_is_accepted()
     {
         using var scratch = new Scratch();
-        await using var server = BinaryProcess.Start(scratch.Folder,
+        await using var server = BinaryProcess.Start(scratch.DirectoryPath,
             "server", "--name", "s1",
                 "--data", scratch["s1"], "--listen", "127.0.0.1:0", "--etcd-listen", "127.0.0.1:0");
-        var url = (await server.WaitForLineAsync("etcd: https://", Patience)).Split("etcd: ")[1].Trim();
+        var url = (await server.WaitForLineAsync("etcd: https://", Timeout)).Split("etcd: ")[1].Trim();
         var etcdctl = Etcdctl.Find(url, scratch);
         string Pki(string file) => Path.Combine(scratch["s1"], "pki", file);
 
@@ -33,32 +33,33 @@ public sealed class EtcdListenTests
     }
 
     [Fact]
-    public async Task Without_tls_the_server_warns_of_what_is_open()
+    public async Task Without_tls_the_server_warns_that_the_store_is_exposed()
     {
         using var scratch = new Scratch();
-        await using var server = BinaryProcess.Start(scratch.Folder,
+        await using var server = BinaryProcess.Start(scratch.DirectoryPath,
             "server", "--name", "s1", "--data",
                 scratch["s1"], "--listen", "127.0.0.1:0", "--etcd-listen", "127.0.0.1:0", "--etcd-tls", "false");
         Assert.Contains("including Secrets, without a certificate",
-            await server.WaitForLineAsync("warning: --etcd-tls false exposes the whole store", Patience));
-        await server.WaitForLineAsync("etcd: http://", Patience);
+            await server.WaitForLineAsync("warning: --etcd-tls false exposes the whole store", Timeout));
+        await server.WaitForLineAsync("etcd: http://", Timeout);
     }
 
     [Fact]
-    public async Task A_taken_port_and_a_word_that_is_neither_yes_nor_no_end_the_start_with_one_sentence()
+    public async Task A_port_in_use_or_an_invalid_boolean_fails_startup_with_one_message()
     {
         using var scratch = new Scratch();
         using var taken = new TcpListener(IPAddress.Loopback, 0);
         taken.Start();
         string[] usual = ["server", "--name", "s1", "--data", scratch["s1"], "--listen", "127.0.0.1:0"];
 
-        var refused = await BinaryProcess.RunAsync(
-            BinaryProcess.BinaryPath, scratch.Folder, null, [.. usual, "--etcd-listen", $"{taken.LocalEndpoint}"]);
-        Assert.Equal(1, refused.ExitCode);
-        Assert.Contains($"cannot serve the etcd API on {taken.LocalEndpoint}", refused.Error);
+        var rejected = await BinaryProcess.RunAsync(
+            BinaryProcess.BinaryPath, scratch.DirectoryPath, null, [.. usual, "--etcd-listen",
+                $"{taken.LocalEndpoint}"]);
+        Assert.Equal(1, rejected.ExitCode);
+        Assert.Contains($"cannot serve the etcd API on {taken.LocalEndpoint}", rejected.Error);
 
         var wrong = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath,
-            scratch.Folder, null, [.. usual, "--etcd-listen", "127.0.0.1:0", "--etcd-tls", "maybe"]);
+            scratch.DirectoryPath, null, [.. usual, "--etcd-listen", "127.0.0.1:0", "--etcd-tls", "maybe"]);
         Assert.Equal(2, wrong.ExitCode);
         Assert.Contains("--etcd-tls: \"maybe\"", wrong.Error);
     }

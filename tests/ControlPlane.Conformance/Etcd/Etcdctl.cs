@@ -15,7 +15,7 @@ internal sealed partial class Etcdctl(string path, string endpoints, Scratch scr
     public static Etcdctl Find(string endpoints, Scratch scratch)
     {
         var path = (Environment.GetEnvironmentVariable("PATH") ?? "")
-            .Split(':').Select(folder => Path.Combine(folder, "etcdctl")).FirstOrDefault(File.Exists);
+            .Split(':').Select(directory => Path.Combine(directory, "etcdctl")).FirstOrDefault(File.Exists);
         if (path is null) Assert.Skip("etcdctl is not on the PATH (Debian: apt-get install etcd-client)");
         return new Etcdctl(path!, endpoints, scratch);
     }
@@ -24,7 +24,8 @@ internal sealed partial class Etcdctl(string path, string endpoints, Scratch scr
 
     public Task<Finished> RunAsync(IEnumerable<string> arguments, string? input = null) =>
         BinaryProcess.RunAsync(
-            path, scratch.Folder, Surroundings(), ["--command-timeout=20s", .. arguments], Deadline, input);
+            path, scratch.DirectoryPath, EnvironmentVariables(), ["--command-timeout=20s",
+                .. arguments], Deadline, input);
 
     /// <summary>Runs and expects success.</summary>
     /// <returns>Standard output.</returns>
@@ -37,7 +38,7 @@ internal sealed partial class Etcdctl(string path, string endpoints, Scratch scr
 
     /// <summary>Starts a long-running command, such as <c>watch</c>.</summary>
     public BinaryProcess Start(params string[] arguments) =>
-        BinaryProcess.Start(path, scratch.Folder, Surroundings(), arguments);
+        BinaryProcess.Start(path, scratch.DirectoryPath, EnvironmentVariables(), arguments);
 
     /// <summary>
     /// Returns stdout and stderr with variable values masked and the client library's log lines removed.
@@ -55,7 +56,7 @@ internal sealed partial class Etcdctl(string path, string endpoints, Scratch scr
 
     private static string Sorted(string text) => string.Join('\n', text.Split('\n').Order(StringComparer.Ordinal));
 
-    private Dictionary<string, string> Surroundings() => new()
+    private Dictionary<string, string> EnvironmentVariables() => new()
     {
         ["ETCDCTL_API"] = "3",
         ["ETCDCTL_ENDPOINTS"] = endpoints,

@@ -7,7 +7,7 @@ namespace ControlPlane.Conformance.Etcd;
 /// </summary>
 public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(40);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(40);
 
     [Theory]
     [InlineData("keys")]
@@ -15,37 +15,37 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
     [InlineData("leases")]
     [InlineData("group")]
     [InlineData("refusals")]
-    public async Task Etcdctl_prints_what_its_transcript_says(string name)
+    public async Task Etcdctl_output_matches_its_transcript(string name)
     {
         var etcdctl = Etcdctl.Find(group.Endpoints, group.Scratch);
         var path = Path.Combine(AppContext.BaseDirectory, "Etcd", $"{name}.txt");
         var expected = await File.ReadAllTextAsync(path);
         // Each server publishes its etcd endpoint once there is a leader.
         await Eventually.BecomesAsync(
-            () => etcdctl.OkAsync("member", "list"), list => list.Split(", http://").Length == 4, Patience);
+            () => etcdctl.OkAsync("member", "list"), list => list.Split(", http://").Length == 4, Timeout);
         var actual = await Transcript.ReplayAsync(expected, etcdctl);
         if (Environment.GetEnvironmentVariable("UPDATE_GOLDEN") == "1")
         {
-            await File.WriteAllTextAsync(Path.Combine(SourceFolder(), $"{name}.txt"), actual);
+            await File.WriteAllTextAsync(Path.Combine(SourceDirectory(), $"{name}.txt"), actual);
         }
         else Assert.Equal(expected, actual);
     }
 
     [Fact]
-    public async Task A_watch_prints_the_past_from_its_revision_and_then_what_others_do()
+    public async Task A_watch_prints_history_from_its_revision_and_then_new_events()
     {
         var etcdctl = Etcdctl.Find(group.Endpoints, group.Scratch);
         await etcdctl.OkAsync("put", "t/watch/a", "1");
         var revision = Between(await etcdctl.OkAsync("get", "t/watch/a", "-w", "json"), "\"mod_revision\":", ",");
         await using var watch = etcdctl.Start("watch", "t/watch/", "--prefix", "--rev", revision, "--prev-kv");
-        await watch.WaitForLineAsync("t/watch/a", Patience);
+        await watch.WaitForLineAsync("t/watch/a", Timeout);
 
         await etcdctl.At(group.Servers.EtcdEndpoint(1)).OkAsync("put", "t/watch/b", "2");
         await etcdctl.At(group.Servers.EtcdEndpoint(2)).OkAsync("put", "t/watch/b", "3");
         await etcdctl.OkAsync("del", "t/watch/a");
 
-        await watch.WaitForLineAsync("DELETE", Patience);
-        await watch.WaitForLineAsync("t/watch/a", Patience);
+        await watch.WaitForLineAsync("DELETE", Timeout);
+        await watch.WaitForLineAsync("t/watch/a", Timeout);
         Assert.StartsWith(
             "PUT\nt/watch/a\n1\nPUT\nt/watch/b\n2\nPUT\nt/watch/b\n2\nt/watch/b\n3\nDELETE\nt/watch/a\n1\n",
             watch.Output.Replace("PUT\n\n\n", "PUT\n"));
@@ -56,36 +56,36 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
     {
         var etcdctl = Etcdctl.Find(group.Endpoints, group.Scratch);
         await using var first = etcdctl.Start("lock", "t/lock");
-        var held = await first.WaitForLineAsync("t/lock/", Patience);
+        var held = await first.WaitForLineAsync("t/lock/", Timeout);
         await using var second = etcdctl.Start("lock", "t/lock");
         // The second client is queued and does not hold the lock.
         await Eventually.BecomesAsync(() => etcdctl.OkAsync("get", "t/lock", "--prefix", "--keys-only"),
-            keys => keys.Split("t/lock/").Length == 3, Patience);
+            keys => keys.Split("t/lock/").Length == 3, Timeout);
         Assert.DoesNotContain("t/lock/", second.Output);
         first.Interrupt();
-        Assert.NotEqual(held, await second.WaitForLineAsync("t/lock/", Patience));
+        Assert.NotEqual(held, await second.WaitForLineAsync("t/lock/", Timeout));
         second.Interrupt();
 
         await using var leader = etcdctl.Start("elect", "t/election", "one");
-        await leader.WaitForLineAsync("one", Patience);
+        await leader.WaitForLineAsync("one", Timeout);
         await using var listener = etcdctl.Start("elect", "--listen", "t/election");
-        await listener.WaitForLineAsync("one", Patience);
+        await listener.WaitForLineAsync("one", Timeout);
         await using var candidate = etcdctl.Start("elect", "t/election", "two");
         leader.Interrupt();
-        await candidate.WaitForLineAsync("two", Patience);
-        await listener.WaitForLineAsync("two", Patience);
+        await candidate.WaitForLineAsync("two", Timeout);
+        await listener.WaitForLineAsync("two", Timeout);
         candidate.Interrupt();
     }
 
     [Fact]
-    public async Task A_lease_that_is_kept_alive_lives_and_one_that_is_not_takes_its_key_along()
+    public async Task A_renewed_lease_survives_and_an_expired_one_deletes_its_key()
     {
         var etcdctl = Etcdctl.Find(group.Endpoints, group.Scratch);
         // The TTL leaves a busy host time to start the next commands. The renewed lease is older, so it has outlived
         // its TTL when the other one expires.
         var kept = Between(await etcdctl.OkAsync("lease", "grant", "10"), "lease ", " granted");
         await using var keeping = etcdctl.Start("lease", "keep-alive", kept);
-        await keeping.WaitForLineAsync("keepalived", Patience);
+        await keeping.WaitForLineAsync("keepalived", Timeout);
         var left = Between(await etcdctl.OkAsync("lease", "grant", "10"), "lease ", " granted");
         await etcdctl.OkAsync("put", "t/lease/left", "1", "--lease", left);
         await etcdctl.OkAsync("put", "t/lease/kept", "1", "--lease", kept);
@@ -93,7 +93,7 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
         Assert.Contains("attached keys([t/lease/kept])", await etcdctl.OkAsync("lease", "timetolive", kept, "--keys"));
 
         var keys = await Eventually.BecomesAsync(() => etcdctl.OkAsync("get", "t/lease/", "--prefix", "--keys-only"),
-            keys => !keys.Contains("left"), Patience);
+            keys => !keys.Contains("left"), Timeout);
 
         Assert.Contains("t/lease/kept", keys);
         await etcdctl.OkAsync("lease", "revoke", kept);
@@ -101,20 +101,20 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
     }
 
     [Fact]
-    public async Task A_mirror_gets_what_is_there_and_what_comes()
+    public async Task A_mirror_receives_existing_and_new_keys()
     {
         var etcdctl = Etcdctl.Find(group.Endpoints, group.Scratch);
         await etcdctl.OkAsync("put", "t/source/a", "1");
         await using var mirror = etcdctl.Start(
             "make-mirror", "--prefix", "t/source/", "--dest-prefix", "t/mirror/", group.Servers.EtcdEndpoint(1));
         await Eventually.BecomesAsync(
-            () => etcdctl.OkAsync("get", "t/mirror/", "--prefix"), got => got == "t/mirror/a\n1\n", Patience);
+            () => etcdctl.OkAsync("get", "t/mirror/", "--prefix"), got => got == "t/mirror/a\n1\n", Timeout);
         await etcdctl.OkAsync("put", "t/source/b", "2");
         await Eventually.BecomesAsync(() => etcdctl.OkAsync("get", "t/mirror/", "--prefix"),
-            got => got == "t/mirror/a\n1\nt/mirror/b\n2\n", Patience);
+            got => got == "t/mirror/a\n1\nt/mirror/b\n2\n", Timeout);
         await etcdctl.OkAsync("del", "t/source/a");
         await Eventually.BecomesAsync(
-            () => etcdctl.OkAsync("get", "t/mirror/", "--prefix"), got => got == "t/mirror/b\n2\n", Patience);
+            () => etcdctl.OkAsync("get", "t/mirror/", "--prefix"), got => got == "t/mirror/b\n2\n", Timeout);
     }
 
     [Fact]
@@ -135,7 +135,7 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
     }
 
     [Fact]
-    public async Task A_member_joins_as_a_learner_is_told_where_it_listens_and_leaves()
+    public async Task A_member_is_added_as_a_learner_updated_and_removed()
     {
         var etcdctl = Etcdctl.Find(group.Endpoints, group.Scratch);
         var added = await etcdctl.OkAsync("member", "add", "s9", "--peer-urls=http://127.0.0.1:1");
@@ -144,8 +144,8 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
 
         await etcdctl.OkAsync("member", "update", id, "--peer-urls=http://127.0.0.1:2");
         Assert.Contains($"{id}, unstarted, , https://127.0.0.1:2, , true", await etcdctl.OkAsync("member", "list"));
-        var refused = await etcdctl.RunAsync(["member", "promote", id]);
-        Assert.Contains("etcdserver: can only promote a learner member which is in sync with leader", refused.Error);
+        var rejected = await etcdctl.RunAsync(["member", "promote", id]);
+        Assert.Contains("etcdserver: can only promote a learner member which is in sync with leader", rejected.Error);
 
         await etcdctl.OkAsync("member", "remove", id);
         Assert.DoesNotContain(id, await etcdctl.OkAsync("member", "list"));
@@ -156,10 +156,10 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
     {
         var etcdctl = Etcdctl.Find(group.Endpoints, group.Scratch);
         var target =
-            await Eventually.BecomesAsync(() => FollowerAsync(etcdctl), found => found.Id.Length > 0, Patience);
+            await Eventually.BecomesAsync(() => FollowerAsync(etcdctl), found => found.Id.Length > 0, Timeout);
         Assert.Contains("Leadership transferred", await etcdctl.OkAsync("move-leader", target.Id));
         await Eventually.BecomesAsync(() => etcdctl.At(target.Endpoint).OkAsync("endpoint", "status"),
-            status => status.Split(", ")[4] == "true", Patience);
+            status => status.Split(", ")[4] == "true", Timeout);
         await etcdctl.OkAsync("put", "t/moved", "1");
     }
 
@@ -176,7 +176,8 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
         Assert.Equal(System.Security.Cryptography.SHA256.HashData(bytes.AsSpan(0, bytes.Length - 32)), bytes[^32..]);
         Assert.True(bytes.Length > 100_000);
         var inspected = await ControlPlane.Harness.BinaryProcess.RunAsync(
-            ControlPlane.Harness.BinaryProcess.BinaryPath, group.Scratch.Folder, null, ["snapshot", "inspect", file]);
+            ControlPlane.Harness.BinaryProcess.BinaryPath, group.Scratch.DirectoryPath,
+            null, ["snapshot", "inspect", file]);
         Assert.True(inspected.ExitCode == 0, inspected.ToString());
     }
 
@@ -196,7 +197,7 @@ public sealed class EtcdctlTests(EtcdGroup group) : IClassFixture<EtcdGroup>
         return text[start..text.IndexOfAny([after[0], '}'], start)];
     }
 
-    private static string SourceFolder([System.Runtime.CompilerServices.CallerFilePath] string path = "")
+    private static string SourceDirectory([System.Runtime.CompilerServices.CallerFilePath] string path = "")
     {
         // The build maps the repository root to /_/, so search upward from the output directory.
         var root = new DirectoryInfo(AppContext.BaseDirectory);

@@ -13,8 +13,8 @@ namespace ControlPlane.Conformance.Machines;
 /// </summary>
 internal sealed class MachinePool : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
-    private static readonly string[] OwnMachine = ["--net", "--pid", "--fork", "--mount-proc", "--kill-child"];
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
+    private static readonly string[] UnshareFlags = ["--net", "--pid", "--fork", "--mount-proc", "--kill-child"];
 
     private readonly int _port = Scratch.FreePorts(1)[0];
     private readonly Dictionary<string, BinaryProcess> _machines = [];
@@ -42,8 +42,8 @@ internal sealed class MachinePool : IAsyncDisposable
     public async Task StartAsync(params string[] kinds)
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "only root can make networks and run images");
-        Assert.SkipWhen(TestImage.FindProgram("ip") is null, "ip (iproute2) is not installed");
-        var trial = await RunAsync("unshare", [.. OwnMachine, "sh", "-ec",
+        Assert.SkipWhen(TestImage.FindBinary("ip") is null, "ip (iproute2) is not installed");
+        var trial = await RunAsync("unshare", [.. UnshareFlags, "sh", "-ec",
             "ip link add name t type vxlan id 1 dstport 1; ip link add name b type bridge"]);
         Assert.SkipUnless(trial.ExitCode == 0, $"this machine allows no namespaces, VXLAN or bridges: {trial.Error}");
 
@@ -56,13 +56,14 @@ internal sealed class MachinePool : IAsyncDisposable
         var (registry, mirror) = await Registry.ServeAsync(IPAddress.Parse(host));
         _servers.Push(registry);
         var peer = $"{host}:{Scratch.FreePorts(1)[0]}";
-        var server = BinaryProcess.Start(Scratch.Folder, ($"server --name s --data server --listen {host}:{_port} "
+        var server = BinaryProcess.Start(
+            Scratch.DirectoryPath, ($"server --name s --data server --listen {host}:{_port} "
             + $"--peer-listen {peer} --initial-cluster s={peer} --initial-cluster-state new "
             + $"--node-monitor-grace-period 8s{ServerFlags}").Split(' '));
         _servers.Push(server);
-        await server.WaitForLineAsync("Ready: ", Patience);
+        await server.WaitForLineAsync("Ready: ", Timeout);
         foreach (var (index, kind) in kinds.Index()) await AddMachineAsync(index + 1, kind, host, mirror);
-        foreach (var machine in _machines.Values) await machine.WaitForLineAsync("Ready: ", Patience);
+        foreach (var machine in _machines.Values) await machine.WaitForLineAsync("Ready: ", Timeout);
     }
 
     /// <summary>Runs a script in a machine's directory.</summary>
@@ -81,21 +82,21 @@ internal sealed class MachinePool : IAsyncDisposable
         foreach (var machine in _machines.Values)
         {
             machine.KillTree();
-            await machine.WaitForExitAsync(Patience);
+            await machine.WaitForExitAsync(Timeout);
             await machine.DisposeAsync();
         }
 
         foreach (var server in _servers) await server.DisposeAsync();
         await RunAsync("sh", ["-c", $"ip link delete {Switch}; for pod in $(ls machine-*/pods); do "
-            + $"rmdir {ControlGroup.Machine}/*/controlplane/$pod-* {ControlGroup.Machine}/controlplane/$pod-*; done"]);
+            + $"rmdir {ControlGroup.HostRoot}/*/controlplane/$pod-* {ControlGroup.HostRoot}/controlplane/$pod-*; done"]);
         Registry.Dispose();
-        FolderRemoval.Delete(Scratch.Folder);
+        RecursiveDelete.Delete(Scratch.DirectoryPath);
     }
 
     private async Task AddMachineAsync(int number, string kind, string host, string mirror)
     {
         var name = $"machine-{number}";
-        var machine = BinaryProcess.Start("unshare", Scratch.Folder, null, [.. OwnMachine, "sh", "-ec",
+        var machine = BinaryProcess.Start("unshare", Scratch.DirectoryPath, null, [.. UnshareFlags, "sh", "-ec",
             $"""
             echo waits for its cable; read plugged
             ip link set lo up; ip link set eth0 up; ip address add {AddressOf(number)}/24 dev eth0
@@ -105,7 +106,7 @@ internal sealed class MachinePool : IAsyncDisposable
                 --server https://{host}:{_port} --token-file server/join-token
             """]);
         _machines[name] = machine;
-        await machine.WaitForLineAsync("waits for its cable", Patience);
+        await machine.WaitForLineAsync("waits for its cable", Timeout);
         await ShellAsync($"ip link add {Switch}-{number} type veth peer name eth0 netns {machine.Id};"
             + $"ip link set {Switch}-{number} master {Switch} up");
         machine.WriteLine("");
@@ -117,12 +118,12 @@ internal sealed class MachinePool : IAsyncDisposable
             ["sh", "cat", "curl", "cut", "grep", "head", "hostname", "id", "seq", "sleep", "sort", "wc"];
         foreach (var program in (string[])[.. tools, "nginx", "script", "unshare"])
         {
-            Assert.SkipWhen(TestImage.FindProgram(program) is null, $"{program} is not installed");
+            Assert.SkipWhen(TestImage.FindBinary(program) is null, $"{program} is not installed");
         }
 
         Registry.Add("library/tools", TestImage.Of(new() { ["Cmd"] = new JsonArray("sleep", "1000") },
         [
-            TestImage.Programs(tools), TestImage.Layer(TestImage.Text("deleted", "x")),
+            TestImage.Binaries(tools), TestImage.Layer(TestImage.Text("deleted", "x")),
             TestImage.Layer(TestImage.Text(".wh.deleted", "")),
         ]));
         Registry.Add("library/nginx", TestImage.Nginx("version 1\n"));
@@ -130,7 +131,7 @@ internal sealed class MachinePool : IAsyncDisposable
     }
 
     private Task<Finished> RunAsync(string program, string[] arguments) =>
-        BinaryProcess.RunAsync(program, Scratch.Folder, null, arguments, Patience);
+        BinaryProcess.RunAsync(program, Scratch.DirectoryPath, null, arguments, Timeout);
 
     private async Task ShellAsync(string script)
     {

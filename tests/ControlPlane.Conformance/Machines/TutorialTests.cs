@@ -6,12 +6,12 @@ namespace ControlPlane.Conformance.Machines;
 /// <summary>Runs the introductory Kubernetes tutorials with kubectl and a real nginx on several hosts.</summary>
 public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
 {
-    private const string AskOften = "for i in $(seq 30); do curl -sm 2 any; done | cut -d. -f1 | sort -u | wc -l";
+    private const string CountBackends = "for i in $(seq 30); do curl -sm 2 any; done | cut -d. -f1 | sort -u | wc -l";
 
     private const string ExposeStores =
         "expose service store --name=any --type=NodePort -o jsonpath={.spec.ports[0].nodePort}";
 
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(90);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(90);
 
     // The time stated in the README. A Service needs only the first 8 seconds, after which the node is marked
     // unreachable.
@@ -33,9 +33,9 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
     }
 
     [SlowFact(budgetSeconds: 400)]
-    public async Task Services_are_found_by_name_across_machines_and_outlive_one_of_them()
+    public async Task Services_resolve_across_hosts_and_survive_the_loss_of_one()
     {
-        await StartAsync(TestImage.FindProgram("iptables-nft") is null ? "usual" : "firewall", "usual", "usual");
+        await StartAsync(TestImage.FindBinary("iptables-nft") is null ? "usual" : "firewall", "usual", "usual");
         await ApplyAsync("from-machine.yaml");
         await DeployAsync();
         await KeepNamesAndDisksAsync();
@@ -47,7 +47,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
     }
 
     [SlowFact(budgetSeconds: 400)]
-    public async Task Every_kubectl_from_1_27_on_runs_programs_attaches_and_reaches_ports()
+    public async Task Every_kubectl_from_1_27_on_can_exec_attach_and_forward_ports()
     {
         var programs = await Task.WhenAll(Enumerable.Range(27, 7)
             .Select(minor => Kubectl.FindAsync($"1.{minor}", _pool.KubeConfig, _pool.Scratch)));
@@ -57,9 +57,9 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
     }
 
     [SlowFact(budgetSeconds: 400)]
-    public async Task A_machine_with_containerd_takes_part_and_its_containers_outlive_agent_and_containerd()
+    public async Task A_host_with_containerd_joins_and_its_containers_survive_agent_and_containerd_restarts()
     {
-        Assert.SkipUnless(TestImage.FindProgram("containerd") is not null && File.Exists("/usr/lib/cni/ptp"),
+        Assert.SkipUnless(TestImage.FindBinary("containerd") is not null && File.Exists("/usr/lib/cni/ptp"),
             "containerd or containernetworking-plugins is not installed");
         await StartAsync("containerd", "usual");
         await ApplyAsync("containerd.yaml");
@@ -84,13 +84,13 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         await TypeAsync("delete daemonsets,statefulsets,jobs,pods --all --grace-period=1");
         await Eventually.BecomesAsync(
             () => _pool.OnAsync("machine-1", "ls pods; ctr -n k8s.io containers list -q && echo nothing else"),
-            left => left == "nothing else\n", Patience);
+            left => left == "nothing else\n", Timeout);
     }
 
     [SlowFact(budgetSeconds: 400)]
-    public async Task A_machine_without_nf_tables_and_disk_takes_part_and_says_what_it_lacks()
+    public async Task A_host_without_nf_tables_and_disk_joins_and_reports_what_it_lacks()
     {
-        Assert.SkipWhen(TestImage.FindProgram("python3") is null, "python3 is not installed");
+        Assert.SkipWhen(TestImage.FindBinary("python3") is null, "python3 is not installed");
         await StartAsync("poor", "usual");
         await ReachBothStoresAsync();
         await UntilClientSeesAsync("echo kept > /f; cat /f /deleted", "kept\n");
@@ -101,11 +101,11 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         }
 
         await _pool.OnAsync("machine-1", "kill -9 $(cat agent.pid)");
-        await UntilClientSeesAsync(AskOften, "2\n");
+        await UntilClientSeesAsync(CountBackends, "2\n");
     }
 
     [SlowFact(budgetSeconds: 400)]
-    public async Task Machines_without_networks_root_or_containerd_say_so()
+    public async Task Hosts_without_networking_root_or_containerd_report_it()
     {
         _kubectl = await Kubectl.FindAsync(Kubectl.Newest, _pool.KubeConfig, _pool.Scratch);
         await _pool.StartAsync("without-networks", "without-root", "without-containerd");
@@ -124,12 +124,12 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
 
     [SlowFact(budgetSeconds: 400)]
     [Trait("Suite", "Long")]
-    public async Task A_rolling_update_under_constant_requests_fails_none_in_ranges_of_ones_own()
+    public async Task A_rolling_update_with_custom_CIDRs_drops_no_requests()
     {
         // Each host gets a different one of the two pod ranges, and the first host has a firewall.
         _pool.ServerFlags = " --cluster-cidr 172.20.0.0/26,172.21.0.0/26 --node-cidr-mask-size 26"
             + " --service-cluster-ip-range 172.30.0.0/24";
-        await StartAsync(TestImage.FindProgram("iptables-nft") is null ? "usual" : "firewall", "usual");
+        await StartAsync(TestImage.FindBinary("iptables-nft") is null ? "usual" : "firewall", "usual");
         await ReachBothStoresAsync();
         await UntilClientSeesAsync("curl -skm 5 -o /dev/null -w '%{remote_ip}' https://kubernetes", "172.30.0.1");
         await ApplyAsync("rolling.yaml");
@@ -138,13 +138,13 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
 
         await using var load = _kubectl.Start("exec", _client, "--", "sh", "-c",
             "until [ -e /stop ]; do curl -sSfm 20 -H 'Connection: close' 'web/?[1-20]' 2>&1; done; echo stopped");
-        await load.WaitForLineAsync("version 1", Patience);
+        await load.WaitForLineAsync("version 1", Timeout);
         await TypeAsync("set image deployment/web nginx=nginx:2");
         await TypeAsync("rollout status deployment/web");
         await Eventually.BecomesAsync(() => TypeAsync("get pods -l app=web -o name"),
-            pods => pods.Count(letter => letter == '\n') == 3, Patience);
+            pods => pods.Count(letter => letter == '\n') == 3, Timeout);
         await _kubectl.OkAsync("exec", _client, "--", "sh", "-c", ": > /stop");
-        await load.WaitForLineAsync("stopped", Patience);
+        await load.WaitForLineAsync("stopped", Timeout);
         var lines = load.Output.Split('\n', StringSplitOptions.RemoveEmptyEntries);
         output.WriteLine($"{lines.Length - 1} requests");
         Assert.Equal(["version 1", "version 2", "stopped"], lines.Distinct());
@@ -163,7 +163,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
     {
         var port = await TypeAsync(ExposeStores);
         await UntilClientSeesAsync("RES_OPTIONS=use-vc curl -sm 20 'store-[0-1].store/large' | wc -c", "6000000\n");
-        await UntilClientSeesAsync(AskOften, "2\n");
+        await UntilClientSeesAsync(CountBackends, "2\n");
         for (var i = 0; i < 10; i++) Assert.StartsWith("store-", await FetchAsync($"{_pool.AddressOf(1)}:{port}"));
     }
 
@@ -173,7 +173,7 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         await TypeAsync("expose deployment web --port=80");
         await TypeAsync("rollout status deployment/web");
         await UntilClientSeesAsync("curl -sm 5 web", "version 1\n");
-        await Eventually.BecomesAsync(() => TypeAsync("logs -l app=web"), log => log.Contains("GET / "), Patience);
+        await Eventually.BecomesAsync(() => TypeAsync("logs -l app=web"), log => log.Contains("GET / "), Timeout);
         await TypeAsync("scale deployment web --replicas=4");
         await TypeAsync("set image deployment/web nginx=nginx:2");
         await TypeAsync("rollout status deployment/web");
@@ -208,9 +208,9 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
         // Keep stdin open, because containerd closes the output when the input ends.
         await using var debug = kubectl.Start($"debug {store} -i --image=tools --target=nginx -- sh".Split(' '));
         debug.WriteLine("echo $(cat /proc/1/comm) serves $(curl -s localhost); exit");
-        await debug.WaitForLineAsync($"nginx serves {store}.store", Patience);
+        await debug.WaitForLineAsync($"nginx serves {store}.store", Timeout);
         await using var forward = kubectl.Start("port-forward", store, ":80");
-        var line = await forward.WaitForLineAsync("Forwarding from 127.0.0.1:", Patience);
+        var line = await forward.WaitForLineAsync("Forwarding from 127.0.0.1:", Timeout);
         Assert.StartsWith(store, await FetchAsync(line.Split(' ')[2]));
     }
 
@@ -218,13 +218,13 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
     {
         await using var terminal = kubectl.StartAtTerminal(command);
         terminal.WriteLine("test -t 0 && echo terminal $((6 * 7)); exit");
-        await terminal.WaitForLineAsync("terminal 42", Patience);
+        await terminal.WaitForLineAsync("terminal 42", Timeout);
     }
 
     private async Task LoseMachineAsync()
     {
         var port = await TypeAsync(ExposeStores);
-        await UntilClientSeesAsync(AskOften, "3\n");
+        await UntilClientSeesAsync(CountBackends, "3\n");
 
         var clock = Stopwatch.StartNew();
         _pool.CutPower("machine-3");
@@ -234,24 +234,24 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
             wholeAfter = clock.Elapsed;
             return _kubectl.RunAsync("exec", _client, "--", "sh", "-c",
                 "for i in $(seq 40); do curl -sm 1 any >/dev/null || exit; done; echo all");
-        }, run => run.Output == "all\n", Patience);
+        }, run => run.Output == "all\n", Timeout);
         Assert.InRange(wholeAfter, TimeSpan.Zero, RecoveryTime);
         output.WriteLine($"{clock.Elapsed.TotalSeconds:0.0} s from the machine's death to 40 answers in a row");
-        await UntilClientSeesAsync(AskOften, "2\n");
+        await UntilClientSeesAsync(CountBackends, "2\n");
         for (var i = 0; i < 10; i++) Assert.StartsWith("store-", await FetchAsync($"{_pool.AddressOf(1)}:{port}"));
     }
 
     private static async Task<string> FetchAsync(string address)
     {
-        using var browser = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = Patience };
+        using var browser = new HttpClient(new SocketsHttpHandler { UseProxy = false }) { Timeout = Timeout };
         return await browser.GetStringAsync($"http://{address}");
     }
 
     private async Task<string> TypeAsync(string command)
     {
-        var answer = await _kubectl.OkAsync(command.Split(' '));
-        output.WriteLine($"$ kubectl {command}\n{answer.TrimEnd()}");
-        return answer;
+        var response = await _kubectl.OkAsync(command.Split(' '));
+        output.WriteLine($"$ kubectl {command}\n{response.TrimEnd()}");
+        return response;
     }
 
     private Task<string> ApplyAsync(string file) =>
@@ -260,14 +260,14 @@ public sealed class TutorialTests(ITestOutputHelper output) : IAsyncDisposable
     private async Task UntilAsync(string command, string words)
     {
         var run = await Eventually.BecomesAsync(
-            () => _kubectl.RunAsync(command.Split(' ')), run => run.Output.Contains(words), Patience);
+            () => _kubectl.RunAsync(command.Split(' ')), run => run.Output.Contains(words), Timeout);
         output.WriteLine($"$ kubectl {command}\n{run.Output.Split('\n').First(line => line.Contains(words))}");
     }
 
     private async Task UntilClientSeesAsync(string script, string wanted)
     {
         await Eventually.BecomesAsync(
-            () => _kubectl.RunAsync("exec", _client, "--", "sh", "-c", script), run => run.Output == wanted, Patience);
+            () => _kubectl.RunAsync("exec", _client, "--", "sh", "-c", script), run => run.Output == wanted, Timeout);
         output.WriteLine($"client$ {script}\n{wanted.TrimEnd()}");
     }
 }

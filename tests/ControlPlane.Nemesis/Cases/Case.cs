@@ -9,7 +9,7 @@ namespace ControlPlane.Nemesis.Cases;
 /// Runs the scenario, with any checks that are specific to it. The history is checked afterward.
 /// </param>
 internal sealed record Case(
-    string Name, string Proves, int MemberCount, bool NeedsFaultLibrary, Func<Stage, Task> PlayAsync)
+    string Name, string Proves, int MemberCount, bool NeedsFaultLibrary, Func<CaseContext, Task> PlayAsync)
 {
     /// <summary>
     /// True if the case discards acknowledged writes on purpose. It then runs without the workload and does its own

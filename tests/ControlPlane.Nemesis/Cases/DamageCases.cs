@@ -7,7 +7,7 @@ namespace ControlPlane.Nemesis.Cases;
 internal static class DamageCases
 {
     private const string Wrong = "SERVES";
-    private static readonly TimeSpan StartPatience = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan StartTimeout = TimeSpan.FromSeconds(30);
 
     public static IEnumerable<Case> All =>
     [
@@ -19,59 +19,59 @@ internal static class DamageCases
             3, false, stage => DamageEachAsync(stage, "deleted", File.Delete)),
     ];
 
-    private static async Task DamageEachAsync(Stage stage, string damage, Action<string> inflict)
+    private static async Task DamageEachAsync(CaseContext stage, string damage, Action<string> inflict)
     {
         await stage.FillAsync(3000);
-        await Stage.WorkAsync(2);
+        await CaseContext.WorkAsync(2);
         var victim = stage.Followers(await stage.LeaderAsync())[0];
         for (var life = 1; life <= 3; life++)
         {
             // Restart it first, so that its peers have sessions for more than one incarnation.
             await stage.KillAsync(victim);
             stage.Start(victim);
-            stage.Note($"{Stage.NameOf(victim)} {await OutcomeAsync(stage, victim)}");
+            stage.Log($"{CaseContext.NameOf(victim)} {await OutcomeAsync(stage, victim)}");
         }
 
         await stage.KillAsync(victim);
-        var folder = stage.Members.Layout.FolderOf(victim);
+        var directory = stage.Members.Layout.DirectoryOf(victim);
         var kept = stage.Members.Layout.Scratch["kept"];
-        CopyFolder(folder, kept);
+        CopyDirectory(directory, kept);
         var broken = new List<string>();
         foreach (var file in Directory.EnumerateFiles(kept, "*", SearchOption.AllDirectories)
             .Where(IsData).Order(StringComparer.Ordinal).ToList())
         {
-            Directory.Delete(folder, recursive: true);
-            CopyFolder(kept, folder);
+            Directory.Delete(directory, recursive: true);
+            CopyDirectory(kept, directory);
             var name = Path.GetRelativePath(kept, file);
-            inflict(Path.Combine(folder, name));
+            inflict(Path.Combine(directory, name));
             stage.Members.Start(victim);
             var outcome = await OutcomeAsync(stage, victim);
-            stage.Note($"{name} {damage}: {outcome}");
+            stage.Log($"{name} {damage}: {outcome}");
             if (outcome.StartsWith(Wrong, StringComparison.Ordinal)) broken.Add($"{name} {damage}: {outcome}");
             await stage.KillAsync(victim);
-            if (!outcome.StartsWith("refuses", StringComparison.Ordinal)) KeepLives(folder, kept);
+            if (!outcome.StartsWith("refuses", StringComparison.Ordinal)) PreserveIncarnation(directory, kept);
         }
 
-        Directory.Delete(folder, recursive: true);
-        CopyFolder(kept, folder);
+        Directory.Delete(directory, recursive: true);
+        CopyDirectory(kept, directory);
         stage.Start(victim);
-        if (broken.Count > 0) throw new BrokenPromiseException(string.Join('\n', broken));
+        if (broken.Count > 0) throw new GuaranteeViolationException(string.Join('\n', broken));
     }
 
     // The readers on that member verify what it serves, as part of the history check.
-    private static async Task<string> OutcomeAsync(Stage stage, int victim)
+    private static async Task<string> OutcomeAsync(CaseContext stage, int victim)
     {
         var clock = System.Diagnostics.Stopwatch.StartNew();
-        while (clock.Elapsed < StartPatience)
+        while (clock.Elapsed < StartTimeout)
         {
-            if (stage.Members.EndOf(victim) is { } end) return $"refuses, {end}";
-            var answer = await stage.Run.Group.Clients[victim].ReadAsync("f/000000", TimeSpan.FromSeconds(1));
-            if (answer.Outcome is ControlPlane.Harness.Histories.Outcome.Found { Value: { } value })
+            if (stage.Members.ExitOf(victim) is { } end) return $"refuses, {end}";
+            var response = await stage.Run.Group.Clients[victim].ReadAsync("f/000000", TimeSpan.FromSeconds(1));
+            if (response.Outcome is ControlPlane.Harness.Histories.Outcome.Found { Value: { } value })
             {
                 return value.Trim('x').Length == 0 ? await WriteThroughAsync(stage, victim) : $"{Wrong} A WRONG VALUE";
             }
 
-            if (answer.Outcome is ControlPlane.Harness.Histories.Outcome.Found)
+            if (response.Outcome is ControlPlane.Harness.Histories.Outcome.Found)
             {
                 return $"{Wrong} WITHOUT WHAT WAS ACKNOWLEDGED";
             }
@@ -86,22 +86,22 @@ internal static class DamageCases
     /// Preserves the incarnation counter. Restoring an old copy of the directory would reset it, which is a different
     /// kind of damage.
     /// </summary>
-    private static void KeepLives(string folder, string kept)
+    private static void PreserveIncarnation(string directory, string kept)
     {
-        foreach (var file in Directory.EnumerateFiles(folder, "incarnation", SearchOption.AllDirectories))
+        foreach (var file in Directory.EnumerateFiles(directory, "incarnation", SearchOption.AllDirectories))
         {
-            File.Copy(file, Path.Combine(kept, Path.GetRelativePath(folder, file)), overwrite: true);
+            File.Copy(file, Path.Combine(kept, Path.GetRelativePath(directory, file)), overwrite: true);
         }
     }
 
     // Reads are not enough: a member that lost its incarnation counter may have all new requests dropped as duplicates.
-    private static async Task<string> WriteThroughAsync(Stage stage, int victim)
+    private static async Task<string> WriteThroughAsync(CaseContext stage, int victim)
     {
         for (var attempt = 0; attempt < 3; attempt++)
         {
-            var answer = await stage.Run.Group.Clients[victim]
+            var response = await stage.Run.Group.Clients[victim]
                 .WriteAsync("f/through", $"{attempt}", TimeSpan.FromSeconds(5));
-            if (answer.Outcome is ControlPlane.Harness.Histories.Outcome.Done) return "serves again";
+            if (response.Outcome is ControlPlane.Harness.Histories.Outcome.Done) return "serves again";
         }
 
         return $"{Wrong} READS AND SWALLOWS WRITES";
@@ -128,12 +128,12 @@ internal static class DamageCases
     private static int WrittenSize(string path) =>
         Array.FindLastIndex(File.ReadAllBytes(path), value => value != 0) + 1;
 
-    private static void CopyFolder(string from, string to)
+    private static void CopyDirectory(string from, string to)
     {
         Directory.CreateDirectory(to);
-        foreach (var folder in Directory.EnumerateDirectories(from, "*", SearchOption.AllDirectories))
+        foreach (var directory in Directory.EnumerateDirectories(from, "*", SearchOption.AllDirectories))
         {
-            Directory.CreateDirectory(folder.Replace(from, to));
+            Directory.CreateDirectory(directory.Replace(from, to));
         }
 
         foreach (var file in Directory.EnumerateFiles(from, "*", SearchOption.AllDirectories))

@@ -17,16 +17,16 @@ internal static class DurabilityCases
             3, true, SyncFailsAsync),
     ];
 
-    private static async Task FollowerBeforeFsyncAsync(Stage stage)
+    private static async Task FollowerBeforeFsyncAsync(CaseContext stage)
     {
         var leader = await stage.LeaderAsync();
         var (slow, absent) = (stage.Followers(leader)[0], stage.Followers(leader)[1]);
-        await Stage.WorkAsync(2);
+        await CaseContext.WorkAsync(2);
         await stage.KillAsync(absent);
         stage.Members.Disk(slow).SlowSyncs(TimeSpan.FromSeconds(20));
-        stage.Note($"each sync of {Stage.NameOf(slow)} takes 20 s: whatever is acknowledged now is on the disk "
-            + $"of {Stage.NameOf(leader)} alone");
-        await Stage.WorkAsync(3);
+        stage.Log($"each sync of {CaseContext.NameOf(slow)} takes 20 s: whatever is acknowledged now is on the disk "
+            + $"of {CaseContext.NameOf(leader)} alone");
+        await CaseContext.WorkAsync(3);
         await stage.KillAsync(leader, slow);
         stage.Members.Disk(slow).Heal();
         stage.Start(slow, absent);
@@ -36,34 +36,34 @@ internal static class DurabilityCases
         stage.Start(leader);
     }
 
-    private static async Task AllKilledAsync(Stage stage)
+    private static async Task AllKilledAsync(CaseContext stage)
     {
         for (var round = 0; round < 5; round++)
         {
             await stage.LeaderAsync();
-            await Stage.WorkAsync(2);
-            await stage.StrikeAsync(new Fault.Kill([.. stage.Run.Group.Members], TimeSpan.Zero));
+            await CaseContext.WorkAsync(2);
+            await stage.InjectAsync(new Fault.Kill([.. stage.Run.Group.Members], TimeSpan.Zero));
         }
     }
 
-    private static async Task DiskFullAsync(Stage stage)
+    private static async Task DiskFullAsync(CaseContext stage)
     {
         for (var round = 0; round < 3; round++)
         {
             var leader = await stage.LeaderAsync();
-            await Stage.WorkAsync(2);
-            await stage.StrikeAsync(
+            await CaseContext.WorkAsync(2);
+            await stage.InjectAsync(
                 new Fault.FullDisk(round == 1 ? stage.Followers(leader)[0] : leader, TimeSpan.FromSeconds(4)));
         }
     }
 
-    private static async Task SyncFailsAsync(Stage stage)
+    private static async Task SyncFailsAsync(CaseContext stage)
     {
         for (var round = 0; round < 3; round++)
         {
             var leader = await stage.LeaderAsync();
-            await Stage.WorkAsync(2);
-            await stage.StrikeAsync(new Fault.FailedSync(leader, TimeSpan.FromSeconds(2)));
+            await CaseContext.WorkAsync(2);
+            await stage.InjectAsync(new Fault.FailedSync(leader, TimeSpan.FromSeconds(2)));
         }
     }
 }

@@ -17,43 +17,43 @@ internal static class LeadershipCases
             + "is replaced", 3, false, OneWayAsync),
     ];
 
-    private static async Task ReadAfterElectionAsync(Stage stage)
+    private static async Task ReadAfterElectionAsync(CaseContext stage)
     {
         for (var round = 0; round < 10; round++)
         {
             var leader = await stage.LeaderAsync();
-            await Stage.WorkAsync(1);
-            await stage.StrikeAsync(new Fault.Kill([leader], TimeSpan.FromSeconds(2)));
+            await CaseContext.WorkAsync(1);
+            await stage.InjectAsync(new Fault.Kill([leader], TimeSpan.FromSeconds(2)));
         }
     }
 
-    private static async Task PausedLeaderAsync(Stage stage)
+    private static async Task PausedLeaderAsync(CaseContext stage)
     {
         for (var round = 0; round < 6; round++)
         {
             var leader = await stage.LeaderAsync();
-            await Stage.WorkAsync(1);
-            await stage.StrikeAsync(new Fault.Pause([leader], TimeSpan.FromSeconds(round % 2 == 0 ? 0.7 : 3)));
+            await CaseContext.WorkAsync(1);
+            await stage.InjectAsync(new Fault.Pause([leader], TimeSpan.FromSeconds(round % 2 == 0 ? 0.7 : 3)));
         }
     }
 
-    private static async Task VanishedLeaderAsync(Stage stage)
+    private static async Task VanishedLeaderAsync(CaseContext stage)
     {
         for (var round = 0; round < 5; round++)
         {
             var leader = await stage.LeaderAsync();
-            await Stage.WorkAsync(2);
-            await stage.StrikeAsync(new Fault.Vanish(leader, TimeSpan.FromSeconds(4)));
+            await CaseContext.WorkAsync(2);
+            await stage.InjectAsync(new Fault.Vanish(leader, TimeSpan.FromSeconds(4)));
         }
     }
 
-    private static async Task OneWayAsync(Stage stage)
+    private static async Task OneWayAsync(CaseContext stage)
     {
         for (var round = 0; round < 6; round++)
         {
             var leader = await stage.LeaderAsync();
-            await Stage.WorkAsync(2);
-            await stage.StrikeAsync(new Fault.OneWay(leader, IsMute: round % 2 == 0, TimeSpan.FromSeconds(4)));
+            await CaseContext.WorkAsync(2);
+            await stage.InjectAsync(new Fault.OneWay(leader, IsMute: round % 2 == 0, TimeSpan.FromSeconds(4)));
         }
     }
 }

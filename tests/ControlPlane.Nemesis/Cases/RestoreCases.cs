@@ -11,7 +11,7 @@ namespace ControlPlane.Nemesis.Cases;
 /// <summary>Restores the whole cluster from a backup while its clients keep their newer revisions.</summary>
 internal static class RestoreCases
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan WatchTimeout = TimeSpan.FromSeconds(20);
 
     public static IEnumerable<Case> All =>
     [
@@ -22,11 +22,11 @@ internal static class RestoreCases
         },
     ];
 
-    private static async Task RestoreAsync(Stage stage)
+    private static async Task RestoreAsync(CaseContext stage)
     {
-        if (stage.Members.Target.StoreFolder is not { } store)
+        if (stage.Members.Target.StoreDirectory is not { } store)
         {
-            stage.Note("skipped: this target does not support `snapshot restore`");
+            stage.Log("skipped: this target does not support `snapshot restore`");
             return;
         }
 
@@ -35,27 +35,27 @@ internal static class RestoreCases
         var backup = layout.Scratch["backup.snap"];
         await clients[0].SaveAsync(backup);
         await stage.FillAsync(1000);
-        var seen = (await clients[0].RangeAsync("f/", DateTime.UtcNow + Patience)).Header.Revision;
+        var seen = (await clients[0].RangeAsync("f/", DateTime.UtcNow + WatchTimeout)).Header.Revision;
         await stage.KillAsync([.. members]);
         var peers = PeerAddress.ParseList(layout.PeerList(members));
         foreach (var member in members)
         {
-            var folder = Path.Combine(layout.FolderOf(member), store);
-            Directory.Delete(folder, recursive: true);
-            RestorePlan.Of(backup, Stage.NameOf(member), peers, "").CarryOut(folder);
+            var directory = Path.Combine(layout.DirectoryOf(member), store);
+            Directory.Delete(directory, recursive: true);
+            RestorePlan.Of(backup, CaseContext.NameOf(member), peers, "").Execute(directory);
         }
 
-        stage.Note($"restored; clients have seen revision {seen}");
+        stage.Log($"restored; clients have seen revision {seen}");
         stage.Start([.. members]);
         await stage.LeaderAsync();
         foreach (var member in members)
         {
-            var told = await ResumeAsync(clients[member], seen + 1);
-            stage.Note($"{Stage.NameOf(member)} responds to a watch from revision {seen + 1}: {told}");
-            if (!told.StartsWith("compacted", StringComparison.Ordinal))
+            var reported = await ResumeAsync(clients[member], seen + 1);
+            stage.Log($"{CaseContext.NameOf(member)} responds to a watch from revision {seen + 1}: {reported}");
+            if (!reported.StartsWith("compacted", StringComparison.Ordinal))
             {
-                throw new BrokenPromiseException(
-                    $"{Stage.NameOf(member)} leaves a client from before the restore waiting: {told}");
+                throw new GuaranteeViolationException(
+                    $"{CaseContext.NameOf(member)} leaves a client from before the restore waiting: {reported}");
             }
         }
     }
@@ -63,20 +63,20 @@ internal static class RestoreCases
     private static async Task<string> ResumeAsync(MemberClient member, long revision)
     {
         var last = "no answer";
-        for (var clock = Stopwatch.StartNew(); clock.Elapsed < Patience;)
+        for (var clock = Stopwatch.StartNew(); clock.Elapsed < WatchTimeout;)
         {
-            using var patience = new CancellationTokenSource(Patience / 4);
+            using var timeout = new CancellationTokenSource(WatchTimeout / 4);
             try
             {
-                using var call = member.Watches.Watch(cancellationToken: patience.Token);
+                using var call = member.Watches.Watch(cancellationToken: timeout.Token);
                 var create = new WatchCreateRequest
                 {
                     Key = ByteString.CopyFromUtf8("f/"),
                     RangeEnd = MemberClient.EndOf("f/"),
                     StartRevision = revision,
                 };
-                await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, patience.Token);
-                while (await call.ResponseStream.MoveNext(patience.Token))
+                await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, timeout.Token);
+                while (await call.ResponseStream.MoveNext(timeout.Token))
                 {
                     if (call.ResponseStream.Current.CompactRevision > revision)
                     {
@@ -88,7 +88,7 @@ internal static class RestoreCases
             }
             catch (Exception failure) when (failure is RpcException or OperationCanceledException)
             {
-                if (!patience.IsCancellationRequested) last = failure.Message;
+                if (!timeout.IsCancellationRequested) last = failure.Message;
             }
         }
 

@@ -15,19 +15,20 @@ internal static class SnapshotCases
             3, false, SlowAsync),
     ];
 
-    private static async Task InFlightAsync(Stage stage)
+    private static async Task InFlightAsync(CaseContext stage)
     {
         var leader = await stage.LeaderAsync();
         var followers = stage.Followers(leader);
         var (late, near, silent) = (followers[0], followers[1], followers.Skip(2).ToArray());
         await LeaveBehindAsync(stage, late, keyCount: 6000);
-        stage.Note($"{string.Join(' ', silent.Select(Stage.NameOf))} fall silent; {Stage.NameOf(late)} is sent "
+        stage.Log(
+            $"{string.Join(' ', silent.Select(CaseContext.NameOf))} fall silent; {CaseContext.NameOf(late)} is sent "
             + "a snapshot over a slow link");
         stage.Links.Across(silent, link => link.Silence());
         stage.Links.Around(late, link => link.Heal());
         stage.Links.Around(late, link => link.Slow(TimeSpan.FromMilliseconds(5), 1_000_000));
         stage.Links.Across(silent, link => link.Silence());
-        await Stage.WorkAsync(4);
+        await CaseContext.WorkAsync(4);
         await stage.KillAsync(leader, near);
         stage.Members.Network.Heal();
         await stage.LeaderAsync(otherThan: leader);
@@ -36,7 +37,7 @@ internal static class SnapshotCases
         stage.Start(leader, near);
     }
 
-    private static async Task CutAsync(Stage stage)
+    private static async Task CutAsync(CaseContext stage)
     {
         var late = stage.Followers(await stage.LeaderAsync())[0];
         await LeaveBehindAsync(stage, late, keyCount: 6000);
@@ -44,31 +45,31 @@ internal static class SnapshotCases
         stage.Links.Around(late, link => link.Slow(TimeSpan.FromMilliseconds(5), 2_000_000));
         for (var round = 0; round < 6; round++)
         {
-            await Stage.WorkAsync(1);
-            stage.Note($"connections of {Stage.NameOf(late)} are reset");
+            await CaseContext.WorkAsync(1);
+            stage.Log($"connections of {CaseContext.NameOf(late)} are reset");
             foreach (var other in stage.Followers(late)) stage.Members.Network.Reset(late, other);
         }
 
-        stage.Note($"{Stage.NameOf(late)} is killed in the middle of it");
+        stage.Log($"{CaseContext.NameOf(late)} is killed in the middle of it");
         await stage.KillAsync(late);
         stage.Start(late);
-        await Stage.WorkAsync(1);
+        await CaseContext.WorkAsync(1);
     }
 
-    private static async Task SlowAsync(Stage stage)
+    private static async Task SlowAsync(CaseContext stage)
     {
         var late = stage.Followers(await stage.LeaderAsync())[0];
         await LeaveBehindAsync(stage, late, keyCount: 6000);
         stage.Links.Around(late, link => link.Heal());
         stage.Links.Around(late, link => link.Slow(TimeSpan.FromMilliseconds(20), 300_000));
-        stage.Note("6 MB at 300 kB/s: about 20 s, twice the longest timeout");
-        await Stage.WorkAsync(30);
+        stage.Log("6 MB at 300 kB/s: about 20 s, twice the longest timeout");
+        await CaseContext.WorkAsync(30);
         stage.Members.Network.Heal();
     }
 
-    private static async Task LeaveBehindAsync(Stage stage, int late, int keyCount)
+    private static async Task LeaveBehindAsync(CaseContext stage, int late, int keyCount)
     {
-        stage.Note($"{Stage.NameOf(late)} is cut off, and the others compact the log that it needs");
+        stage.Log($"{CaseContext.NameOf(late)} is cut off, and the others compact the log that it needs");
         stage.Links.Around(late, link => link.Cut());
         foreach (var other in stage.Followers(late)) stage.Members.Network.Reset(late, other);
         await stage.FillAsync(keyCount);

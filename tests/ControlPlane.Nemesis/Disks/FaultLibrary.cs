@@ -8,14 +8,14 @@ internal static class FaultLibrary
     /// <returns>
     /// The library's path, or null if it cannot be built. The run then reports this and skips disk and clock faults.
     /// </returns>
-    public static async Task<string?> CompileAsync(string folder)
+    public static async Task<string?> CompileAsync(string directory)
     {
         var source = Path.Combine(AppContext.BaseDirectory, "Disks", "faults.c");
-        var library = Path.Combine(folder, "faults.so");
+        var library = Path.Combine(directory, "faults.so");
         try
         {
             var compiled = await BinaryProcess.RunAsync(
-                "cc", folder, null, ["-O2", "-shared", "-fPIC", "-o", library, source, "-ldl"]);
+                "cc", directory, null, ["-O2", "-shared", "-fPIC", "-o", library, source, "-ldl"]);
             if (compiled.ExitCode == 0) return library;
             Console.WriteLine($"faults.c does not compile: {compiled.Error}");
         }

@@ -6,13 +6,13 @@ namespace ControlPlane.Nemesis.Faults;
 /// <summary>Injects a <see cref="Fault"/> into real processes and heals it afterward.</summary>
 internal sealed class FaultRunner(Members members, Group group, Random random)
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan CallTimeout = TimeSpan.FromSeconds(2);
 
     public async Task RunAsync(Fault fault, CancellationToken stop)
     {
         await ApplyAsync(fault);
         await Task.WhenAny(Task.Delay(fault.Span, stop));
-        await PutRightAsync(fault);
+        await HealAsync(fault);
     }
 
     private MemberPairs Pairs => new(members.Network, group.Members);
@@ -67,7 +67,7 @@ internal sealed class FaultRunner(Members members, Group group, Random random)
                 members.Disk(jump.Member).JumpClock(jump.Offset);
                 break;
             case Fault.MoveLeader(var target):
-                await group.MoveLeaderAsync(target, Patience);
+                await group.MoveLeaderAsync(target, CallTimeout);
                 break;
             case Fault.Compact:
                 await CompactAsync();
@@ -82,21 +82,21 @@ internal sealed class FaultRunner(Members members, Group group, Random random)
         }
     }
 
-    private async Task PutRightAsync(Fault fault)
+    private async Task HealAsync(Fault fault)
     {
         switch (fault)
         {
             case Fault.Kill(var killed, _, var isStaggered):
                 foreach (var member in killed)
                 {
-                    StartAgain(member);
+                    Restart(member);
                     if (isStaggered) await Task.Delay(TimeSpan.FromSeconds(2 * random.NextDouble()));
                 }
 
                 break;
             case Fault.Vanish(var member, _):
                 members.Network.Heal();
-                StartAgain(member);
+                Restart(member);
                 break;
             case Fault.Pause(var paused, _):
                 foreach (var member in paused) members.Resume(member);
@@ -114,7 +114,7 @@ internal sealed class FaultRunner(Members members, Group group, Random random)
                 break;
             case Fault.SlowSync or Fault.FullDisk or Fault.FailedSync or Fault.ClockJump:
                 foreach (var member in group.Members) members.Disk(member).Heal();
-                RestartEnded();
+                RestartExited();
                 break;
             default:
                 members.Network.Heal();
@@ -125,18 +125,18 @@ internal sealed class FaultRunner(Members members, Group group, Random random)
     /// <summary>
     /// Restarts members that exited on their own, such as after a disk failure, as a supervisor would.
     /// </summary>
-    public void RestartEnded()
+    public void RestartExited()
     {
         foreach (var member in group.Members)
         {
-            if (members.EndOf(member) is not { } end) continue;
-            group.Note($"{Targets.Layout.NameOf(member)} exited on its own, {end}");
+            if (members.ExitOf(member) is not { } end) continue;
+            group.Log($"{Targets.Layout.NameOf(member)} exited on its own, {end}");
             members.Start(member);
         }
     }
 
     // Skip a member that another fault has already restarted, or that was removed.
-    private void StartAgain(int member)
+    private void Restart(int member)
     {
         if (!members.IsRunning(member) && group.Members.Contains(member)) members.Start(member);
     }
@@ -153,11 +153,11 @@ internal sealed class FaultRunner(Members members, Group group, Random random)
     {
         try
         {
-            await group.CompactAsync(Patience);
+            await group.CompactAsync(CallTimeout);
         }
-        catch (RpcException refused)
+        catch (RpcException rejected)
         {
-            group.Note($"compaction: {refused.Status.StatusCode} {refused.Status.Detail}");
+            group.Log($"compaction: {rejected.Status.StatusCode} {rejected.Status.Detail}");
         }
     }
 }

@@ -5,8 +5,8 @@ namespace ControlPlane.Nemesis.Faults;
 /// depend on how long earlier faults took.
 /// </summary>
 /// <param name="random">A seeded random source.</param>
-/// <param name="abilities">The faults that this target and host support.</param>
-internal sealed class Schedule(Random random, Abilities abilities)
+/// <param name="capabilities">The faults that this target and host support.</param>
+internal sealed class Schedule(Random random, Capabilities capabilities)
 {
     /// <param name="members">The current cluster members.</param>
     /// <param name="leader">The leader, or null if unknown. The leader is targeted more often than followers.</param>
@@ -32,14 +32,15 @@ internal sealed class Schedule(Random random, Abilities abilities)
                 10 => new Fault.OneWay(victim, IsMute: false, Seconds(1, 4)),
                 11 => new Fault.Slow([victim], Seconds(0.02, 0.2), random.Next(2) == 0 ? 0 : 200_000, Seconds(2, 5)),
                 12 => new Fault.Flap(Seconds(0.1, 1)),
-                13 when abilities.HasFaultLibrary => new Fault.SlowSync([victim], Seconds(0.05, 1), Seconds(1, 5)),
-                14 when abilities.HasFaultLibrary => new Fault.FullDisk(victim, Seconds(1, 4)),
-                15 when abilities.HasFaultLibrary => random.Next(2) == 0 ? new Fault.FailedSync(victim, Seconds(0.5, 2))
+                13 when capabilities.HasFaultLibrary => new Fault.SlowSync([victim], Seconds(0.05, 1), Seconds(1, 5)),
+                14 when capabilities.HasFaultLibrary => new Fault.FullDisk(victim, Seconds(1, 4)),
+                15 when capabilities.HasFaultLibrary =>
+                    random.Next(2) == 0 ? new Fault.FailedSync(victim, Seconds(0.5, 2))
                     : new Fault.ClockJump(victim, Seconds(-7200, 7200), Seconds(1, 5)),
                 16 => new Fault.MoveLeader(others[0]),
-                17 when abilities.KeepsHistory => new Fault.Compact(),
+                17 when capabilities.KeepsHistory => new Fault.Compact(),
                 18 => new Fault.LateSnapshot(victim, Seconds(3, 6)),
-                19 when abilities.HasSpare => new Fault.Replace(victim),
+                19 when capabilities.HasSpare => new Fault.Replace(victim),
                 _ => null,
             };
             if (fault is not null) return fault;
@@ -47,7 +48,7 @@ internal sealed class Schedule(Random random, Abilities abilities)
     }
 
     /// <summary>Returns the delay before the next fault. It is often zero, so that faults overlap.</summary>
-    public TimeSpan Rest() => random.Next(3) == 0 ? TimeSpan.Zero : Seconds(0.5, 3);
+    public TimeSpan NextDelay() => random.Next(3) == 0 ? TimeSpan.Zero : Seconds(0.5, 3);
 
     private TimeSpan Seconds(double first, double last) =>
         TimeSpan.FromSeconds(first + ((last - first) * random.NextDouble()));
@@ -56,4 +57,4 @@ internal sealed class Schedule(Random random, Abilities abilities)
 /// <param name="HasFaultLibrary">True if disk and clock faults can be injected.</param>
 /// <param name="KeepsHistory">True if the target has history to compact.</param>
 /// <param name="HasSpare">True if a spare member is available as a replacement.</param>
-internal sealed record Abilities(bool HasFaultLibrary, bool KeepsHistory, bool HasSpare);
+internal sealed record Capabilities(bool HasFaultLibrary, bool KeepsHistory, bool HasSpare);

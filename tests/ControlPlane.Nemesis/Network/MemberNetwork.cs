@@ -52,7 +52,7 @@ internal sealed class MemberNetwork : IAsyncDisposable
     internal int? MemberAt(int dialledPort, int sourcePort)
     {
         var processes = _processes();
-        return Diallers.OwnerOf(dialledPort, sourcePort, processes.Select(process => process.Process)) is { } owner
+        return SocketOwners.OwnerOf(dialledPort, sourcePort, processes.Select(process => process.Process)) is { } owner
             ? processes.First(process => process.Process == owner).Member
             : null;
     }

@@ -78,7 +78,7 @@ internal sealed class MemberProxy : IAsyncDisposable
         {
             await inner.ConnectAsync(IPAddress.Loopback, _realPort, _stopping.Token);
         }
-        catch (Exception refused) when (refused is SocketException or OperationCanceledException)
+        catch (Exception rejected) when (rejected is SocketException or OperationCanceledException)
         {
             // The member is not listening. Deliver the reset once the return link is open.
             while (_network.From(_member, from).IsSilent && !_stopping.IsCancellationRequested) await Task.Delay(20);

@@ -13,7 +13,7 @@ internal sealed class Pump(Socket source, Socket target, Link link)
     // 4 MiB in flight, more than a window of appends, so that only the link's rate limits throughput.
     private const int ChunkCountMax = 128;
 
-    private readonly Channel<Chunk> _underWay = Channel.CreateBounded<Chunk>(new BoundedChannelOptions(ChunkCountMax)
+    private readonly Channel<Chunk> _inFlight = Channel.CreateBounded<Chunk>(new BoundedChannelOptions(ChunkCountMax)
     {
         SingleReader = true,
         SingleWriter = true,
@@ -36,15 +36,15 @@ internal sealed class Pump(Socket source, Socket target, Link link)
                 var bytes = ArrayPool<byte>.Shared.Rent(ChunkSizeBytes);
                 var count = await source.ReceiveAsync(bytes.AsMemory(0, ChunkSizeBytes), stop);
                 if (count == 0) break;
-                await _underWay.Writer.WriteAsync(new(bytes, count, link.DueAt(count)), stop);
+                await _inFlight.Writer.WriteAsync(new(bytes, count, link.DueAt(count)), stop);
             }
 
-            _underWay.Writer.Complete();
+            _inFlight.Writer.Complete();
         }
         catch (Exception ended) when (ended is SocketException
             or OperationCanceledException or ObjectDisposedException or ChannelClosedException)
         {
-            _underWay.Writer.TryComplete(ended);
+            _inFlight.Writer.TryComplete(ended);
         }
     }
 
@@ -53,7 +53,7 @@ internal sealed class Pump(Socket source, Socket target, Link link)
         var end = SocketShutdown.Send;
         try
         {
-            await foreach (var chunk in _underWay.Reader.ReadAllAsync(stop))
+            await foreach (var chunk in _inFlight.Reader.ReadAllAsync(stop))
             {
                 var wait = Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), chunk.DueAt);
                 if (wait > TimeSpan.Zero) await Task.Delay(wait, stop);
@@ -71,11 +71,11 @@ internal sealed class Pump(Socket source, Socket target, Link link)
             end = SocketShutdown.Both;
         }
 
-        await TellEndAsync(end, stop);
+        await ForwardCloseAsync(end, stop);
     }
 
     // A FIN is a packet too, so it does not cross a black-holed link.
-    private async Task TellEndAsync(SocketShutdown end, CancellationToken stop)
+    private async Task ForwardCloseAsync(SocketShutdown end, CancellationToken stop)
     {
         try
         {
@@ -89,7 +89,7 @@ internal sealed class Pump(Socket source, Socket target, Link link)
             target.Close();
         }
 
-        _underWay.Writer.TryComplete();
+        _inFlight.Writer.TryComplete();
     }
 
     private readonly record struct Chunk(byte[] Bytes, int Count, long DueAt);

@@ -11,7 +11,7 @@ internal sealed class ControlPlaneTarget : ITarget
 
     public string Name => "controlplane";
 
-    public bool TakesFaultLibrary => true;
+    public bool SupportsFaultLibrary => true;
 
     public bool ChangesMembers => true;
 
@@ -19,20 +19,21 @@ internal sealed class ControlPlaneTarget : ITarget
 
     public bool ForgetsHistoryWithSnapshots => true;
 
-    public string StoreFolder => "store";
+    public string StoreDirectory => "store";
 
     public async Task PrepareAsync(Layout layout)
     {
         var made = await BinaryProcess.RunAsync(BinaryProcess.BinaryPath,
-            layout.Scratch.Folder, null, ["init", "--data", layout.Scratch[Seed], "--hosts", "127.0.0.1"]);
+            layout.Scratch.DirectoryPath, null, ["init", "--data", layout.Scratch[Seed], "--hosts", "127.0.0.1"]);
         if (made.ExitCode != 0) throw new InvalidOperationException($"init failed: {made}");
-        for (var member = 0; member < layout.Count; member++) CopyFolder(layout.Scratch[Seed], layout.FolderOf(member));
+        for (var member = 0; member < layout.Count; member++) CopyDirectory(
+            layout.Scratch[Seed], layout.DirectoryOf(member));
     }
 
-    public (string Program, IReadOnlyList<string> Arguments) StartOf(
+    public (string Program, IReadOnlyList<string> Arguments) CommandLineOf(
         Layout layout, int member, IReadOnlyList<int>? joins) => (BinaryProcess.BinaryPath,
     [
-        "server", "--name", Layout.NameOf(member), "--data", layout.FolderOf(member),
+        "server", "--name", Layout.NameOf(member), "--data", layout.DirectoryOf(member),
         "--listen", $"127.0.0.1:{layout.OtherPorts[member]}",
             "--etcd-listen", $"127.0.0.1:{layout.ClientPorts[member]}", "--etcd-tls", "false",
         "--peer-listen", $"127.0.0.1:{layout.PeerPorts[member]}", "--peer-advertise", layout.ProxyAddress(member),
@@ -40,15 +41,15 @@ internal sealed class ControlPlaneTarget : ITarget
             layout.PeerList(joins?.Where(other => other != member) ?? Enumerable.Range(0, layout.FirstCount)),
         "--snapshot-entries", "500",
         // Bootstrap only once. A server that loses its disk later must query its peers.
-        .. layout.MakesCluster(member, StoreFolder) ? ["--initial-cluster-state", "new"] : Array.Empty<string>(),
+        .. layout.MakesCluster(member, StoreDirectory) ? ["--initial-cluster-state", "new"] : Array.Empty<string>(),
     ]);
 
-    private static void CopyFolder(string from, string to)
+    private static void CopyDirectory(string from, string to)
     {
         Directory.CreateDirectory(to);
-        foreach (var folder in Directory.EnumerateDirectories(from, "*", SearchOption.AllDirectories))
+        foreach (var directory in Directory.EnumerateDirectories(from, "*", SearchOption.AllDirectories))
         {
-            Directory.CreateDirectory(folder.Replace(from, to));
+            Directory.CreateDirectory(directory.Replace(from, to));
         }
 
         foreach (var file in Directory.EnumerateFiles(from, "*", SearchOption.AllDirectories))

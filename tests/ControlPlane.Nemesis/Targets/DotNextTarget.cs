@@ -5,7 +5,7 @@ internal sealed class DotNextTarget : ITarget
 {
     public string Name => "dotnext";
 
-    public bool TakesFaultLibrary => true;
+    public bool SupportsFaultLibrary => true;
 
     public bool ChangesMembers => false;
 
@@ -13,14 +13,14 @@ internal sealed class DotNextTarget : ITarget
 
     public bool ForgetsHistoryWithSnapshots => true;
 
-    public string? StoreFolder => null;
+    public string? StoreDirectory => null;
 
     public Task PrepareAsync(Layout layout) => Task.CompletedTask;
 
-    public (string Program, IReadOnlyList<string> Arguments) StartOf(
+    public (string Program, IReadOnlyList<string> Arguments) CommandLineOf(
         Layout layout, int member, IReadOnlyList<int>? joins) => (Environment.ProcessPath!,
     [
-        "anchor-member", "--data", layout.FolderOf(member), "--etcd-listen", $"{layout.ClientPorts[member]}",
+        "anchor-member", "--data", layout.DirectoryOf(member), "--etcd-listen", $"{layout.ClientPorts[member]}",
         "--peer-listen", $"{layout.PeerPorts[member]}",
             "--peer-advertise", $"{layout.ProxyPorts[member]}", "--members", string.Join(',', layout.ProxyPorts),
     ]);

@@ -7,7 +7,7 @@ internal sealed class EtcdTarget : ITarget
 {
     public string Name => "etcd";
 
-    public bool TakesFaultLibrary => false;
+    public bool SupportsFaultLibrary => false;
 
     public bool ChangesMembers => true;
 
@@ -15,14 +15,14 @@ internal sealed class EtcdTarget : ITarget
 
     public bool ForgetsHistoryWithSnapshots => false;
 
-    public string? StoreFolder => null;
+    public string? StoreDirectory => null;
 
     public Task PrepareAsync(Layout layout) => Task.CompletedTask;
 
-    public (string Program, IReadOnlyList<string> Arguments) StartOf(
+    public (string Program, IReadOnlyList<string> Arguments) CommandLineOf(
         Layout layout, int member, IReadOnlyList<int>? joins) => ("etcd",
     [
-        "--name", Layout.NameOf(member), "--data-dir", layout.FolderOf(member),
+        "--name", Layout.NameOf(member), "--data-dir", layout.DirectoryOf(member),
         "--listen-client-urls", layout.ClientUrl(member), "--advertise-client-urls", layout.ClientUrl(member),
         "--listen-peer-urls", $"http://127.0.0.1:{layout.PeerPorts[member]}",
             "--initial-advertise-peer-urls", $"http://{layout.ProxyAddress(member)}",

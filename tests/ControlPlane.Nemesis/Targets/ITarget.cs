@@ -12,7 +12,7 @@ internal interface ITarget
     /// True if the member uses libc for disk and clock calls, so that <c>faults.c</c> can intercept them. Go binaries
     /// do not.
     /// </summary>
-    bool TakesFaultLibrary { get; }
+    bool SupportsFaultLibrary { get; }
 
     /// <summary>True if members can be added, promoted and removed through the API.</summary>
     bool ChangesMembers { get; }
@@ -30,12 +30,13 @@ internal interface ITarget
     /// The subdirectory for the data that <c>controlplane snapshot restore</c> writes. Empty for the member's directory
     /// itself, and null if restore is unsupported.
     /// </summary>
-    string? StoreFolder { get; }
+    string? StoreDirectory { get; }
 
     /// <summary>Prepares the target once, before the first start.</summary>
     Task PrepareAsync(Layout layout);
 
     /// <summary>Returns the command line for any start of a member.</summary>
     /// <param name="joins">If the member joins an existing cluster, that cluster's members, including itself.</param>
-    (string Program, IReadOnlyList<string> Arguments) StartOf(Layout layout, int member, IReadOnlyList<int>? joins);
+    (string Program, IReadOnlyList<string> Arguments) CommandLineOf(
+        Layout layout, int member, IReadOnlyList<int>? joins);
 }

@@ -21,7 +21,7 @@ internal sealed record Layout(Scratch Scratch, int FirstCount, IReadOnlyList<int
 
     public static string NameOf(int member) => $"s{member}";
 
-    public string FolderOf(int member) => Scratch[NameOf(member)];
+    public string DirectoryOf(int member) => Scratch[NameOf(member)];
 
     public string ClientUrl(int member) => $"http://127.0.0.1:{ClientPorts[member]}";
 
@@ -32,7 +32,7 @@ internal sealed record Layout(Scratch Scratch, int FirstCount, IReadOnlyList<int
     /// <param name="store">The data subdirectory, or empty for the member's directory itself.</param>
     public bool MakesCluster(int member, string store) =>
         member == 0 && Enumerable.Range(0, FirstCount)
-            .All(first => !Directory.Exists(Path.Combine(FolderOf(first), store)));
+            .All(first => !Directory.Exists(Path.Combine(DirectoryOf(first), store)));
 
     /// <summary>The address that the other members dial.</summary>
     public string ProxyAddress(int member) => $"127.0.0.1:{ProxyPorts[member]}";

@@ -5,7 +5,7 @@ internal sealed class ReplicaTarget : ITarget
 {
     public string Name => "replica";
 
-    public bool TakesFaultLibrary => true;
+    public bool SupportsFaultLibrary => true;
 
     public bool ChangesMembers => true;
 
@@ -13,18 +13,18 @@ internal sealed class ReplicaTarget : ITarget
 
     public bool ForgetsHistoryWithSnapshots => true;
 
-    public string StoreFolder => "";
+    public string StoreDirectory => "";
 
     public Task PrepareAsync(Layout layout) => Task.CompletedTask;
 
-    public (string Program, IReadOnlyList<string> Arguments) StartOf(
+    public (string Program, IReadOnlyList<string> Arguments) CommandLineOf(
         Layout layout, int member, IReadOnlyList<int>? joins) => (Environment.ProcessPath!,
     [
-        "served-member", "--name", Layout.NameOf(member), "--data", layout.FolderOf(member),
+        "served-member", "--name", Layout.NameOf(member), "--data", layout.DirectoryOf(member),
         "--etcd-listen", $"127.0.0.1:{layout.ClientPorts[member]}",
         "--peer-listen", $"127.0.0.1:{layout.PeerPorts[member]}", "--peer-advertise", layout.ProxyAddress(member),
         joins is null ? "--initial-cluster" : "--join",
             layout.PeerList(joins?.Where(other => other != member) ?? Enumerable.Range(0, layout.FirstCount)),
-        .. layout.MakesCluster(member, StoreFolder) ? ["--initial-cluster-state", "new"] : Array.Empty<string>(),
+        .. layout.MakesCluster(member, StoreDirectory) ? ["--initial-cluster-state", "new"] : Array.Empty<string>(),
     ]);
 }

@@ -31,7 +31,7 @@ internal static class ServedMember
                 Logger = new LineLogger(Console.Error.WriteLine),
             },
             CancellationToken.None);
-        await using var face = await EtcdHost.StartAsync(
+        await using var endpoint = await EtcdHost.StartAsync(
             new EtcdHostOptions
             {
                 Listen = IPEndPoint.Parse(arguments.Word("etcd-listen", "")),

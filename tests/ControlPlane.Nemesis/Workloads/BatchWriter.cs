@@ -8,7 +8,7 @@ internal sealed class BatchWriter(
     Func<IReadOnlyList<MemberClient>> members, Journal journal, WorkloadOptions options, Random random)
 {
     public const string Prefix = "m/";
-    private const string Folder = Prefix + "k/";
+    private const string KeyPrefix = Prefix + "k/";
 
     // etcd allows 128 operations per transaction.
     private const int KeyCount = 100;
@@ -19,7 +19,8 @@ internal sealed class BatchWriter(
     // Each burst is a thousand events per watch. A higher rate would only measure the clients.
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1.5);
 
-    private static readonly string[] Keys = [.. Enumerable.Range(0, KeyCount).Select(number => $"{Folder}{number:00}")];
+    private static readonly string[] Keys =
+        [.. Enumerable.Range(0, KeyCount).Select(number => $"{KeyPrefix}{number:00}")];
 
     public async Task RunAsync(CancellationToken stop)
     {
@@ -36,8 +37,8 @@ internal sealed class BatchWriter(
 
     private async Task ChangeAsync(MemberClient member, string? value)
     {
-        var changes = value is null ? await member.DeleteAllAsync(Folder, options.Patience)
-            : await member.PutAllAsync(Keys, value, options.Patience);
+        var changes = value is null ? await member.DeleteAllAsync(KeyPrefix, options.CallTimeout)
+            : await member.PutAllAsync(Keys, value, options.CallTimeout);
         foreach (var change in changes) journal.Acknowledged.Enqueue((change, journal.Now));
     }
 }

@@ -41,27 +41,29 @@ internal sealed class Caller(int number,
             _ => new Request.CompareAndSet(journal.LastSeen(key), FreshValue()),
         };
         var invoked = journal.Now;
-        var answer = await AskAsync(member, key, request, isList);
+        var response = await InvokeAsync(member, key, request, isList);
         var returned = journal.Now;
-        if (answer.Outcome is Outcome.Unknown) _calls.Add(Call.Unanswered(number, key, request, invoked));
-        else _calls.Add(new(number, key, request, invoked, returned, answer.Outcome));
-        Learn(key, request, answer, returned);
-        return answer.Outcome is not (Outcome.Unknown or Outcome.Refused);
+        if (response.Outcome is Outcome.Unknown) _calls.Add(Call.Unanswered(number, key, request, invoked));
+        else _calls.Add(new(number, key, request, invoked, returned, response.Outcome));
+        RecordResult(key, request, response, returned);
+        return response.Outcome is not (Outcome.Unknown or Outcome.Rejected);
     }
 
-    private Task<Answer> AskAsync(MemberClient member, string key, Request request, bool isList) => request switch
+    private Task<CallResult> InvokeAsync(MemberClient member, string key, Request request, bool isList) =>
+        request switch
     {
-        Request.Read => isList ? member.ListAsync(key, options.Patience) : member.ReadAsync(key, options.Patience),
-        Request.Append append => member.WriteAsync(key + append.Element, append.Element, options.Patience),
-        Request.Write write => member.WriteAsync(key, write.Value, options.Patience),
-        Request.CompareAndSet set => member.CompareAndSetAsync(key, set.Expected, set.Value!, options.Patience),
+        Request.Read => isList ? member.ListAsync(key, options.CallTimeout)
+            : member.ReadAsync(key, options.CallTimeout),
+        Request.Append append => member.WriteAsync(key + append.Element, append.Element, options.CallTimeout),
+        Request.Write write => member.WriteAsync(key, write.Value, options.CallTimeout),
+        Request.CompareAndSet set => member.CompareAndSetAsync(key, set.Expected, set.Value!, options.CallTimeout),
         _ => throw new InvalidOperationException($"{request}"),
     };
 
-    private void Learn(string key, Request request, Answer answer, long returned)
+    private void RecordResult(string key, Request request, CallResult response, long returned)
     {
-        if (answer.Outcome is Outcome.Found found) journal.Saw(key, found.Value);
-        if (answer.Outcome is not Outcome.Done) return;
+        if (response.Outcome is Outcome.Found found) journal.RecordValue(key, found.Value);
+        if (response.Outcome is not Outcome.Done) return;
         var (changedKey, value) = request switch
         {
             Request.Append append => (key + append.Element, append.Element),
@@ -69,8 +71,11 @@ internal sealed class Caller(int number,
             Request.CompareAndSet set => (key, set.Value),
             _ => throw new InvalidOperationException($"{request}"),
         };
-        journal.Saw(key, value);
-        if (answer.Revision is { } revision) journal.Acknowledged.Enqueue((new(revision, changedKey, value), returned));
+        journal.RecordValue(key, value);
+        if (response.Revision is { } revision)
+        {
+            journal.Acknowledged.Enqueue((new(revision, changedKey, value), returned));
+        }
     }
 
     private string FreshValue() => $"{number}.{_valueCount++}";

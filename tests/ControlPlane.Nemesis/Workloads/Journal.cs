@@ -21,7 +21,7 @@ internal sealed class Journal
     /// <summary>Returns a recently observed value, so that a compare-and-set sometimes succeeds.</summary>
     public string? LastSeen(string key) => _lastSeen.GetValueOrDefault(key);
 
-    public void Saw(string key, string? value) => _lastSeen[key] = value;
+    public void RecordValue(string key, string? value) => _lastSeen[key] = value;
 
     public List<Call> NewClient()
     {

@@ -46,21 +46,21 @@ internal sealed class MemberClient : IDisposable
     /// <summary>Returns the first key after all keys with <paramref name="prefix"/>.</summary>
     public static ByteString EndOf(string prefix) => ByteString.CopyFromUtf8(prefix[..^1] + (char)(prefix[^1] + 1));
 
-    public Task<Answer> WriteAsync(string key, string? value, TimeSpan patience) => AnswerAsync(async deadline =>
+    public Task<CallResult> WriteAsync(string key, string? value, TimeSpan timeout) => ClassifyAsync(async deadline =>
     {
         if (value is null)
         {
             var deleted = await _keys.DeleteRangeAsync(
                 new DeleteRangeRequest { Key = ByteString.CopyFromUtf8(key) }, deadline: deadline);
-            return new Answer(new Outcome.Done(), deleted.Deleted > 0 ? deleted.Header.Revision : null);
+            return new CallResult(new Outcome.Done(), deleted.Deleted > 0 ? deleted.Header.Revision : null);
         }
 
         var put = await _keys.PutAsync(PutOf(key, value), deadline: deadline);
-        return new Answer(new Outcome.Done(), put.Header.Revision);
-    }, patience);
+        return new CallResult(new Outcome.Done(), put.Header.Revision);
+    }, timeout);
 
-    public Task<Answer> CompareAndSetAsync(
-        string key, string? expected, string value, TimeSpan patience) => AnswerAsync(async deadline =>
+    public Task<CallResult> CompareAndSetAsync(
+        string key, string? expected, string value, TimeSpan timeout) => ClassifyAsync(async deadline =>
     {
         var bytes = ByteString.CopyFromUtf8(key);
         var request = new TxnRequest
@@ -86,42 +86,43 @@ internal sealed class MemberClient : IDisposable
             Success = { new RequestOp { RequestPut = PutOf(key, value) } },
             Failure = { new RequestOp { RequestRange = new RangeRequest { Key = bytes } } },
         };
-        var answer = await _keys.TxnAsync(request, deadline: deadline);
-        return answer.Succeeded
-            ? new Answer(new Outcome.Done(), answer.Header.Revision)
-            : new Answer(
-                new Outcome.Found(answer.Responses[0].ResponseRange.Kvs.FirstOrDefault()?.Value.ToStringUtf8()), null);
-    }, patience);
+        var response = await _keys.TxnAsync(request, deadline: deadline);
+        return response.Succeeded
+            ? new CallResult(new Outcome.Done(), response.Header.Revision)
+            : new CallResult(
+                new Outcome.Found(
+                    response.Responses[0].ResponseRange.Kvs.FirstOrDefault()?.Value.ToStringUtf8()), null);
+    }, timeout);
 
-    public Task<Answer> ReadAsync(string key, TimeSpan patience) => AnswerAsync(async deadline =>
+    public Task<CallResult> ReadAsync(string key, TimeSpan timeout) => ClassifyAsync(async deadline =>
     {
         var range = await _keys.RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8(key) }, deadline: deadline);
-        return new Answer(new Outcome.Found(range.Kvs.FirstOrDefault()?.Value.ToStringUtf8()), null);
-    }, patience);
+        return new CallResult(new Outcome.Found(range.Kvs.FirstOrDefault()?.Value.ToStringUtf8()), null);
+    }, timeout);
 
     /// <summary>Reads a list, which is a key range whose elements are ordered by revision.</summary>
-    public Task<Answer> ListAsync(string prefix, TimeSpan patience) => AnswerAsync(async deadline =>
+    public Task<CallResult> ListAsync(string prefix, TimeSpan timeout) => ClassifyAsync(async deadline =>
     {
         var range = await RangeAsync(prefix, deadline);
-        return new Answer(new Outcome.Listed(
+        return new CallResult(new Outcome.Listed(
             [.. range.Kvs.OrderBy(pair => pair.ModRevision).Select(pair => pair.Value.ToStringUtf8())]), null);
-    }, patience);
+    }, timeout);
 
     /// <summary>Writes one value to all keys in one revision.</summary>
     /// <returns>The confirmed changes: all of them, or none if there was no response.</returns>
     public Task<IReadOnlyList<KeyChange>> PutAllAsync(
-        IReadOnlyList<string> keys, string value, TimeSpan patience) => ChangesAsync(async deadline =>
+        IReadOnlyList<string> keys, string value, TimeSpan timeout) => ChangesAsync(async deadline =>
     {
         var request = new TxnRequest();
         request.Success.AddRange(keys.Select(key => new RequestOp { RequestPut = PutOf(key, value) }));
         var revision = (await _keys.TxnAsync(request, deadline: deadline)).Header.Revision;
         return [.. keys.Select(key => new KeyChange(revision, key, value))];
-    }, patience);
+    }, timeout);
 
     /// <summary>Deletes all keys with <paramref name="prefix"/> in one revision.</summary>
     /// <returns>See <see cref="PutAllAsync"/>.</returns>
     public Task<IReadOnlyList<KeyChange>> DeleteAllAsync(
-        string prefix, TimeSpan patience) => ChangesAsync(async deadline =>
+        string prefix, TimeSpan timeout) => ChangesAsync(async deadline =>
     {
         var deleted = await _keys.DeleteRangeAsync(new DeleteRangeRequest
         {
@@ -131,7 +132,7 @@ internal sealed class MemberClient : IDisposable
         }, deadline: deadline);
         return [.. deleted.PrevKvs.Select(
             pair => new KeyChange(deleted.Header.Revision, pair.Key.ToStringUtf8(), null))];
-    }, patience);
+    }, timeout);
 
     /// <summary>Saves a snapshot of the member to a file.</summary>
     /// <exception cref="RpcException">The call failed.</exception>
@@ -148,15 +149,15 @@ internal sealed class MemberClient : IDisposable
         await _keys.RangeAsync(
             new RangeRequest { Key = ByteString.CopyFromUtf8(prefix), RangeEnd = EndOf(prefix) }, deadline: deadline);
 
-    public async Task CompactAsync(long revision, TimeSpan patience) =>
-        await _keys.CompactAsync(new CompactionRequest { Revision = revision }, deadline: DateTime.UtcNow + patience);
+    public async Task CompactAsync(long revision, TimeSpan timeout) =>
+        await _keys.CompactAsync(new CompactionRequest { Revision = revision }, deadline: DateTime.UtcNow + timeout);
 
     /// <summary>Returns the member's status, or null if it does not respond.</summary>
-    public async Task<StatusResponse?> StatusAsync(TimeSpan patience)
+    public async Task<StatusResponse?> StatusAsync(TimeSpan timeout)
     {
         try
         {
-            return await Maintenance.StatusAsync(new StatusRequest(), deadline: DateTime.UtcNow + patience);
+            return await Maintenance.StatusAsync(new StatusRequest(), deadline: DateTime.UtcNow + timeout);
         }
         catch (RpcException)
         {
@@ -173,11 +174,11 @@ internal sealed class MemberClient : IDisposable
     };
 
     private static async Task<IReadOnlyList<KeyChange>> ChangesAsync(
-        Func<DateTime, Task<IReadOnlyList<KeyChange>>> ask, TimeSpan patience)
+        Func<DateTime, Task<IReadOnlyList<KeyChange>>> call, TimeSpan timeout)
     {
         try
         {
-            return await ask(DateTime.UtcNow + patience);
+            return await call(DateTime.UtcNow + timeout);
         }
         catch (RpcException)
         {
@@ -185,21 +186,21 @@ internal sealed class MemberClient : IDisposable
         }
     }
 
-    private static async Task<Answer> AnswerAsync(Func<DateTime, Task<Answer>> ask, TimeSpan patience)
+    private static async Task<CallResult> ClassifyAsync(Func<DateTime, Task<CallResult>> call, TimeSpan timeout)
     {
         try
         {
-            return await ask(DateTime.UtcNow + patience);
+            return await call(DateTime.UtcNow + timeout);
         }
         catch (RpcException failure)
         {
-            return new Answer(IsRefusal(failure) ? new Outcome.Refused() : new Outcome.Unknown(), null);
+            return new CallResult(IsRejection(failure) ? new Outcome.Rejected() : new Outcome.Unknown(), null);
         }
     }
 
     // Only errors that guarantee no effect, or requests that were never sent. Unavailable and DeadlineExceeded
     // guarantee nothing.
-    private static bool IsRefusal(RpcException failure) =>
+    private static bool IsRejection(RpcException failure) =>
         failure.StatusCode is StatusCode.InvalidArgument or StatusCode.FailedPrecondition
             or StatusCode.ResourceExhausted or StatusCode.OutOfRange or StatusCode.Unimplemented
         || failure.Status.DebugException is HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError }
@@ -208,4 +209,4 @@ internal sealed class MemberClient : IDisposable
 
 /// <param name="Outcome">The known outcome.</param>
 /// <param name="Revision">The revision of the change, or null if none is confirmed.</param>
-internal sealed record Answer(Outcome Outcome, long? Revision);
+internal sealed record CallResult(Outcome Outcome, long? Revision);

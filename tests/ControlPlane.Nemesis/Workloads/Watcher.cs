@@ -21,10 +21,10 @@ internal sealed class Watcher(
     // Every watcher receives every change, so store each only once.
     private static readonly ConcurrentDictionary<(long, string), KeyChange> Known = [];
 
-    private readonly Place[] _places = [.. Enumerable.Range(0, watchCount).Select(_ => new Place())];
+    private readonly WatchState[] _watches = [.. Enumerable.Range(0, watchCount).Select(_ => new WatchState())];
 
     /// <summary>The latest revision that all of its watches have received.</summary>
-    public long Reached => _places.Min(place => place.Reached);
+    public long Reached => _watches.Min(watch => watch.Reached);
 
     public int ResumptionCount { get; private set; }
 
@@ -32,8 +32,8 @@ internal sealed class Watcher(
 
     /// <summary>Returns one record per watch. Call only after <see cref="RunAsync"/> has completed.</summary>
     public IEnumerable<WatchRecord> RecordsThrough(long? revision) =>
-        _places.Select((place, index) => new WatchRecord(
-            watchCount == 1 ? name : $"{name}, watch {index} of its stream", prefix, 1, revision, place.Receipts));
+        _watches.Select((watch, index) => new WatchRecord(
+            watchCount == 1 ? name : $"{name}, watch {index} of its stream", prefix, 1, revision, watch.Receipts));
 
     public async Task RunAsync(CancellationToken stop)
     {
@@ -44,7 +44,7 @@ internal sealed class Watcher(
             var member = reachable[isAtHome ? home % reachable.Count : random.Next(reachable.Count)];
             try
             {
-                await FollowAsync(member, stop);
+                await WatchAsync(member, stop);
             }
             catch (Exception ended)
                 when (ended is RpcException or OperationCanceledException or InvalidOperationException)
@@ -54,21 +54,21 @@ internal sealed class Watcher(
 
             isAtHome = random.Next(3) > 0;
             await Task.WhenAny(Task.Delay(RetryAfter, stop));
-            foreach (var place in _places) place.Resume(random.Next(4) == 0 ? random.Next(RevisionsBackMax) : 0);
+            foreach (var watch in _watches) watch.Resume(random.Next(4) == 0 ? random.Next(RevisionsBackMax) : 0);
             ResumptionCount++;
         }
     }
 
-    private async Task FollowAsync(MemberClient member, CancellationToken stop)
+    private async Task WatchAsync(MemberClient member, CancellationToken stop)
     {
         using var call = member.Watches.Watch(cancellationToken: stop);
-        for (var index = 0; index < _places.Length; index++)
+        for (var index = 0; index < _watches.Length; index++)
         {
             var create = new WatchCreateRequest
             {
                 Key = ByteString.CopyFromUtf8(prefix),
                 RangeEnd = MemberClient.EndOf(prefix),
-                StartRevision = _places[index].Next,
+                StartRevision = _watches[index].Next,
                 ProgressNotify = true,
                 WatchId = index + 1,
             };
@@ -78,29 +78,29 @@ internal sealed class Watcher(
         while (await call.ResponseStream.MoveNext(stop))
         {
             var response = call.ResponseStream.Current;
-            if (response.WatchId < 1 || response.WatchId > _places.Length) return;
-            var place = _places[response.WatchId - 1];
+            if (response.WatchId < 1 || response.WatchId > _watches.Length) return;
+            var watch = _watches[response.WatchId - 1];
             if (response.Canceled)
             {
                 if (response.CompactRevision > 0)
                 {
                     CompactionCount++;
-                    place.Skip(response.CompactRevision);
+                    watch.Skip(response.CompactRevision);
                 }
 
                 return;
             }
 
-            if (response.Events.Count > 0) place.Take(response.Events);
-            else if (!response.Created && response.Header.Revision >= place.Next)
+            if (response.Events.Count > 0) watch.Receive(response.Events);
+            else if (!response.Created && response.Header.Revision >= watch.Next)
             {
-                place.Receipts.Add(new Receipt.Progress(response.Header.Revision));
+                watch.Receipts.Add(new Receipt.Progress(response.Header.Revision));
             }
         }
     }
 
     /// <summary>The position and history of one watch.</summary>
-    private sealed class Place
+    private sealed class WatchState
     {
         private long _reached;
 
@@ -117,7 +117,7 @@ internal sealed class Watcher(
             Receipts.Add(new Receipt.Resumed(Next));
         }
 
-        public void Take(IEnumerable<Event> events)
+        public void Receive(IEnumerable<Event> events)
         {
             foreach (var happened in events)
             {

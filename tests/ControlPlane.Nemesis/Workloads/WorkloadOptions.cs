@@ -24,5 +24,5 @@ internal sealed record WorkloadOptions
     public TimeSpan Pause { get; init; } = TimeSpan.FromMilliseconds(40);
 
     /// <summary>The time after which a call's outcome is unknown.</summary>
-    public TimeSpan Patience { get; init; } = TimeSpan.FromSeconds(2);
+    public TimeSpan CallTimeout { get; init; } = TimeSpan.FromSeconds(2);
 }

@@ -26,18 +26,18 @@ internal sealed class BudgetChecker(SimulatedCluster cluster)
     public void AfterTick(SimulatedMember member, SimulatedProcess process)
     {
         var node = process.Core.Node;
-        Promise.That(
+        Guarantee.That(
             process.SentSinceTick <= MessagesPerTickMax, process,
             static p => $"budget: {p.SentSinceTick} messages in one tick");
-        Promise.That(
+        Guarantee.That(
             node.LastIndex.Value - node.CompactedTo.Value <= EntriesMax, node,
             static n => $"budget: {n.LastIndex.Value - n.CompactedTo.Value} entries in memory");
         RequireWindow(process, node);
         if (process.Ticks % 16 != 0) return;
-        Promise.That(
+        Guarantee.That(
             cluster.Schedule.StepCount <= StepsPerSecondMax * (1 + (cluster.Schedule.Now / 1_000_000)), cluster,
             static c => $"budget: {c.Schedule.StepCount} steps in {c.Schedule.Now / 1_000_000} s");
-        Promise.That(
+        Guarantee.That(
             member.Directory.SizeBytes <= DiskBytesMax, member,
             static m => $"budget: {m.Name} holds {m.Directory.SizeBytes} bytes on its disk");
     }
@@ -54,7 +54,7 @@ internal sealed class BudgetChecker(SimulatedCluster cluster)
             process.CheckedLeader = (node.Leader, node.Term, process.PendingBytes);
         }
         else if (process.PendingBytes < before) process.CheckedLeader = (leader, term, process.PendingBytes);
-        else Promise.That(
+        else Guarantee.That(
             process.PendingBytes <= before + cluster.Plan.WindowBytesMax + cluster.Plan.AppendSizeBytesMax + (
                 2 * process.LargestEntryBytes),
             process,

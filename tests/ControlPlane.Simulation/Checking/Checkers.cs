@@ -24,11 +24,11 @@ internal sealed class Checkers
 
     public BudgetChecker Budgets { get; }
 
-    public void AfterTurn(SimulatedMember member, SimulatedProcess process, bool isTick)
+    public void AfterIteration(SimulatedMember member, SimulatedProcess process, bool isTick)
     {
         // Order matters: the log checker needs to know whether the member was the leader before this iteration.
-        Logs.AfterTurn(member, process);
-        Elections.AfterTurn(member, process);
+        Logs.AfterIteration(member, process);
+        Elections.AfterIteration(member, process);
         if (!isTick) return;
         ElectionChecker.AfterTick(member, process);
         Budgets.AfterTick(member, process);

@@ -12,7 +12,7 @@ internal sealed class DurableRecord
 {
     private readonly List<Term> _terms = [];
     private readonly Queue<LogWrite> _pending = new();
-    private readonly List<SnapshotMark> _received = [];
+    private readonly List<SnapshotMetadata> _received = [];
     private LogIndex _snapshot;
 
     public HardState HardState { get; private set; }
@@ -25,7 +25,7 @@ internal sealed class DurableRecord
     public void Written(LogWrite write) => _pending.Enqueue(write);
 
     /// <summary>Records a stored snapshot from a peer, from which a restart may recover.</summary>
-    public void Received(SnapshotMark mark)
+    public void Received(SnapshotMetadata mark)
     {
         _received.Add(mark);
         if (mark.Index > NewestReceived) NewestReceived = mark.Index;
@@ -49,17 +49,17 @@ internal sealed class DurableRecord
 
     /// <summary>Checks that recovery found everything that was synced, plus some prefix of the later writes.</summary>
     /// <returns>The violation, or null.</returns>
-    public string? Found(RaftNode node)
+    public string? CheckRecovery(RaftNode node)
     {
         var problem = Compare(node);
-        Become(node);
+        ResetFrom(node);
         return problem;
     }
 
     /// <summary>
     /// Resets the model to the member's state, after a start on an empty disk or a repair by the operator.
     /// </summary>
-    public void Become(RaftNode node)
+    public void ResetFrom(RaftNode node)
     {
         _pending.Clear();
         _received.Clear();
@@ -76,13 +76,13 @@ internal sealed class DurableRecord
     {
         var expected = Describe();
         var synced = HardState;
-        if (IsLike(node)) return null;
+        if (Matches(node)) return null;
         foreach (var write in _pending)
         {
             foreach (var apply in StepsOf(write))
             {
                 apply();
-                if (IsLike(node)) return null;
+                if (Matches(node)) return null;
             }
         }
 
@@ -96,7 +96,7 @@ internal sealed class DurableRecord
             $"{node.CompactedTo}..{node.LastIndex}, last term {node.TermAt(node.LastIndex)}";
     }
 
-    private bool IsLike(RaftNode node)
+    private bool Matches(RaftNode node)
     {
         if (node.LastIndex != Last || node.HardState != HardState) return false;
         for (var index = node.CompactedTo.Next; index <= Last; index = index.Next)

@@ -24,19 +24,19 @@ internal sealed class ElectionChecker(SimulatedCluster cluster, LogChecker logs)
 
     public int LeaderCount => _leaders.Count;
 
-    public void AfterTurn(SimulatedMember member, SimulatedProcess process)
+    public void AfterIteration(SimulatedMember member, SimulatedProcess process)
     {
         var node = process.Core.Node;
         // A leader that is not ready may not know the commit index yet.
-        Promise.That(
+        Guarantee.That(
             !node.IsReady || node.CommittedConfiguration.IsVoter(node.Self), member,
             static m => $"{m.Name} leads although its removal is committed");
         if (node.Role != Role.Leader || process.CheckedTerm == node.Term) return;
         process.CheckedTerm = node.Term;
-        Promise.That(
+        Guarantee.That(
             _leaders.TryAdd(node.Term, node.Self) || _leaders[node.Term] == node.Self,
             $"one leader a term: term {node.Term} has two");
-        Promise.That(
+        Guarantee.That(
             !cluster.Plan.IsStable || cluster.Nemesis.IsCalm || cluster.Schedule.Now < SettledMicroseconds
                 || _leaders.Count == 1,
             member,
@@ -50,10 +50,10 @@ internal sealed class ElectionChecker(SimulatedCluster cluster, LogChecker logs)
     /// </summary>
     public void Voted(SimulatedMember member, VoteResponse vote)
     {
-        Promise.That(
+        Guarantee.That(
             member.Durable.IsBound(vote.Term, vote.To),
             $"{member.Name} votes in term {vote.Term} before the vote is on its disk");
-        Promise.That(
+        Guarantee.That(
             _votes.TryAdd((vote.From, vote.Term), vote.To) || _votes[(vote.From, vote.Term)] == vote.To,
             $"{member.Name} votes twice in term {vote.Term}");
     }
@@ -61,10 +61,10 @@ internal sealed class ElectionChecker(SimulatedCluster cluster, LogChecker logs)
     /// <summary>Checks that the term and the self-vote are durable when a vote request is sent.</summary>
     public void Campaigned(SimulatedMember member, VoteRequest request)
     {
-        Promise.That(
+        Guarantee.That(
             member.Durable.IsBound(request.Term, request.From),
             $"{member.Name} campaigns in term {request.Term} before that is on its disk");
-        Promise.That(
+        Guarantee.That(
             _votes.TryAdd((request.From, request.Term), request.From)
                 || _votes[(request.From, request.Term)] == request.From,
             $"{member.Name} votes for itself in term {request.Term}, in which it voted for another member");
@@ -80,7 +80,7 @@ internal sealed class ElectionChecker(SimulatedCluster cluster, LogChecker logs)
         var since = process.Ticks - SilentTimeoutsMax * SimulatedMember.ElectionTicks;
         if (process.LedSinceTick > since) return;
         var configuration = node.Configuration;
-        Promise.That(
+        Guarantee.That(
             HearsMajority(configuration.Voters)
                 && (configuration.OutgoingVoters.IsEmpty || HearsMajority(configuration.OutgoingVoters)),
             $"{member.Name} leads term {node.Term} without an active quorum for {SilentTimeoutsMax} " +
@@ -90,6 +90,6 @@ internal sealed class ElectionChecker(SimulatedCluster cluster, LogChecker logs)
             voters.Count(
                 voter =>
                     voter.Id == node.Self
-                        || process.HeardAtTick.GetValueOrDefault(voter.Id, -1) >= since) * 2 > voters.Count;
+                        || process.LastContactTick.GetValueOrDefault(voter.Id, -1) >= since) * 2 > voters.Count;
     }
 }

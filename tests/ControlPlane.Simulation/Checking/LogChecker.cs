@@ -24,18 +24,18 @@ internal sealed class LogChecker(SimulatedCluster cluster)
 
     public int CommittedCount => _committed.Count - 1;
 
-    public void AfterTurn(SimulatedMember member, SimulatedProcess process)
+    public void AfterIteration(SimulatedMember member, SimulatedProcess process)
     {
         var node = process.Core.Node;
-        Promise.That(node.Snapshot.Index <= node.Applied, member, static m => $"{m.Name}: snapshot ≤ applied");
-        Promise.That(node.Applied <= node.Commit, member, static m => $"{m.Name}: applied ≤ commit");
-        Promise.That(node.Commit <= node.LastIndex, member, static m => $"{m.Name}: commit ≤ last");
-        Promise.That(node.Durable <= node.LastIndex, member, static m => $"{m.Name}: durable ≤ last");
-        Promise.That(node.Applied <= node.Durable, member, static m => $"{m.Name}: applied ≤ durable");
-        Promise.That(
+        Guarantee.That(node.Snapshot.Index <= node.Applied, member, static m => $"{m.Name}: snapshot ≤ applied");
+        Guarantee.That(node.Applied <= node.Commit, member, static m => $"{m.Name}: applied ≤ commit");
+        Guarantee.That(node.Commit <= node.LastIndex, member, static m => $"{m.Name}: commit ≤ last");
+        Guarantee.That(node.Durable <= node.LastIndex, member, static m => $"{m.Name}: durable ≤ last");
+        Guarantee.That(node.Applied <= node.Durable, member, static m => $"{m.Name}: applied ≤ durable");
+        Guarantee.That(
             node.CompactedTo <= node.Snapshot.Index, member,
             static m => $"{m.Name}: only entries in a snapshot may be compacted");
-        Promise.That(
+        Guarantee.That(
             node.ConfigurationIndex <= node.CompactedTo
                 || node.Log[node.ConfigurationIndex].Kind == EntryKind.Configuration,
             member, static m => $"{m.Name}: the active configuration must be in its log");
@@ -46,10 +46,11 @@ internal sealed class LogChecker(SimulatedCluster cluster)
         }
 
         // Entries of earlier terms are committed only indirectly, by later entries (Raft §5.4.2, figure 8).
-        Promise.That(
+        Guarantee.That(
             node.Role != Role.Leader || process.CheckedTerm != node.Term || node.TermAt(node.Commit) == node.Term,
             member, static m => $"{m.Name} commits an entry of an earlier term by counting replicas");
-        Promise.That(node.Commit > process.CheckedCommit, member, static m => $"{m.Name}: the commit index went back");
+        Guarantee.That(
+            node.Commit > process.CheckedCommit, member, static m => $"{m.Name}: the commit index went back");
         var from = process.CheckedCommit > node.CompactedTo ? process.CheckedCommit : node.CompactedTo;
         for (var index = from.Next; index <= node.Commit; index = index.Next)
         {
@@ -62,7 +63,7 @@ internal sealed class LogChecker(SimulatedCluster cluster)
             }
 
             if (node.Role == Role.Leader) CheckMajority(process, index, term);
-            Promise.That(
+            Guarantee.That(
                 _committed[(int)index.Value] == term,
                 $"committed entries never change: {member.Name} commits {term}/{index}, it was " +
                 $"{_committed[(int)index.Value]}/{index}");
@@ -71,7 +72,7 @@ internal sealed class LogChecker(SimulatedCluster cluster)
         process.CheckedCommit = node.Commit;
         process.CheckedConfiguration = node.Configuration;
         var expected = _configurations.FindLast(known => known.Index <= node.Commit).Group;
-        Promise.That(
+        Guarantee.That(
             expected is null || IsEqual(expected, node.CommittedConfiguration), member,
             static m => $"{m.Name} has a configuration other than the committed one");
     }
@@ -86,15 +87,15 @@ internal sealed class LogChecker(SimulatedCluster cluster)
         {
             if (_entries.TryGetValue((entry.Index, entry.Term), out var known))
             {
-                Promise.That(
-                    known.Print == PrintOf(entry), entry, static e => $"logs match: two entries are called {e}");
-                Promise.That(
+                Guarantee.That(
+                    known.Print == FingerprintOf(entry), entry, static e => $"logs match: two entries are called {e}");
+                Guarantee.That(
                     previous is null || known.PreviousTerm == Term.Zero || known.PreviousTerm == previous, entry,
                     static e => $"logs match: {e} follows two different entries");
             }
             else
             {
-                _entries.Add((entry.Index, entry.Term), (previous ?? Term.Zero, PrintOf(entry)));
+                _entries.Add((entry.Index, entry.Term), (previous ?? Term.Zero, FingerprintOf(entry)));
             }
 
             previous = entry.Term;
@@ -117,7 +118,7 @@ internal sealed class LogChecker(SimulatedCluster cluster)
             return;
         }
 
-        Promise.That(
+        Guarantee.That(
             member.Durable.Holds(accepted.Match, term), (member, term, accepted),
             static it => $"{it.member.Name} acknowledges {it.term}/{it.accepted.Match} before it is on its disk");
         // A leader's log is append-only, so it can be checked now if that leader is still in the term.
@@ -127,7 +128,7 @@ internal sealed class LogChecker(SimulatedCluster cluster)
             return;
         }
 
-        Promise.That(
+        Guarantee.That(
             leader.TermAt(accepted.Match) == term, (member, term, accepted),
             static it =>
                 $"{it.member.Name} acknowledges {it.term}/{it.accepted.Match}, which its leader does not have");
@@ -139,7 +140,7 @@ internal sealed class LogChecker(SimulatedCluster cluster)
         for (var index = node.CompactedTo.Next; index.Value < (ulong)_committed.Count; index = index.Next)
         {
             var term = _committed[(int)index.Value];
-            Promise.That(
+            Guarantee.That(
                 term == Term.Zero || node.TermAt(index) == term,
                 $"leaders are complete: {member.Name} leads term {node.Term} without {term}/{index}");
         }
@@ -162,7 +163,7 @@ internal sealed class LogChecker(SimulatedCluster cluster)
         {
             if (member.Durable.TermAt(index) is not { } term || !IsCommitted(index, term)) continue;
             var offset = (int)(index.Value - first.Value);
-            Promise.That(
+            Guarantee.That(
                 offset < entries.Count && entries[offset].Term == term,
                 $"committed entries stay: {member.Name} truncates at {first}, and with it {term}/{index}");
         }
@@ -173,7 +174,7 @@ internal sealed class LogChecker(SimulatedCluster cluster)
         // The iteration may have committed the entry before it changed the configuration.
         var configuration = process.Core.Node.Configuration;
         if (IsOnMajority(configuration, index, term) || IsOnMajority(process.CheckedConfiguration, index, term)) return;
-        throw new BrokenPromiseException(
+        throw new GuaranteeViolationException(
             $"committed entries are on a majority of disks: {term}/{index} is on " +
             $"{configuration.Voters.Count(voter => Holds(voter, index, term))} of {configuration.Voters.Length}");
     }
@@ -196,7 +197,7 @@ internal sealed class LogChecker(SimulatedCluster cluster)
     private bool Holds(Member voter, LogIndex index, Term term) =>
         cluster.Find(voter.Id)?.Durable.Holds(index, term) == true;
 
-    private static ulong PrintOf(Entry entry)
+    private static ulong FingerprintOf(Entry entry)
     {
         var print = default(Fingerprint);
         print.Add((ulong)entry.Kind);

@@ -27,7 +27,7 @@ internal sealed class StateChecker
 
     public Revision Newest { get; private set; }
 
-    public void Began(SimulatedMember member, SimulatedProcess process)
+    public void OnStarted(SimulatedMember member, SimulatedProcess process)
     {
         process.CheckedRevision = process.RestoredRevision = process.View.Revision;
         RequireHash(member, process.View);
@@ -36,9 +36,10 @@ internal sealed class StateChecker
     public void Published(SimulatedMember member, SimulatedProcess process)
     {
         var view = process.View;
-        Promise.That(view.Revision >= process.CheckedRevision, member, static m => $"{m.Name}: the revision went back");
+        Guarantee.That(
+            view.Revision >= process.CheckedRevision, member, static m => $"{m.Name}: the revision went back");
         RequireHash(member, view);
-        if (view.Revision > process.CheckedRevision) Follow(member, process, view);
+        if (view.Revision > process.CheckedRevision) CheckChanges(member, process, view);
         process.CheckedRevision = view.Revision;
         if (view.Revision > Newest) Newest = view.Revision;
         var index = process.Core.Node.Applied.Value;
@@ -49,13 +50,13 @@ internal sealed class StateChecker
     /// Returns the fingerprint of a revision's changes on the first member that applied it, or null if they were
     /// compacted before a client could see them.
     /// </summary>
-    public ulong? PrintOf(Revision revision) => _changes.TryGetValue(revision, out var print) ? print : null;
+    public ulong? FingerprintOf(Revision revision) => _changes.TryGetValue(revision, out var print) ? print : null;
 
     /// <summary>Checks that a state that a client read matches the members' state at that revision.</summary>
     public void RequireHash(SimulatedMember member, StoreView view)
     {
         if (_hashes.TryAdd(view.Revision, view.StateHash)) return;
-        Promise.That(
+        Guarantee.That(
             _hashes[view.Revision] == view.StateHash, (member, view),
             static it => $"{it.member.Name}: another state at revision {it.view.Revision}");
     }
@@ -65,17 +66,17 @@ internal sealed class StateChecker
     {
         if (_modelled != view.Revision) return;
         var records = view.Range(default, null).ToList();
-        Promise.That(
+        Guarantee.That(
             records.Count == _model.Count, $"the changes add up to {_model.Count} records, not to {records.Count}");
         foreach (var record in records)
         {
-            Promise.That(
+            Guarantee.That(
                 _model.TryGetValue(NameOf(record.Key), out var expected) && IsEqual(record, expected),
                 $"the changes do not add up to {NameOf(record.Key)} at revision {record.Modified}");
         }
     }
 
-    public static ulong PrintOf(IEnumerable<Change> changes)
+    public static ulong FingerprintOf(IEnumerable<Change> changes)
     {
         var print = default(Fingerprint);
         foreach (var change in changes)
@@ -92,7 +93,7 @@ internal sealed class StateChecker
         return print.Value;
     }
 
-    private void Follow(SimulatedMember member, SimulatedProcess process, StoreView view)
+    private void CheckChanges(SimulatedMember member, SimulatedProcess process, StoreView view)
     {
         if (view.ReadChanges(process.CheckedRevision, int.MaxValue) is not ChangesOutcome.Read read)
         {
@@ -101,21 +102,21 @@ internal sealed class StateChecker
             return;
         }
 
-        Promise.That(read.Through == view.Revision, member, static m => $"{m.Name}: changes end before the revision");
+        Guarantee.That(read.Through == view.Revision, member, static m => $"{m.Name}: changes end before the revision");
         var changes = read.Changes;
         for (var from = 0; from < changes.Count;)
         {
             var revision = changes[from].Revision;
             var end = from + 1;
             while (end < changes.Count && changes[end].Revision == revision) end++;
-            var print = PrintOf(changes.Skip(from).Take(end - from));
+            var print = FingerprintOf(changes.Skip(from).Take(end - from));
             if (_changes.TryAdd(revision, print) && revision > _modelled)
             {
                 for (var i = from; i < end; i++) Model(changes[i]);
                 _modelled = revision;
             }
 
-            Promise.That(
+            Guarantee.That(
                 _changes[revision] == print, (member, revision),
                 static it => $"{it.member.Name}: other changes at revision {it.revision}");
             from = end;
@@ -126,15 +127,15 @@ internal sealed class StateChecker
     {
         var key = NameOf(change.Key);
         _model.TryGetValue(key, out var before);
-        Promise.That(change.Revision == _modelled.Next, change, static c => $"revision {c.Revision} is out of order");
-        Promise.That(
+        Guarantee.That(change.Revision == _modelled.Next, change, static c => $"revision {c.Revision} is out of order");
+        Guarantee.That(
             (before is null && change.Previous is null)
                 || (before is not null && change.Previous is { } previous && IsEqual(previous, before)),
             (key, change),
             static it => $"the change of {it.key} at revision {it.change.Revision} does not continue what was there");
         if (change.Current is { } record)
         {
-            Promise.That(
+            Guarantee.That(
                 record.Modified == change.Revision && record.Created == (before?.Created ?? change.Revision)
                     && record.Version == (before?.Version ?? 0) + 1,
                 (key, change),
@@ -172,7 +173,7 @@ internal sealed class StateChecker
     private void RequireSessions(SimulatedMember member, SimulatedProcess process, ulong index)
     {
         var print = default(Fingerprint);
-        var image = process.Core.State.TakeImage(null!);
+        var image = process.Core.State.CaptureImage(null!);
         foreach (var session in image.Sessions.Sessions)
         {
             print.Add(session.Origin.Value);
@@ -184,7 +185,7 @@ internal sealed class StateChecker
         foreach (var lease in image.View.Leases) print.Add((ulong)lease.Id.Value);
         print.Add((ulong)image.View.CompactionFloor.Value);
         if (_sessions.TryAdd(index, print.Value)) return;
-        Promise.That(
+        Guarantee.That(
             _sessions[index] == print.Value, (member, index),
             static it => $"{it.member.Name}: other sessions, leases or floor at index {it.index}");
     }

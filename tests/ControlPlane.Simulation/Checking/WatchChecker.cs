@@ -14,7 +14,7 @@ internal sealed class WatchChecker(SimulatedCluster cluster, SimulatedMember hom
 {
     private SimulatedMember _member = home;
     private Revision _cursor;
-    private (SimulatedProcess? Process, int PublishedCount) _heard;
+    private (SimulatedProcess? Process, int PublishedCount) _lastPolled;
 
     public int EventCount { get; private set; }
 
@@ -22,18 +22,18 @@ internal sealed class WatchChecker(SimulatedCluster cluster, SimulatedMember hom
 
     public SimulatedMember Member => _member;
 
-    public bool HasHeardAll => _cursor >= cluster.Checkers.States.Newest;
+    public bool IsCaughtUp => _cursor >= cluster.Checkers.States.Newest;
 
-    public void Begin() => cluster.Schedule.After(cluster.Random.Between(20_000, 600_000), () =>
+    public void Start() => cluster.Schedule.After(cluster.Random.Between(20_000, 600_000), () =>
     {
-        if (_member.IsRetired || cluster.Random.Chance(0.03)) _member = cluster.Random.Pick(cluster.Members);
+        if (_member.IsRetired || cluster.Random.NextBool(0.03)) _member = cluster.Random.Pick(cluster.Members);
         if (_member.Running is { } process && _member.PausedUntil <= cluster.Schedule.Now
-            && _heard != (process, process.PublishedCount))
+            && _lastPolled != (process, process.PublishedCount))
         {
             Poll(process);
         }
 
-        Begin();
+        Start();
     });
 
     private void Poll(SimulatedProcess process)
@@ -43,12 +43,12 @@ internal sealed class WatchChecker(SimulatedCluster cluster, SimulatedMember hom
         switch (view.ReadChanges(_cursor, cluster.Nemesis.IsCalm ? 1_000 : cluster.Random.Below(6) + 1))
         {
             case ChangesOutcome.Read read:
-                Take(view, read);
+                Receive(view, read);
                 break;
             case ChangesOutcome.Compacted(var floor):
-                Promise.That(
+                Guarantee.That(
                     floor > _cursor, $"a watch at {_member.Name} from {_cursor} reports {floor} as compacted");
-                Promise.That(
+                Guarantee.That(
                     floor <= view.CompactionFloor || floor <= process.RestoredRevision,
                     $"a watch at {_member.Name} reports {floor} as compacted, but only {view.CompactionFloor} " +
                     $"is, and the state was restored at {process.RestoredRevision}");
@@ -58,21 +58,21 @@ internal sealed class WatchChecker(SimulatedCluster cluster, SimulatedMember hom
         }
 
         // Changes that do not fit one response are read without waiting for another publish.
-        if (_cursor >= view.Revision) _heard = (process, published);
+        if (_cursor >= view.Revision) _lastPolled = (process, published);
     }
 
-    private void Take(StoreView view, ChangesOutcome.Read read)
+    private void Receive(StoreView view, ChangesOutcome.Read read)
     {
         if (_cursor >= view.Revision)
         {
             // The cursor came from a member that is further ahead, or there is nothing new.
-            Promise.That(
+            Guarantee.That(
                 read.Changes.Count == 0 && read.Through == _cursor,
                 $"a watch at {_member.Name} goes back from {_cursor} to {read.Through}");
             return;
         }
 
-        Promise.That(
+        Guarantee.That(
             read.Through > _cursor && read.Through <= view.Revision,
             $"a watch at {_member.Name} is stuck at {_cursor} although revision {view.Revision} is there");
         var at = 0;
@@ -80,15 +80,15 @@ internal sealed class WatchChecker(SimulatedCluster cluster, SimulatedMember hom
         {
             var from = at;
             while (at < read.Changes.Count && read.Changes[at].Revision == revision) at++;
-            if (cluster.Checkers.States.PrintOf(revision) is not { } expected) continue;
-            Promise.That(at > from, $"a watch at {_member.Name} has a gap at revision {revision}");
-            Promise.That(
-                StateChecker.PrintOf(read.Changes.Skip(from).Take(at - from)) == expected,
+            if (cluster.Checkers.States.FingerprintOf(revision) is not { } expected) continue;
+            Guarantee.That(at > from, $"a watch at {_member.Name} has a gap at revision {revision}");
+            Guarantee.That(
+                StateChecker.FingerprintOf(read.Changes.Skip(from).Take(at - from)) == expected,
                 $"a watch at {_member.Name} gets different changes at revision {revision}");
             EventCount += at - from;
         }
 
-        Promise.That(
+        Guarantee.That(
             at == read.Changes.Count,
             $"a watch at {_member.Name} from {_cursor} gets a change out of order: revision " +
             $"{(at < read.Changes.Count ? read.Changes[at].Revision : Revision.Zero)}");

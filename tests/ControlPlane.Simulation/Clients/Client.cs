@@ -21,16 +21,16 @@ internal sealed class Client(SimulatedCluster cluster, Workload workload, int nu
     private int _writeCount;
     private int _listNumber;
 
-    public void Begin() =>
+    public void Start() =>
         cluster.Schedule.After(cluster.Random.Between(1_000, cluster.Plan.ThinkMicrosecondsMax), () =>
     {
         if (workload.IsStopped) return;
-        if (cluster.Random.Chance(0.2)) _member = cluster.Random.Pick(cluster.Members);
+        if (cluster.Random.NextBool(0.2)) _member = cluster.Random.Pick(cluster.Members);
         if (!TryAct())
         {
             // The member is down.
             _member = cluster.Random.Pick(cluster.Members);
-            Begin();
+            Start();
         }
     });
 
@@ -68,7 +68,7 @@ internal sealed class Client(SimulatedCluster cluster, Workload workload, int nu
                 Record(key, new Request.Read(), invoked, new Outcome.Found(Values.TokenOf(_lastSeen[key])));
             }
 
-            Begin();
+            Start();
         });
     }
 
@@ -88,7 +88,7 @@ internal sealed class Client(SimulatedCluster cluster, Workload workload, int nu
         var token = Token();
         Compare compare = expected is null
             ? new Compare.Version(bytes, Comparison.Equal, 0)
-            : cluster.Random.Chance(0.5)
+            : cluster.Random.NextBool(0.5)
                 ? new Compare.Value(bytes, Comparison.Equal, expected.Value)
                 : new Compare.ModifiedRevision(bytes, Comparison.Equal, expected.Modified);
         return TryTransact(
@@ -112,14 +112,14 @@ internal sealed class Client(SimulatedCluster cluster, Workload workload, int nu
                     Record(key, request, invoked, result.Succeeded ? new Outcome.Done() : FoundBy(key, result));
                     break;
                 case ProposalOutcome.NotLeader or ProposalOutcome.Rejected:
-                    Record(key, request, invoked, new Outcome.Refused());
+                    Record(key, request, invoked, new Outcome.Rejected());
                     break;
                 default:
                     workload.Record(Call.Unanswered(number, key, request, invoked));
                     break;
             }
 
-            Begin();
+            Start();
         });
     }
 
@@ -140,7 +140,7 @@ internal sealed class Client(SimulatedCluster cluster, Workload workload, int nu
         {
             if (view is null)
             {
-                Begin();
+                Start();
                 return;
             }
 
@@ -167,9 +167,9 @@ internal sealed class Client(SimulatedCluster cluster, Workload workload, int nu
                         break;
                 }
 
-                Begin();
+                Start();
             });
-            if (!isProposed) Begin();
+            if (!isProposed) Start();
         });
     }
 

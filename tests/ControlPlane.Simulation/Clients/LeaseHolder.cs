@@ -19,13 +19,13 @@ internal sealed class LeaseHolder
     private readonly SimulatedCluster _cluster;
     private readonly Workload _workload;
     private readonly int _number;
-    private Holding? _holding;
+    private HeldLease? _holding;
     private int _holdingCount;
 
     public LeaseHolder(SimulatedCluster cluster, Workload workload, int number)
     {
         (_cluster, _workload, _number) = (cluster, workload, number);
-        cluster.Checkers.States.Changed += Follow;
+        cluster.Checkers.States.Changed += OnChange;
     }
 
     public int RenewalCount { get; private set; }
@@ -33,17 +33,17 @@ internal sealed class LeaseHolder
     /// <summary>True if the last lease has expired or was never granted.</summary>
     public bool IsOver => _holding is not { IsKeyThere: true };
 
-    public void Begin() => _cluster.Schedule.After(_cluster.Random.Between(10_000, 1_500_000), () =>
+    public void Start() => _cluster.Schedule.After(_cluster.Random.Between(10_000, 1_500_000), () =>
     {
         if (_workload.IsStopped) return;
         // Wait for the previous lease's key to be deleted, so that each deletion belongs to one lease.
         if (!IsOver)
         {
-            Begin();
+            Start();
             return;
         }
 
-        var holding = _holding = new Holding(
+        var holding = _holding = new HeldLease(
             new LeaseId((_number * 1_000) + ++_holdingCount), _cluster.Random.Between(1, 3),
             $"lease{_number}.{_holdingCount}", _cluster.Random.Below(5));
         holding.RenewedAt = _cluster.Schedule.Now;
@@ -51,12 +51,12 @@ internal sealed class LeaseHolder
             Member(), new GrantLease(holding.Lease, holding.TimeToLiveSeconds), outcome =>
         {
             if (outcome is ProposalOutcome.Committed(LeaseResult { Unknown.IsEmpty: true })) PutKey(holding);
-            else Begin();
+            else Start();
         });
-        if (!isProposed) Begin();
+        if (!isProposed) Start();
     });
 
-    private void PutKey(Holding holding)
+    private void PutKey(HeldLease holding)
     {
         var key = Encoding.UTF8.GetBytes(holding.Key);
         // An expiring lease deletes all its keys in one revision.
@@ -70,16 +70,16 @@ internal sealed class LeaseHolder
                             new Operation.Put(Encoding.UTF8.GetBytes($"{holding.Key}+{number}"), key, holding.Lease))],
             []);
         var isProposed = _workload.TryPropose(Member(), transaction, outcome => Continue(holding));
-        if (!isProposed) Begin();
+        if (!isProposed) Start();
     }
 
-    private void Continue(Holding holding) =>
+    private void Continue(HeldLease holding) =>
         _cluster.Schedule.After(_cluster.Random.Between(100_000, MicrosecondsPerSecond), () =>
     {
         if (_workload.IsStopped) return;
         if (holding.RenewalsLeft-- <= 0)
         {
-            Begin();
+            Start();
             return;
         }
 
@@ -91,7 +91,7 @@ internal sealed class LeaseHolder
                 RenewalCount++;
                 // The renewal took effect between the call and the response, so only the call time is a safe bound.
                 holding.RenewedAt = Math.Max(holding.RenewedAt, invokedAt);
-                Promise.That(
+                Guarantee.That(
                     holding.EndedAt is not { } ended || ended >= invokedAt, holding,
                     static h => $"a lease that ended is not renewed: {h.Key}");
             }
@@ -101,7 +101,7 @@ internal sealed class LeaseHolder
         if (!isProposed) Continue(holding);
     });
 
-    private void Follow(Change change)
+    private void OnChange(Change change)
     {
         if (_holding is not { } holding || Encoding.UTF8.GetString(change.Key.Span) != holding.Key) return;
         holding.IsKeyThere = change.Current is not null;
@@ -111,7 +111,7 @@ internal sealed class LeaseHolder
         if (_cluster.Plan.HasClockJumps) return;
         var lived = _cluster.Schedule.Now - holding.RenewedAt;
         var least = holding.TimeToLiveSeconds * MicrosecondsPerSecond * (1 - _cluster.Plan.DriftMax);
-        Promise.That(lived >= least, (holding, lived),
+        Guarantee.That(lived >= least, (holding, lived),
             static it =>
                 $"leases are never early: {it.holding.Key} of {it.holding.TimeToLiveSeconds} s ended " +
                 $"{it.lived / 1_000_000.0:F3} s after it was renewed");
@@ -119,7 +119,7 @@ internal sealed class LeaseHolder
 
     private SimulatedMember Member() => _cluster.Random.Pick(_cluster.Members);
 
-    private sealed class Holding(LeaseId lease, long timeToLiveSeconds, string key, int renewalCount)
+    private sealed class HeldLease(LeaseId lease, long timeToLiveSeconds, string key, int renewalCount)
     {
         public LeaseId Lease { get; } = lease;
 

@@ -18,12 +18,12 @@ internal sealed class Operator(SimulatedCluster cluster, Workload workload)
 
     public int ChangeCount { get; private set; }
 
-    public void Begin() => cluster.Schedule.After(
+    public void Start() => cluster.Schedule.After(
         cluster.Random.Between(cluster.Plan.ChangeMicrosecondsMax / 10, cluster.Plan.ChangeMicrosecondsMax), () =>
     {
         if (workload.IsStopped) return;
         Change();
-        Begin();
+        Start();
     });
 
     private void Change()
@@ -34,15 +34,15 @@ internal sealed class Operator(SimulatedCluster cluster, Workload workload)
                 Add();
                 break;
             case < 6:
-                Ask(new MembershipRequest.Promote(cluster.Random.Pick(cluster.Members).Id));
+                Submit(new MembershipRequest.Promote(cluster.Random.Pick(cluster.Members).Id));
                 break;
             case 6:
-                Ask(new MembershipRequest.Remove(cluster.Random.Pick(cluster.Members).Id));
+                Submit(new MembershipRequest.Remove(cluster.Random.Pick(cluster.Members).Id));
                 break;
             default:
-                Ask(
+                Submit(
                     new MembershipRequest.MoveLeader(
-                        cluster.Random.Chance(0.5) ? null : cluster.Random.Pick(cluster.Members).Id));
+                        cluster.Random.NextBool(0.5) ? null : cluster.Random.Pick(cluster.Members).Id));
                 break;
         }
     }
@@ -50,7 +50,7 @@ internal sealed class Operator(SimulatedCluster cluster, Workload workload)
     private void Add()
     {
         var name = $"s{++_number}";
-        Ask(new MembershipRequest.AddLearner(name, $"{name}:1"), done =>
+        Submit(new MembershipRequest.AddLearner(name, $"{name}:1"), done =>
         {
             // The new host starts a little later, with an empty disk.
             var id = new ReplicaId(done.Member.Id.Value);
@@ -62,20 +62,21 @@ internal sealed class Operator(SimulatedCluster cluster, Workload workload)
     public void ChangeAt(SimulatedMember member)
     {
         var name = $"s{++_number}";
-        Ask(
+        Submit(
             member,
-            cluster.Random.Chance(0.5)
+            cluster.Random.NextBool(0.5)
                 ? new MembershipRequest.AddLearner(name, $"{name}:1")
                 : new MembershipRequest.Remove(cluster.Random.Pick(cluster.Members).Id));
     }
 
-    private void Ask(MembershipRequest request, Action<MembershipOutcome.Done>? done = null) =>
-        Ask(cluster.Random.Pick(cluster.Members), request, done);
+    private void Submit(MembershipRequest request, Action<MembershipOutcome.Done>? done = null) =>
+        Submit(cluster.Random.Pick(cluster.Members), request, done);
 
-    private void Ask(SimulatedMember member, MembershipRequest request, Action<MembershipOutcome.Done>? done = null) =>
-        member.Post(new TurnInput.ChangeMembers(request, outcome =>
+    private void Submit(
+        SimulatedMember member, MembershipRequest request, Action<MembershipOutcome.Done>? done = null) =>
+        member.Post(new ReplicaInput.ChangeMembers(request, outcome =>
         {
-            cluster.Trace.Story?.Add($"{request}: {outcome}");
+            cluster.Trace.EventLog?.Add($"{request}: {outcome}");
             if (outcome is not MembershipOutcome.Done made) return;
             ChangeCount++;
             done?.Invoke(made);

@@ -68,11 +68,11 @@ internal sealed class Workload
 
     public bool AreLeasesOver => _holders.All(holder => holder.IsOver);
 
-    public void Begin()
+    public void Start()
     {
-        foreach (var client in _clients) client.Begin();
-        foreach (var holder in _holders) holder.Begin();
-        if (_cluster.Plan.HasMembershipChanges) _operator.Begin();
+        foreach (var client in _clients) client.Start();
+        foreach (var holder in _holders) holder.Start();
+        if (_cluster.Plan.HasMembershipChanges) _operator.Start();
         WriteSometimes();
         CompactSometimes();
     }
@@ -82,7 +82,7 @@ internal sealed class Workload
     public void ChangeAt(SimulatedMember member) => _operator.ChangeAt(member);
 
     /// <summary>Fails the pending calls of a process that has exited.</summary>
-    public void Ended(SimulatedProcess process)
+    public void OnProcessExited(SimulatedProcess process)
     {
         if (!_waiting.Remove(process, out var waiting)) return;
         foreach (var lost in waiting) lost();
@@ -96,10 +96,10 @@ internal sealed class Workload
     {
         if (member.Running is not { } process) return false;
         var call = Open(process, () => complete(null));
-        member.Post(new TurnInput.Propose(CommandCodec.Encode(command), outcome =>
+        member.Post(new ReplicaInput.Propose(CommandCodec.Encode(command), outcome =>
         {
-            Promise.That(process.IsAlive, "a dead process must not respond to clients");
-            Promise.That(call.TryEnd(), "each call completes once");
+            Guarantee.That(process.IsAlive, "a dead process must not respond to clients");
+            Guarantee.That(call.TryEnd(), "each call completes once");
             complete(outcome);
         }));
         return true;
@@ -113,9 +113,9 @@ internal sealed class Workload
         if (member.Running is not { } process) return false;
         var seen = Seen;
         var call = Open(process, () => complete(null));
-        member.Post(new TurnInput.Read(view =>
+        member.Post(new ReplicaInput.Read(view =>
         {
-            Promise.That(call.TryEnd(), "each call completes once");
+            Guarantee.That(call.TryEnd(), "each call completes once");
             if (view is not null) Check(member, view, seen);
             complete(view);
         }));
@@ -130,7 +130,7 @@ internal sealed class Workload
     /// </summary>
     public void Completed(string operation, Revision revision, Revision seenAtStart, bool isWrite)
     {
-        Promise.That(isWrite ? revision > seenAtStart : revision >= seenAtStart, (operation, revision, seenAtStart),
+        Guarantee.That(isWrite ? revision > seenAtStart : revision >= seenAtStart, (operation, revision, seenAtStart),
             static it =>
                 $"linearizable: {it.operation} ended at revision {it.revision}, but {it.seenAtStart} was seen " +
                 "before it began");
@@ -148,20 +148,20 @@ internal sealed class Workload
             switch (write.Outcome)
             {
                 case ProposalOutcome.Committed(TransactionResult result):
-                    Promise.That(
+                    Guarantee.That(
                         record is not null, write, static w => $"acknowledged writes survive: {w.Name} is gone");
-                    Promise.That(
+                    Guarantee.That(
                         record!.Modified == result.Revision, write,
                         static w => $"acknowledged writes keep their revision: {w.Name}");
                     break;
                 case ProposalOutcome.NotLeader or ProposalOutcome.Rejected:
-                    Promise.That(
+                    Guarantee.That(
                         record is null, write,
                         static w => $"rejected writes never apply: {w.Name} is there after {w.Outcome}");
                     break;
             }
 
-            Promise.That(record is null or { Version: 1 }, write, static w => $"a write is applied once: {w.Name}");
+            Guarantee.That(record is null or { Version: 1 }, write, static w => $"a write is applied once: {w.Name}");
         }
 
         var now = _cluster.Schedule.Now;
@@ -176,7 +176,7 @@ internal sealed class Workload
         }
 
         var verdict = LinearizabilityChecker.Check(_history);
-        Promise.That(verdict is Verdict.Linearizable, $"the history is linearizable: {verdict}");
+        Guarantee.That(verdict is Verdict.Linearizable, $"the history is linearizable: {verdict}");
     }
 
     public string Describe() =>
@@ -194,7 +194,7 @@ internal sealed class Workload
         _readCount++;
         Completed("a read", view.Revision, seen, isWrite: false);
         _cluster.Checkers.States.RequireHash(member, view);
-        if (_cluster.Random.Chance(0.1)
+        if (_cluster.Random.NextBool(0.1)
             && view.At(new Revision(Math.Max(0, view.Revision.Value - _cluster.Random.Below(12)))) is { } earlier)
         {
             _cluster.Checkers.States.RequireHash(member, earlier);
@@ -203,7 +203,7 @@ internal sealed class Workload
         // A write's two keys are both present or both absent.
         if (view.Get(Encoding.UTF8.GetBytes(LastKey)) is { } last)
         {
-            Promise.That(view.Get(last.Value.Span) is not null, "a transaction is atomic");
+            Guarantee.That(view.Get(last.Value.Span) is not null, "a transaction is atomic");
         }
     }
 
@@ -217,8 +217,8 @@ internal sealed class Workload
             {
                 if (IsStopped) return;
                 // Entries that it accepts without followers are truncated later.
-                if (_cluster.Random.Chance(0.4)) TryRead(member, static _ => { });
-                else Write(_cluster.Random.Chance(0.5) ? member : _cluster.Random.Pick(_cluster.Members));
+                if (_cluster.Random.NextBool(0.4)) TryRead(member, static _ => { });
+                else Write(_cluster.Random.NextBool(0.5) ? member : _cluster.Random.Pick(_cluster.Members));
             });
         }
     }
@@ -256,7 +256,7 @@ internal sealed class Workload
         _writes.Add(write);
         var seen = Seen;
         // Occasionally write more keys in one revision than a watcher reads at once.
-        var others = _cluster.Random.Chance(0.2) ? _cluster.Random.Below(12) : 0;
+        var others = _cluster.Random.NextBool(0.2) ? _cluster.Random.Below(12) : 0;
         Transaction transaction = new(
             [],
             [
@@ -282,12 +282,12 @@ internal sealed class Workload
         return write;
     }
 
-    private OpenCall Open(SimulatedProcess process, Action lost)
+    private PendingCall Open(SimulatedProcess process, Action lost)
     {
-        var call = new OpenCall();
+        var call = new PendingCall();
         if (!_waiting.TryGetValue(process, out var waiting)) _waiting.Add(process, waiting = []);
         // Remove completed calls periodically, so that the list stays proportional to the pending ones.
-        if (waiting.Count > 256) waiting.RemoveAll(static ended => ((OpenCall)ended.Target!).HasEnded);
+        if (waiting.Count > 256) waiting.RemoveAll(static ended => ((PendingCall)ended.Target!).HasEnded);
         call.Lost = lost;
         waiting.Add(call.Lose);
         return call;
@@ -302,7 +302,7 @@ internal sealed class Workload
         public ProposalOutcome? Outcome { get; set; }
     }
 
-    private sealed class OpenCall
+    private sealed class PendingCall
     {
         public bool HasEnded { get; private set; }
 

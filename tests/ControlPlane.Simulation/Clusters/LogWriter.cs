@@ -69,7 +69,8 @@ internal sealed class LogWriter(
         }
         catch (StorageFullException full)
         {
-            Promise.That(member.Directory.IsFull || member.Directory.HasFailed, $"{member.Name} has space for its log");
+            Guarantee.That(member.Directory.IsFull || member.Directory.HasFailed,
+                $"{member.Name} has space for its log");
             SetFull(full.Message);
             if (work.NewBase is not null) SetFull(null);
             // Compaction is retried after the next snapshot.
@@ -81,7 +82,7 @@ internal sealed class LogWriter(
     {
         if (_isFull == problem is not null) return;
         _isFull = problem is not null;
-        member.Post(new TurnInput.DiskFull(problem));
+        member.Post(new ReplicaInput.DiskFull(problem));
     }
 
     private void SyncAll()
@@ -90,7 +91,7 @@ internal sealed class LogWriter(
         {
             disk.Sync();
             for (var i = 0; i < _written.Count; i++) member.Durable.Synced();
-            member.Post(new TurnInput.Durable(_written[^1].Number));
+            member.Post(new ReplicaInput.Durable(_written[^1].Number));
             foreach (var write in _written) PendingBytes -= SizeOf(write);
             _written.Clear();
         }

@@ -13,7 +13,7 @@ namespace ControlPlane.Simulation.Clusters;
 internal sealed class SimulatedCluster
 {
     private const long CalmMicrosecondsMax = 60_000_000;
-    private const long GlanceMicroseconds = 50_000;
+    private const long PollMicroseconds = 50_000;
 
     private readonly List<SimulatedMember> _members = [];
     private readonly Dictionary<ReplicaId, SimulatedMember> _byId = [];
@@ -22,12 +22,12 @@ internal sealed class SimulatedCluster
     private readonly List<WatchChecker> _watchers = [];
     private readonly Workload _workload;
 
-    /// <param name="isTold">True to keep the event log in <see cref="Trace"/>. Does not affect the run.</param>
-    public SimulatedCluster(ulong seed, bool isTold)
+    /// <param name="keepsLog">True to keep the event log in <see cref="Trace"/>. Does not affect the run.</param>
+    public SimulatedCluster(ulong seed, bool keepsLog)
     {
         Random = new SeededRandom(seed);
-        Plan = WorldPlan.Draw(Random);
-        Trace = new Trace(Schedule, isTold);
+        Plan = WorldPlan.Generate(Random);
+        Trace = new Trace(Schedule, keepsLog);
         Checkers = new Checkers(this);
         Network = new Network(this);
         Nemesis = new Nemesis(this);
@@ -93,16 +93,16 @@ internal sealed class SimulatedCluster
             this, new ClusterIdentity(new MemberIdentity(_clusterId, id.Value, name), group));
         Add(member);
         member.Start();
-        _watchers[^1].Begin();
+        _watchers[^1].Start();
     }
 
     /// <summary>Called when a member learns that a configuration is committed.</summary>
-    public void Followed(Configuration committed)
+    public void OnConfigurationCommitted(Configuration committed)
     {
         foreach (var id in committed.Removed) _removed.Add(id);
         foreach (var member in committed.Members)
         {
-            Promise.That(
+            Guarantee.That(
                 !committed.Removed.Contains(member.Id), member, static m => $"ids are never used again: {m.Name}");
         }
     }
@@ -111,7 +111,7 @@ internal sealed class SimulatedCluster
     public void Retire(SimulatedMember member)
     {
         if (!_members.Remove(member)) return;
-        Trace.Story?.Add($"{member.Name} learns that it was removed");
+        Trace.EventLog?.Add($"{member.Name} learns that it was removed");
         member.Retire();
     }
 
@@ -126,7 +126,7 @@ internal sealed class SimulatedCluster
     }
 
     /// <summary>Fails the pending calls of a process that has exited.</summary>
-    public void Ended(SimulatedProcess process) => _workload.Ended(process);
+    public void OnProcessExited(SimulatedProcess process) => _workload.OnProcessExited(process);
 
     /// <summary>
     /// Runs the fault phase, and then a fault-free phase in which the cluster must converge and serve.
@@ -137,9 +137,9 @@ internal sealed class SimulatedCluster
         try
         {
             foreach (var member in _members) member.Start();
-            _workload.Begin();
-            foreach (var watcher in _watchers) watcher.Begin();
-            Nemesis.Begin();
+            _workload.Start();
+            foreach (var watcher in _watchers) watcher.Start();
+            Nemesis.Start();
             while (Schedule.Now < Plan.FaultyMicroseconds) Step();
             Nemesis.Stop();
             _workload.Stop();
@@ -150,7 +150,7 @@ internal sealed class SimulatedCluster
             Await(
                 () =>
                     Group is { Count: > 0 } group
-                        && _watchers.All(watcher => watcher.HasHeardAll || !group.Contains(watcher.Member)),
+                        && _watchers.All(watcher => watcher.IsCaughtUp || !group.Contains(watcher.Member)),
                 "delivers the last change to watchers");
             var view = Group[0].Running!.View;
             _workload.CheckOutcomes(view);
@@ -175,17 +175,17 @@ internal sealed class SimulatedCluster
         _watchers.Add(new WatchChecker(this, member));
     }
 
-    private void Step() => Promise.That(Schedule.TryStep(), "the event queue is never empty");
+    private void Step() => Guarantee.That(Schedule.TryStep(), "the event queue is never empty");
 
     private void Await(Func<bool> isReached, string what)
     {
         var deadline = Schedule.Now + CalmMicrosecondsMax;
         while (!isReached())
         {
-            Promise.That(
+            Guarantee.That(
                 Schedule.Now < deadline,
                 $"without faults the cluster {what}: {_workload.DescribeLastPuts()}\n{DescribeMembers()}");
-            var glance = Schedule.Now + GlanceMicroseconds;
+            var glance = Schedule.Now + PollMicroseconds;
             while (Schedule.Now < glance) Step();
         }
     }
@@ -196,7 +196,7 @@ internal sealed class SimulatedCluster
         var leaderCount = 0;
         foreach (var member in Group)
         {
-            if (member.Running is not { } process || process.Core.OpenProposalCount > 0) return false;
+            if (member.Running is not { } process || process.Core.PendingProposalCount > 0) return false;
             if (process.Core.Node is { Role: Role.Leader, IsReady: true, Configuration.IsJoint: false }) leaderCount++;
             first ??= process;
             if (process.Core.Node.Applied != first.Core.Node.Applied || process.View.Revision != first.View.Revision
@@ -213,7 +213,7 @@ internal sealed class SimulatedCluster
         string.Join('\n', _members.Select(member => member.Running is { Core.Node: var node }
         ? $"{member.Name}: {node.Role} of {node.Configuration.Voters.Length}+{node.Configuration.Learners.Length}, " +
         $"term {node.Term}, log {node.CompactedTo}..{node.LastIndex}, durable {node.Durable}, commit {node.Commit}, " +
-        $"applied {node.Applied}, open {member.Running.Core.OpenProposalCount}"
+        $"applied {node.Applied}, open {member.Running.Core.PendingProposalCount}"
         : $"{member.Name}: down"));
 }
 

@@ -23,10 +23,10 @@ internal sealed class SimulatedMember
 
     private readonly SimulatedCluster _cluster;
     private readonly ClusterIdentity _identity;
-    private readonly List<TurnInput> _inbox = [];
-    private readonly List<TurnInput> _batch = [];
+    private readonly List<ReplicaInput> _inbox = [];
+    private readonly List<ReplicaInput> _batch = [];
     private readonly long _tickMicroseconds;
-    private bool _isTurnPlanned;
+    private bool _isIterationScheduled;
     private bool _isTickDue;
 
     public SimulatedMember(SimulatedCluster cluster, ClusterIdentity identity)
@@ -68,7 +68,7 @@ internal sealed class SimulatedMember
     {
         if (Running is not null || IsRetired) return;
         var plan = _cluster.Nemesis.IsCalm ? null : _cluster.Plan;
-        if (plan is { HasCrashes: true } or { HasPowerCuts: true } && _cluster.Random.Chance(0.1))
+        if (plan is { HasCrashes: true } or { HasPowerCuts: true } && _cluster.Random.NextBool(0.1))
         {
             Directory.CrashAfterOperations = _cluster.Random.Below(30);
         }
@@ -77,22 +77,22 @@ internal sealed class SimulatedMember
         {
             var storage = MemberStorage.Open(Directory, SmallSegments);
             _identity.Claim(storage, Directory.Path);
-            var incarnation = IncarnationFile.Raise(Directory, HasStarted ? (ulong)_cluster.Schedule.Now : 0);
+            var incarnation = IncarnationFile.Increment(Directory, HasStarted ? (ulong)_cluster.Schedule.Now : 0);
             var process = new SimulatedProcess(_cluster, this, new MemberDisk(storage), _identity, incarnation);
-            if (!HasStarted) Durable.Become(process.Core.Node);
-            else if (Durable.Found(process.Core.Node) is { } problem)
+            if (!HasStarted) Durable.ResetFrom(process.Core.Node);
+            else if (Durable.CheckRecovery(process.Core.Node) is { } problem)
             {
-                throw new BrokenPromiseException($"{Name} must recover what was on its disk: {problem}");
+                throw new GuaranteeViolationException($"{Name} must recover what was on its disk: {problem}");
             }
 
-            Promise.That(
+            Guarantee.That(
                 process.Core.Node.TermAt(process.Core.Node.LastIndex) <= process.Core.Node.Term, this,
                 static m => $"{m.Name} starts in a term older than its last entry's");
             HasStarted = true;
-            Directory.DoWithout();
+            Directory.AcceptLoss();
             Running = process;
-            process.Begin();
-            _cluster.Trace.Story?.Add(
+            process.OnStarted();
+            _cluster.Trace.EventLog?.Add(
                 $"{Name} starts: term {process.Core.Node.Term}, log " +
                 $"{process.Core.Node.CompactedTo}..{process.Core.Node.LastIndex}");
             PlanTick(process);
@@ -102,21 +102,21 @@ internal sealed class SimulatedMember
             // A crash during startup must leave the disk recoverable.
             Crash(IsPowerCut());
         }
-        catch (Exception refusal) when (refusal is DamagedException or InvalidDataException
+        catch (Exception rejection) when (rejection is DamagedException or InvalidDataException
             or UnusableDataDirectoryException)
         {
             // A corrupt disk may fail recovery. The simulated operator then restores the sector from a mirror.
-            Promise.That(Directory.IsRotten, $"{Name} must start after a crash: {refusal.Message}");
-            Promise.That(
+            Guarantee.That(Directory.IsRotten, $"{Name} must start after a crash: {rejection.Message}");
+            Guarantee.That(
                 !Directory.IsSpare(Durable.NewestReceived.Value),
-                $"{Name} must recover from its older snapshot and the log: {refusal.Message}");
-            _cluster.Trace.Story?.Add($"{Name} fails to start: {refusal.Message}");
+                $"{Name} must recover from its older snapshot and the log: {rejection.Message}");
+            _cluster.Trace.EventLog?.Add($"{Name} fails to start: {rejection.Message}");
             Directory.Heal();
             PlanStart();
         }
         catch (Exception failure) when (failure is StorageFullException or StorageFailedException or IOException)
         {
-            Promise.That(
+            Guarantee.That(
                 Directory.IsFull || Directory.HasFailed, $"{Name} must start on a healthy disk: {failure.Message}");
             Crash(isPowerCut: false);
         }
@@ -131,17 +131,17 @@ internal sealed class SimulatedMember
         _isTickDue = false;
         Directory.CrashAfterOperations = null;
         if (isPowerCut) Directory.CutPower();
-        _cluster.Trace.Story?.Add($"{Name} {(isPowerCut ? "loses power" : "is killed")}");
+        _cluster.Trace.EventLog?.Add($"{Name} {(isPowerCut ? "loses power" : "is killed")}");
         // Corrupt the disk only after a successful start. If a power loss took the last record's durable mark and the
         // record is corrupted before it is marked again, it looks like a torn write.
         if (ended is not null && !isPowerCut && !_cluster.Nemesis.IsCalm && _cluster.Plan.HasRot && !Directory.IsRotten
-            && _cluster.Random.Chance(0.3))
+            && _cluster.Random.NextBool(0.3))
         {
-            var where = _cluster.Random.Chance(0.2) ? Directory.Lose() : Directory.Rot();
-            _cluster.Trace.Story?.Add($"{Name}'s disk rots: {where}");
+            var where = _cluster.Random.NextBool(0.2) ? Directory.Lose() : Directory.Rot();
+            _cluster.Trace.EventLog?.Add($"{Name}'s disk rots: {where}");
         }
 
-        if (ended is not null) _cluster.Ended(ended);
+        if (ended is not null) _cluster.OnProcessExited(ended);
         PlanStart();
     }
 
@@ -151,7 +151,7 @@ internal sealed class SimulatedMember
         if (Running is not { } ended) return;
         Running = null;
         _inbox.Clear();
-        _cluster.Ended(ended);
+        _cluster.OnProcessExited(ended);
     }
 
     public void Pause(long microseconds) => PausedUntil = _cluster.Schedule.Now + microseconds;
@@ -164,25 +164,25 @@ internal sealed class SimulatedMember
     /// <summary>Simulates a forward clock jump by delivering several ticks at once.</summary>
     public void JumpAhead(int ticks)
     {
-        for (var i = 0; i < ticks; i++) _cluster.Schedule.After(i * 1_000, () => Post(TurnInput.Tick.One));
+        for (var i = 0; i < ticks; i++) _cluster.Schedule.After(i * 1_000, () => Post(ReplicaInput.Tick.One));
     }
 
     /// <summary>Cancels planned faults and ends active ones.</summary>
-    public void Calm()
+    public void ClearFaults()
     {
         (PausedUntil, StalledUntil, HangsUntil) = (0, 0, 0);
         (Directory.CrashAfterOperations, Directory.FailAfterOperations, Directory.IsFull) = (null, null, false);
         Start();
     }
 
-    public void Post(TurnInput input)
+    public void Post(ReplicaInput input)
     {
         if (Running is null) return;
-        if (input is TurnInput.Tick) _isTickDue = true;
+        if (input is ReplicaInput.Tick) _isTickDue = true;
         else _inbox.Add(input);
-        if (_isTurnPlanned) return;
-        _isTurnPlanned = true;
-        _cluster.Schedule.After(_cluster.Random.Between(0, 300), Turn);
+        if (_isIterationScheduled) return;
+        _isIterationScheduled = true;
+        _cluster.Schedule.After(_cluster.Random.Between(0, 300), RunIteration);
     }
 
     /// <summary>Schedules work that runs only in this process, and not while it is paused.</summary>
@@ -208,14 +208,14 @@ internal sealed class SimulatedMember
         catch (StorageFailedException failure)
         {
             // The disk contents are unknown, so the host stops the process instead of retrying the fsync.
-            Promise.That(Directory.HasFailed || Directory.IsFull, $"{Name}'s disk works: {failure.Message}");
-            _cluster.Trace.Story?.Add($"{Name} stops: {failure.Message}");
+            Guarantee.That(Directory.HasFailed || Directory.IsFull, $"{Name}'s disk works: {failure.Message}");
+            _cluster.Trace.EventLog?.Add($"{Name} stops: {failure.Message}");
             Crash(isPowerCut: false);
         }
     }
 
     private bool IsPowerCut() =>
-        _cluster.Plan.HasPowerCuts && (!_cluster.Plan.HasCrashes || _cluster.Random.Chance(0.5));
+        _cluster.Plan.HasPowerCuts && (!_cluster.Plan.HasCrashes || _cluster.Random.NextBool(0.5));
 
     private void PlanStart() =>
         _cluster.Schedule.After(_cluster.Random.Between(1_000, _cluster.Nemesis.IsCalm ? 100_000 : 3_000_000), Start);
@@ -224,18 +224,18 @@ internal sealed class SimulatedMember
         _cluster.Schedule.After(_tickMicroseconds + _cluster.Random.Below(2_000), () =>
     {
         if (Running != process) return;
-        Post(TurnInput.Tick.One);
+        Post(ReplicaInput.Tick.One);
         PlanTick(process);
     });
 
-    private void Turn()
+    private void RunIteration()
     {
-        _isTurnPlanned = false;
+        _isIterationScheduled = false;
         if (Running is not { } process || (_inbox.Count == 0 && !_isTickDue)) return;
         if (PausedUntil > _cluster.Schedule.Now)
         {
-            _isTurnPlanned = true;
-            _cluster.Schedule.After(PausedUntil - _cluster.Schedule.Now, Turn);
+            _isIterationScheduled = true;
+            _cluster.Schedule.After(PausedUntil - _cluster.Schedule.Now, RunIteration);
             return;
         }
 
@@ -244,10 +244,10 @@ internal sealed class SimulatedMember
         _batch.AddRange(_inbox);
         _inbox.Clear();
         var isTick = _isTickDue;
-        if (isTick) _batch.Add(TurnInput.Tick.One);
+        if (isTick) _batch.Add(ReplicaInput.Tick.One);
         _isTickDue = false;
-        process.Before(_batch, isTick);
-        Guard(() => process.Core.Turn(_batch));
-        if (Running == process) _cluster.Checkers.AfterTurn(this, process, isTick);
+        process.BeforeIteration(_batch, isTick);
+        Guard(() => process.Core.RunIteration(_batch));
+        if (Running == process) _cluster.Checkers.AfterIteration(this, process, isTick);
     }
 }

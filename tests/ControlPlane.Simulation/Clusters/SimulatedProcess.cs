@@ -20,13 +20,13 @@ namespace ControlPlane.Simulation.Clusters;
 /// <summary>
 /// A member's volatile state, which a crash discards: the replica core and its I/O on the simulated disk and network.
 /// </summary>
-internal sealed class SimulatedProcess : IReplicaRim
+internal sealed class SimulatedProcess : IReplicaIO
 {
     private readonly SimulatedCluster _cluster;
     private readonly SimulatedMember _member;
     private readonly MemberDisk _disk;
     private readonly LogWriter _writer;
-    private readonly SnapshotReception _reception;
+    private readonly PartialSnapshotCache _partialSnapshots;
     private LogIndex _lastWritten;
 
     public SimulatedProcess(
@@ -34,9 +34,9 @@ internal sealed class SimulatedProcess : IReplicaRim
     {
         (_cluster, _member, _disk) = (cluster, member, disk);
         _writer = new LogWriter(cluster, member, this, disk);
-        _reception = new SnapshotReception(disk);
+        _partialSnapshots = new PartialSnapshotCache(disk);
         var plan = cluster.Plan;
-        var remembered = disk.Recall(identity.Initial, (long)plan.KeptEntries, keptBytes: 1 << 20);
+        var remembered = disk.Recover(identity.Initial, (long)plan.KeptEntries, keptBytes: 1 << 20);
         var node = remembered.ToNode(new RaftOptions
         {
             Self = member.Id,
@@ -47,7 +47,7 @@ internal sealed class SimulatedProcess : IReplicaRim
             WindowBytesMax = plan.WindowBytesMax,
             UncommittedBytesMax = BudgetChecker.UncommittedBytesMax,
         });
-        var options = TurnOptions.Usual with
+        var options = ReplicaCoreOptions.Default with
         {
             ElectionTicks = SimulatedMember.ElectionTicks,
             RequestTicks = 40,
@@ -80,7 +80,7 @@ internal sealed class SimulatedProcess : IReplicaRim
     public long Ticks { get; private set; }
 
     /// <summary>The tick of the last message processed from each peer.</summary>
-    public Dictionary<ReplicaId, long> HeardAtTick { get; } = [];
+    public Dictionary<ReplicaId, long> LastContactTick { get; } = [];
 
     /// <summary>The tick at which this process became leader. Meaningful only while it is the leader.</summary>
     public long LedSinceTick { get; private set; }
@@ -122,10 +122,10 @@ internal sealed class SimulatedProcess : IReplicaRim
     /// <summary>The number of messages sent since the last tick.</summary>
     public int SentSinceTick { get; private set; }
 
-    public void Begin() => _cluster.Checkers.States.Began(_member, this);
+    public void OnStarted() => _cluster.Checkers.States.OnStarted(_member, this);
 
     /// <summary>Called before an iteration processes these inputs.</summary>
-    public void Before(IReadOnlyList<TurnInput> inputs, bool isTick)
+    public void BeforeIteration(IReadOnlyList<ReplicaInput> inputs, bool isTick)
     {
         if (isTick)
         {
@@ -136,7 +136,7 @@ internal sealed class SimulatedProcess : IReplicaRim
         if (Core.Node.Role != Role.Leader) LedSinceTick = Ticks;
         foreach (var input in inputs)
         {
-            if (input is TurnInput.FromPeer(var message)) HeardAtTick[message.From] = Ticks;
+            if (input is ReplicaInput.FromPeer(var message)) LastContactTick[message.From] = Ticks;
         }
     }
 
@@ -155,12 +155,13 @@ internal sealed class SimulatedProcess : IReplicaRim
         _writer.Write(write);
     }
 
-    public bool TryPutOffHandOver()
+    public bool TryDeferFlush()
     {
-        if (!_cluster.Plan.HasBusyMembers || _cluster.Random.Chance(0.5)) return false;
-        if (_cluster.Random.Chance(0.9))
+        if (!_cluster.Plan.HasBusyMembers || _cluster.Random.NextBool(0.5)) return false;
+        if (_cluster.Random.NextBool(0.9))
         {
-            _member.After(this, _cluster.Random.Between(0, 20_000), () => _member.Post(TurnInput.HandOver.One));
+            _member.After(
+                this, _cluster.Random.Between(0, 20_000), () => _member.Post(ReplicaInput.FlushProposals.One));
         }
 
         return true;
@@ -180,8 +181,8 @@ internal sealed class SimulatedProcess : IReplicaRim
         {
             using var reader = _disk.OpenSnapshot(message.Snapshot);
             var bytes = new byte[reader.FileLength];
-            Promise.That(reader.ReadFile(0, bytes) == bytes.Length, "a snapshot is as long as its file");
-            file = new SnapshotFile(SnapshotLabel.Of(reader), bytes);
+            Guarantee.That(reader.ReadFile(0, bytes) == bytes.Length, "a snapshot is as long as its file");
+            file = new SnapshotFile(SnapshotFingerprint.Of(reader), bytes);
         }
         catch (Exception gone) when (gone is IOException or DamagedException)
         {
@@ -191,7 +192,7 @@ internal sealed class SimulatedProcess : IReplicaRim
 
         _cluster.Network.SendSnapshot(message, file, this, isDelivered =>
         {
-            if (IsAlive) _member.Post(new TurnInput.SnapshotSent(message.To, isDelivered));
+            if (IsAlive) _member.Post(new ReplicaInput.SnapshotSent(message.To, isDelivered));
         });
     }
 
@@ -209,36 +210,36 @@ internal sealed class SimulatedProcess : IReplicaRim
             SnapshotReceiver? receiver = null;
             try
             {
-                receiver = _reception.Take(file.Label);
+                receiver = _partialSnapshots.ResumeOrStart(file.Label);
                 var known = (int)receiver.Received;
                 if (cutAt > known)
                 {
-                    Promise.That(
+                    Guarantee.That(
                         receiver.TryWrite(known, file.Bytes.AsSpan(known..cutAt)),
                         "a snapshot resumes where it stopped");
                 }
 
                 if (receiver.Received < file.Bytes.Length)
                 {
-                    _reception.Keep(file.Label, receiver);
+                    _partialSnapshots.Retain(file.Label, receiver);
                     return;
                 }
 
                 // Record it before completing, because a crash during completion may already leave it on disk.
                 _member.Durable.Received(message.Snapshot);
                 _member.Post(
-                    new TurnInput.SnapshotReceived(
-                        new ReceivedSnapshot(message, _disk.Take(receiver, message.Snapshot))));
+                    new ReplicaInput.SnapshotReceived(
+                        new ReceivedSnapshot(message, _disk.CommitReceivedSnapshot(receiver, message.Snapshot))));
                 receiver.Dispose();
                 isReceived = true;
             }
-            catch (Exception refusal) when (refusal is IOException or DamagedException or StorageFullException
+            catch (Exception rejection) when (rejection is IOException or DamagedException or StorageFullException
                 or InvalidDataException)
             {
                 receiver?.Dispose();
                 // The transfer was interrupted, or the disk is full.
-                _cluster.Trace.Story?.Add(
-                    $"{_member.Name} rejects the snapshot at {message.Snapshot.Index}: {refusal.Message}");
+                _cluster.Trace.EventLog?.Add(
+                    $"{_member.Name} rejects the snapshot at {message.Snapshot.Index}: {rejection.Message}");
             }
         });
         return isReceived;
@@ -248,13 +249,13 @@ internal sealed class SimulatedProcess : IReplicaRim
     {
         try
         {
-            _member.Post(new TurnInput.SnapshotSaved(image.Mark, _disk.Save(image)));
+            _member.Post(new ReplicaInput.SnapshotSaved(image.Mark, _disk.Save(image)));
         }
         catch (StorageFullException)
         {
-            Promise.That(
+            Guarantee.That(
                 _member.Directory.IsFull || _member.Directory.HasFailed, $"{_member.Name} has space for a snapshot");
-            _member.Post(new TurnInput.SnapshotNotSaved());
+            _member.Post(new ReplicaInput.SnapshotNotSaved());
         }
     });
 
@@ -268,21 +269,21 @@ internal sealed class SimulatedProcess : IReplicaRim
         if (Core is not null) _cluster.Checkers.States.Published(_member, this);
     }
 
-    public void Publish(Leadership leadership) => _cluster.Trace.Story?.Add(
+    public void Publish(Leadership leadership) => _cluster.Trace.EventLog?.Add(
         $"{_member.Name}: term {leadership.Term}, " +
         (leadership.IsLeader ? "leads" : $"led by {_cluster.NameOf(leadership.Leader)}") +
         (leadership.IsReady ? ", ready" : ""));
 
-    public void Follow(Configuration newest, Configuration committed)
+    public void OnConfigurationChanged(Configuration newest, Configuration committed)
     {
         Committed = committed;
-        _cluster.Followed(committed);
+        _cluster.OnConfigurationCommitted(committed);
         // Like the host, stop a removed member.
         if (committed.Removed.Contains(_member.Id)) _cluster.Schedule.After(0, () => _cluster.Retire(_member));
     }
 
     public void Publish(IReadOnlyList<MemberStatus> members) =>
-        Promise.That(members.Count > 0, "a member knows its members");
+        Guarantee.That(members.Count > 0, "a member knows its members");
 
     private void Check(Message message)
     {

@@ -30,7 +30,7 @@ namespace ControlPlane.Simulation.ControlPlanes;
 /// Prints the resulting changes, sorted and without generated names. The write order is omitted, because any change to
 /// a controller alters it.
 /// </remarks>
-internal sealed partial class ClusterStage : IStage
+internal sealed partial class ClusterStage : IScenarioTarget
 {
     private const string Namespace = "default";
     private const int NodeCount = 4;
@@ -39,7 +39,7 @@ internal sealed partial class ClusterStage : IStage
     private static readonly TimeSpan Quiet = TimeSpan.FromSeconds(5);
 
     // These kinds change constantly because of heartbeats.
-    private static readonly string[] NotTold = ["Lease", "Node"];
+    private static readonly string[] IgnoredKinds = ["Lease", "Node"];
 
     private readonly SimulatedTime _time = new();
     private readonly SeededRandom _random = new(1);
@@ -47,7 +47,7 @@ internal sealed partial class ClusterStage : IStage
     private readonly LocalStore _store = new();
     private readonly ApiPipeline _pipeline;
     private readonly InProcessClient _api;
-    private readonly StringBuilder _refused = new();
+    private readonly StringBuilder _rejected = new();
     private readonly Dictionary<string, string> _changed = [];
 
     // Maps names with a generated suffix to the same names with a number.
@@ -68,8 +68,8 @@ internal sealed partial class ClusterStage : IStage
                 .RunAsync(CancellationToken.None);
             for (var number = 0; number < NodeCount; number++)
             {
-                var folder = scratch.CreateSubdirectory($"m{number}").FullName;
-                new Machine(number, folder, _api, _time, _random, _nodeLoss, static _ => { }).Start();
+                var directory = scratch.CreateSubdirectory($"m{number}").FullName;
+                new SimulatedHost(number, directory, _api, _time, _random, _nodeLoss, static _ => { }).Start();
             }
 
             _leader = Lead();
@@ -100,11 +100,11 @@ internal sealed partial class ClusterStage : IStage
     }
 
     /// <inheritdoc/>
-    public string TakeOutput()
+    public string DrainOutput()
     {
-        var lines = _changed.Values.Select(line => WithoutDrawn(line)).Distinct().Order(StringComparer.Ordinal);
-        var output = WithoutDrawn(_refused.ToString()) + string.Concat(lines.Select(line => line + "\n"));
-        _refused.Clear();
+        var lines = _changed.Values.Select(line => WithoutGenerated(line)).Distinct().Order(StringComparer.Ordinal);
+        var output = WithoutGenerated(_rejected.ToString()) + string.Concat(lines.Select(line => line + "\n"));
+        _rejected.Clear();
         _changed.Clear();
         return output;
     }
@@ -126,11 +126,12 @@ internal sealed partial class ClusterStage : IStage
     {
         try
         {
-            await CarryOutAsync(command);
+            await ExecuteAsync(command);
         }
-        catch (ApiException refused)
+        catch (ApiException rejected)
         {
-            _refused.Append(CultureInfo.InvariantCulture, $"refused {refused.Status.Code}: {refused.Status.Message}\n");
+            _rejected.Append(
+                CultureInfo.InvariantCulture, $"refused {rejected.Status.Code}: {rejected.Status.Message}\n");
         }
     }
 
@@ -163,7 +164,7 @@ internal sealed partial class ClusterStage : IStage
     private static TimeSpan SecondsOf(string text) =>
         TimeSpan.FromSeconds(double.Parse(text, CultureInfo.InvariantCulture));
 
-    private Task CarryOutAsync(string line)
+    private Task ExecuteAsync(string line)
     {
         var words = line.Split(' ', 4);
         return (words[0], words.Length) switch
@@ -207,7 +208,7 @@ internal sealed partial class ClusterStage : IStage
             Read();
             if (_bug is not null) throw _bug;
             if (task.IsCompleted && _time.Elapsed >= _lastWrite + Quiet) return false;
-            _time.MoveOn(task.IsCompleted ? _lastWrite + Quiet : _time.Elapsed + Quiet);
+            _time.Advance(task.IsCompleted ? _lastWrite + Quiet : _time.Elapsed + Quiet);
             return true;
         });
         _lastWrite = _time.Elapsed;
@@ -223,16 +224,16 @@ internal sealed partial class ClusterStage : IStage
                 throw new InvalidOperationException("history was lost");
             }
 
-            foreach (var change in read.Changes) Tell(change);
+            foreach (var change in read.Changes) RecordChange(change);
             _read = read.Through;
         }
     }
 
-    private void Tell(Change change)
+    private void RecordChange(Change change)
     {
         var document = (JsonObject)JsonNode.Parse((change.Current ?? change.Previous)!.Value.Span)!;
         var kind = document.Text("kind");
-        if (NotTold.Contains(kind)) return;
+        if (IgnoredKinds.Contains(kind)) return;
         _lastWrite = _time.Elapsed;
         if (kind == "Pod") Number(document.Text("metadata", "name"));
         var name = $"{kind}/{document.Text("metadata", "name")}";
@@ -240,24 +241,24 @@ internal sealed partial class ClusterStage : IStage
             : kind == "Event" ? OfEvent(document) : $"{name}{OfObject(document)}";
     }
 
-    private string WithoutDrawn(string text) => DrawnName().Replace(
-        Drawn().Replace(text, "…"), match => _numbered.GetValueOrDefault(match.Value, match.Value));
+    private string WithoutGenerated(string text) => GeneratedName().Replace(
+        GeneratedValue().Replace(text, "…"), match => _numbered.GetValueOrDefault(match.Value, match.Value));
 
     // Number them in creation order, so that a scenario does not depend on the generated names.
     private void Number(string name)
     {
-        if (!DrawnName().IsMatch(name) || _numbered.ContainsKey(name)) return;
+        if (!GeneratedName().IsMatch(name) || _numbered.ContainsKey(name)) return;
         var stem = name[..name.LastIndexOf('-')];
         var number = _numbered.Keys.Count(other => other[..other.LastIndexOf('-')] == stem) + 1;
         _numbered.Add(name, $"{stem}-#{number}");
     }
 
     [GeneratedRegex(@"\b[\w-]+-[bcdfghjklmnpqrstvwxz2456789]{5}\b")]
-    private static partial Regex DrawnName();
+    private static partial Regex GeneratedName();
 
     // UIDs, and the nodes that the scheduler chose.
     [GeneratedRegex("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|m[0-9]-00000")]
-    private static partial Regex Drawn();
+    private static partial Regex GeneratedValue();
 
     private static string OfEvent(JsonObject document) =>
         $"event {document.Text("type")} {document.Text("reason")} {document.Text("involvedObject", "kind")}/"

@@ -8,7 +8,7 @@ internal sealed record ControlPlan
     public required int NodeCount { get; init; }
 
     /// <summary>The duration of the workload and the faults. The run is fault-free afterward.</summary>
-    public required TimeSpan Trouble { get; init; }
+    public required TimeSpan FaultDuration { get; init; }
 
     /// <summary>The fraction of calls that are lost, from 0 to 1.</summary>
     public required double LossRate { get; init; }
@@ -23,15 +23,15 @@ internal sealed record ControlPlan
 
     public required bool HasClockJumps { get; init; }
 
-    public static ControlPlan Draw(SeededRandom random) => new()
+    public static ControlPlan Generate(SeededRandom random) => new()
     {
         NodeCount = (int)random.Between(1, 4),
-        Trouble = TimeSpan.FromSeconds(random.Between(60, 240)),
-        LossRate = random.Chance(0.5) ? random.Fraction() * 0.1 : 0,
+        FaultDuration = TimeSpan.FromSeconds(random.Between(60, 240)),
+        LossRate = random.NextBool(0.5) ? random.Fraction() * 0.1 : 0,
         LatencyMillisecondsMax = random.Pick([1, 5, 50, 500]),
         LagMillisecondsMax = random.Pick([0, 0, 10, 300]),
-        FaultInterval = random.Chance(0.8) ? TimeSpan.FromSeconds(random.Between(3, 40)) : TimeSpan.Zero,
-        HasClockJumps = random.Chance(0.3),
+        FaultInterval = random.NextBool(0.8) ? TimeSpan.FromSeconds(random.Between(3, 40)) : TimeSpan.Zero,
+        HasClockJumps = random.NextBool(0.3),
     };
 
     public override string ToString()
@@ -43,7 +43,7 @@ internal sealed record ControlPlan
             FaultInterval > TimeSpan.Zero ? $"a fault every {FaultInterval.TotalSeconds:F0} s" : null,
             HasClockJumps ? "clock jumps" : null,
         ];
-        return $"{NodeCount} nodes, latency ≤ {LatencyMillisecondsMax} ms, {Trouble.TotalSeconds:F0} s of faults; "
+        return $"{NodeCount} nodes, latency ≤ {LatencyMillisecondsMax} ms, {FaultDuration.TotalSeconds:F0} s of faults; "
             + string.Join(", ", faults.Where(fault => fault is not null));
     }
 }

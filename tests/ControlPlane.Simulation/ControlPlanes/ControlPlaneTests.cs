@@ -10,35 +10,35 @@ namespace ControlPlane.Simulation.ControlPlanes;
 /// </summary>
 public sealed class ControlPlaneTests
 {
-    private const int UsualSeedCount = 4;
-    private const string ScenarioFolder = "tests/ControlPlane.Simulation/ControlPlanes/Scenarios";
+    private const int DefaultSeedCount = 4;
+    private const string ScenarioDirectory = "tests/ControlPlane.Simulation/ControlPlanes/Scenarios";
 
     public static TheoryData<string> Scenarios() =>
-        [.. Repository.Files(ScenarioFolder, ".txt").Select(path => Path.GetRelativePath(ScenarioFolder, path))];
+        [.. Repository.Files(ScenarioDirectory, ".txt").Select(path => Path.GetRelativePath(ScenarioDirectory, path))];
 
     [Theory]
     [MemberData(nameof(Scenarios))]
-    public void A_scenario_unfolds_as_written(string name)
+    public void A_scenario_matches_its_expected_output(string name)
     {
         var (exitCode, output, _) = Tool.Run(
             "dotnet",
-            [typeof(ControlPlaneTests).Assembly.Location, "scenario", Path.Combine(ScenarioFolder, name)],
+            [typeof(ControlPlaneTests).Assembly.Location, "scenario", Path.Combine(ScenarioDirectory, name)],
             AppContext.BaseDirectory);
         Assert.True(exitCode == 0, output);
     }
 
     [Fact]
-    public void Every_scenario_says_what_it_proves() => Scenario.CheckClaims(ScenarioFolder);
+    public void Every_scenario_has_a_description() => Scenario.CheckClaims(ScenarioDirectory);
 
     [Fact]
-    public void Promises_are_kept_whatever_the_seed()
+    public void Invariants_hold_for_every_seed()
     {
-        var (exitCode, output, _) = ControlRun.RunApart(1, UsualSeedCount);
+        var (exitCode, output, _) = ControlRun.RunInChildProcess(1, DefaultSeedCount);
         Assert.True(exitCode == 0, output);
         Assert.Contains("all checks passed", output);
     }
 
     // This seed is sensitive to the order in which the garbage collector visits kinds.
     [Fact]
-    public void A_seed_happens_the_same_way_in_two_processes() => Assert.Equal(0, ControlRun.RunTwice(36, 1));
+    public void A_seed_replays_identically_in_two_processes() => Assert.Equal(0, ControlRun.RunTwice(36, 1));
 }

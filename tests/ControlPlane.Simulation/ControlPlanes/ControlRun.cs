@@ -17,7 +17,7 @@ internal static class ControlRun
     /// <returns>The exit code: 0 if all invariants held.</returns>
     public static int Run(ulong first, ulong count, int processCount)
     {
-        if (processCount <= 1) return RunHere(first, count);
+        if (processCount <= 1) return RunInProcess(first, count);
         var share = (count + (ulong)processCount - 1) / (ulong)processCount;
         var parts = Enumerable.Range(0, processCount)
             .Select(
@@ -27,7 +27,8 @@ internal static class ControlRun
                         Count: Math.Min(share, count - Math.Min(count, (ulong)part * share))))
             .Where(part => part.Count > 0).ToList();
         var results = new (int ExitCode, string Output, bool IsOverdue)[parts.Count];
-        Parallel.For(0, parts.Count, index => results[index] = RunApart(parts[index].First, parts[index].Count));
+        Parallel.For(
+            0, parts.Count, index => results[index] = RunInChildProcess(parts[index].First, parts[index].Count));
         foreach (var (_, output, _) in results) Console.Write(output);
         return results.Max(result => result.ExitCode);
     }
@@ -37,7 +38,7 @@ internal static class ControlRun
     public static int RunTwice(ulong first, ulong count)
     {
         var results = new (int ExitCode, string Output, bool IsOverdue)[2];
-        Parallel.For(0, results.Length, index => results[index] = RunApart(first, count));
+        Parallel.For(0, results.Length, index => results[index] = RunInChildProcess(first, count));
         foreach (var (_, output, _) in results) Console.Write(output);
         if (results.Any(result => result.ExitCode != 0)) return 1;
         if (results[0].Output.Split("print ")[1] == results[1].Output.Split("print ")[1]) return 0;
@@ -47,7 +48,7 @@ internal static class ControlRun
     }
 
     /// <summary>Runs seeds in a child process.</summary>
-    public static (int ExitCode, string Output, bool IsOverdue) RunApart(ulong first, ulong count) => Tool.Run(
+    public static (int ExitCode, string Output, bool IsOverdue) RunInChildProcess(ulong first, ulong count) => Tool.Run(
         "dotnet",
         [
             typeof(ControlRun).Assembly.Location, "controlplane", Text(count), "--from", Text(first), "--processes",
@@ -57,7 +58,7 @@ internal static class ControlRun
 
     private static string Text(ulong number) => number.ToString(CultureInfo.InvariantCulture);
 
-    private static int RunHere(ulong first, ulong count)
+    private static int RunInProcess(ulong first, ulong count)
     {
         SingleThread.Claim();
         var clock = Stopwatch.StartNew();
@@ -66,20 +67,20 @@ internal static class ControlRun
         var print = 0UL;
         try
         {
-            var folders = Enumerable.Range(0, NodeCountMax)
+            var directories = Enumerable.Range(0, NodeCountMax)
                 .Select(number => scratch.CreateSubdirectory($"m{number}").FullName).ToList();
             for (var seed = first; seed < first + count; seed++)
             {
-                var world = new ControlWorld(seed, folders, isTold: false);
+                var world = new ControlWorld(seed, directories, keepsLog: false);
                 if (Failure(world) is not null)
                 {
-                    Report(seed, folders);
+                    Report(seed, directories);
                     return 1;
                 }
 
                 simulated += world.Elapsed;
                 writeCount += world.WriteCount;
-                print = ulong.RotateLeft(print, 7) ^ world.Print;
+                print = ulong.RotateLeft(print, 7) ^ world.RunFingerprint;
             }
         }
         finally
@@ -98,7 +99,7 @@ internal static class ControlRun
     {
         try
         {
-            SingleThread.Run(world.MoveOn);
+            SingleThread.Run(world.Advance);
             return null;
         }
         catch (Exception failure)
@@ -108,16 +109,16 @@ internal static class ControlRun
     }
 
     // Rerun the seed with its event log.
-    private static void Report(ulong seed, IReadOnlyList<string> folders)
+    private static void Report(ulong seed, IReadOnlyList<string> directories)
     {
-        var world = new ControlWorld(seed, folders, isTold: true);
+        var world = new ControlWorld(seed, directories, keepsLog: true);
         var failure = Failure(world);
         Console.WriteLine(
             $"seed {seed} at commit {SeedRun.Commit}: {failure?.Message ?? "it failed once, and not a second time"}");
         Console.WriteLine(world.Plan);
         Console.WriteLine(
             $"replay: dotnet run -c Release --project tests/ControlPlane.Simulation -- controlplane 1 --from {seed}");
-        if (failure is not null and not BrokenPromiseException) Console.WriteLine(failure);
-        Console.WriteLine(string.Join('\n', world.Story));
+        if (failure is not null and not GuaranteeViolationException) Console.WriteLine(failure);
+        Console.WriteLine(string.Join('\n', world.EventLog));
     }
 }

@@ -22,12 +22,12 @@ namespace ControlPlane.Simulation.ControlPlanes;
 internal sealed class ControlWorld
 {
     // Longer than any controller backoff, and than the eviction timeout of a lost node.
-    private static readonly TimeSpan SettlingMax = TimeSpan.FromMinutes(30);
+    private static readonly TimeSpan ConvergenceTimeout = TimeSpan.FromMinutes(30);
 
-    private static readonly TimeSpan LookInterval = TimeSpan.FromSeconds(5);
-    private static readonly TimeSpan Rest = TimeSpan.FromMinutes(3);
+    private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan IdlePeriod = TimeSpan.FromMinutes(3);
 
-    private const int QuietLooks = 6;
+    private const int QuietPolls = 6;
     private const int KeptLines = 150;
 
     private readonly NodeLossTimes _nodeLoss = new()
@@ -43,33 +43,33 @@ internal sealed class ControlWorld
     private readonly ApiPipeline _pipeline;
     private readonly InProcessClient _api;
     private readonly ObjectLedger _ledger = new();
-    private readonly List<Machine> _machines = [];
-    private readonly Queue<string> _story = new();
-    private readonly bool _isTold;
+    private readonly List<SimulatedHost> _machines = [];
+    private readonly Queue<string> _log = new();
+    private readonly bool _keepsLog;
     private Leader? _leader;
     private Task _prepared = Task.CompletedTask;
     private Task _worked = Task.CompletedTask;
-    private Task _troubled = Task.CompletedTask;
-    private TimeSpan _nextLook;
-    private TimeSpan? _restingSince;
+    private Task _faults = Task.CompletedTask;
+    private TimeSpan _nextPoll;
+    private TimeSpan? _idleSince;
     private string? _missing;
-    private int _toldCount;
+    private int _loggedCount;
     private bool _hasBegun;
     private Exception? _bug;
-    private int _quietLookCount;
+    private int _quietPollCount;
 
-    /// <param name="folders">One data directory per host.</param>
-    public ControlWorld(ulong seed, IReadOnlyList<string> folders, bool isTold)
+    /// <param name="directories">One data directory per host.</param>
+    public ControlWorld(ulong seed, IReadOnlyList<string> directories, bool keepsLog)
     {
-        _isTold = isTold;
+        _keepsLog = keepsLog;
         _random = new SeededRandom(seed);
-        Plan = ControlPlan.Draw(_random);
+        Plan = ControlPlan.Generate(_random);
         _pipeline = new ApiPipeline(
             _store, KindTable.Served, _time, new SeededIds(_random), _nodeLoss, NullLogger.Instance);
         _api = new InProcessClient(_pipeline);
         for (var number = 0; number < Plan.NodeCount; number++)
         {
-            _machines.Add(new Machine(number, folders[number], _api, _time, _random, _nodeLoss, Tell));
+            _machines.Add(new SimulatedHost(number, directories[number], _api, _time, _random, _nodeLoss, Log));
         }
     }
 
@@ -78,38 +78,38 @@ internal sealed class ControlWorld
     public TimeSpan Elapsed => _time.Elapsed;
 
     /// <summary>A fingerprint that is equal for two runs of one seed by the same binary.</summary>
-    public ulong Print => _ledger.Print;
+    public ulong RunFingerprint => _ledger.RunFingerprint;
 
     public int WriteCount => _ledger.WriteCount;
 
-    public IEnumerable<string> Story => _story.Concat(_ledger.Written.Skip(_toldCount).Where(IsWork));
+    public IEnumerable<string> EventLog => _log.Concat(_ledger.Written.Skip(_loggedCount).Where(IsWork));
 
     /// <summary>Called when no task is runnable. Checks the new writes and advances time to the next event.</summary>
     /// <returns>False if the run is over.</returns>
-    /// <exception cref="BrokenPromiseException">An invariant was violated.</exception>
-    public bool MoveOn()
+    /// <exception cref="GuaranteeViolationException">An invariant was violated.</exception>
+    public bool Advance()
     {
         if (!_hasBegun)
         {
-            Begin();
+            Start();
             return true;
         }
 
         if (_bug is not null) throw _bug;
         _ledger.Read(_store.Latest);
-        foreach (var task in (Task[])[_prepared, _worked, _troubled, _pipeline.Feeds.Completion])
+        foreach (var task in (Task[])[_prepared, _worked, _faults, _pipeline.Feeds.Completion])
         {
             if (task.IsFaulted) throw task.Exception.GetBaseException();
         }
 
-        foreach (var written in _ledger.Written.Skip(_toldCount).Where(IsWork)) Tell(written);
-        _toldCount = _ledger.Written.Count;
-        if (_time.Elapsed >= _nextLook && !Look()) return false;
-        _time.MoveOn(_nextLook);
+        foreach (var written in _ledger.Written.Skip(_loggedCount).Where(IsWork)) Log(written);
+        _loggedCount = _ledger.Written.Count;
+        if (_time.Elapsed >= _nextPoll && !Poll()) return false;
+        _time.Advance(_nextPoll);
         return true;
     }
 
-    private void Begin()
+    private void Start()
     {
         _hasBegun = true;
         _prepared = Task.Run(async () =>
@@ -120,37 +120,37 @@ internal sealed class ControlWorld
             Lead();
             Task EvictAsync(ResourceKey pod) =>
                 _pipeline.EvictAsync(pod, new(null, null, null, null, DryRun: false, []), CancellationToken.None);
-            _worked = new Tenant(_api, EvictAsync, _time, _random, Tell).WorkAsync(Plan.Trouble);
-            _troubled = TroubleAsync();
+            _worked = new Tenant(_api, EvictAsync, _time, _random, Log).WorkAsync(Plan.FaultDuration);
+            _faults = InjectFaultsAsync();
         });
-        _nextLook = LookInterval;
+        _nextPoll = PollInterval;
     }
 
     /// <summary>Checks for convergence. Returns true if the run continues.</summary>
-    private bool Look()
+    private bool Poll()
     {
-        _nextLook = _time.Elapsed + LookInterval;
-        if (!_worked.IsCompleted || !_troubled.IsCompleted || _leader is null) return true;
+        _nextPoll = _time.Elapsed + PollInterval;
+        if (!_worked.IsCompleted || !_faults.IsCompleted || _leader is null) return true;
         var busy = _ledger.Written.Find(IsWork);
-        _ledger.Forget();
-        _toldCount = 0;
-        _missing = Settlement.Missing(_store.Latest, Plan.NodeCount);
-        if (_restingSince is { } since)
+        _ledger.ClearWritten();
+        _loggedCount = 0;
+        _missing = ConvergenceCheck.Missing(_store.Latest, Plan.NodeCount);
+        if (_idleSince is { } since)
         {
-            Promise.That(busy is null, busy, static busy => $"the cluster has converged but still writes: {busy}");
-            return _time.Elapsed - since < Rest;
+            Guarantee.That(busy is null, busy, static busy => $"the cluster has converged but still writes: {busy}");
+            return _time.Elapsed - since < IdlePeriod;
         }
 
         // The last events and status counts may follow shortly after the last pod change.
-        _quietLookCount = _missing is null && busy is null ? _quietLookCount + 1 : 0;
-        if (_quietLookCount == QuietLooks)
+        _quietPollCount = _missing is null && busy is null ? _quietPollCount + 1 : 0;
+        if (_quietPollCount == QuietPolls)
         {
-            Tell("the cluster has converged");
-            _restingSince = _time.Elapsed;
+            Log("the cluster has converged");
+            _idleSince = _time.Elapsed;
         }
 
-        Promise.That(
-            _time.Elapsed < Plan.Trouble + SettlingMax, this,
+        Guarantee.That(
+            _time.Elapsed < Plan.FaultDuration + ConvergenceTimeout, this,
             static world =>
                 $"the cluster does not converge: {world._missing ?? "something is written all the time"}");
         return true;
@@ -163,31 +163,31 @@ internal sealed class ControlWorld
 
     private void Lead()
     {
-        _leader = new Leader(_api, _time, _random, _nodeLoss, new LineLogger(Hear, Judge));
-        Spoil(_leader.Line);
-        Tell("another server leads");
+        _leader = new Leader(_api, _time, _random, _nodeLoss, new LineLogger(OnLogLine, OnControllerError));
+        Degrade(_leader.Line);
+        Log("another server leads");
     }
 
     // Faults interrupt watches constantly, and those messages would flood the log.
-    private void Hear(string line)
+    private void OnLogLine(string line)
     {
-        if (!line.StartsWith("the watch of", StringComparison.Ordinal)) Tell(line);
+        if (!line.StartsWith("the watch of", StringComparison.Ordinal)) Log(line);
     }
 
     // API errors and timeouts are expected. Any other exception in a controller is a bug.
-    private void Judge(Exception met)
+    private void OnControllerError(Exception met)
     {
         if (met is not ApiException and not OperationCanceledException) _bug ??= met;
     }
 
-    private async Task TroubleAsync()
+    private async Task InjectFaultsAsync()
     {
-        foreach (var machine in _machines) Spoil(machine.Line);
-        while (_time.Elapsed < Plan.Trouble)
+        foreach (var machine in _machines) Degrade(machine.Line);
+        while (_time.Elapsed < Plan.FaultDuration)
         {
             var pause = Plan.FaultInterval > TimeSpan.Zero
                 ? Plan.FaultInterval * (0.5 + _random.Fraction())
-                : Plan.Trouble;
+                : Plan.FaultDuration;
             await PauseAsync(pause);
             if (Plan.FaultInterval > TimeSpan.Zero) await FailAsync();
         }
@@ -199,7 +199,7 @@ internal sealed class ControlWorld
         }
 
         Heal(_leader!.Line);
-        Tell("faults stop");
+        Log("faults stop");
     }
 
     private async Task FailAsync()
@@ -208,20 +208,20 @@ internal sealed class ControlWorld
         switch (_random.Below(Plan.HasClockJumps ? 8 : 7))
         {
             case 0 or 1:
-                Tell("the leader crashes");
+                Log("the leader crashes");
                 _leader!.Crash();
                 await PauseAsync(TimeSpan.FromMilliseconds(_random.Between(1, 5_000)));
                 Lead();
                 break;
             case 2:
                 // The old leader learns late that it was deposed.
-                Tell("the leader is deposed");
+                Log("the leader is deposed");
                 var deposed = _leader!;
                 _ledger.HasTwoLeaders = true;
                 Lead();
                 // The old leader keeps writing, and the new one sees some of those writes late.
                 var late = _random.Pick<GroupVersionKind?>([null, Job.Resource.Kind, Pod.Resource.Kind]);
-                StandStill(_leader!.Line, late, 5_000);
+                StallCaches(_leader!.Line, late, 5_000);
                 await PauseAsync(TimeSpan.FromMilliseconds(_random.Between(1, 1_000)));
                 deposed.Crash();
 
@@ -230,55 +230,55 @@ internal sealed class ControlWorld
                 _ledger.HasTwoLeaders = false;
                 break;
             case 3:
-                Tell("an agent crashes");
+                Log("an agent crashes");
                 machine.Crash();
                 await PauseAsync(TimeSpan.FromMilliseconds(_random.Between(1, 60_000)));
                 machine.Start();
-                Spoil(machine.Line);
+                Degrade(machine.Line);
                 break;
             case 4:
-                Tell("an agent is cut off");
+                Log("an agent is cut off");
                 machine.Line!.IsCut = true;
                 await PauseAsync(TimeSpan.FromMilliseconds(_random.Between(1, 60_000)));
                 machine.Line!.IsCut = false;
                 break;
             case 5:
-                Tell("the leader cannot reach its store");
+                Log("the leader cannot reach its store");
                 var line = _leader!.Line;
                 line.IsCut = true;
                 await PauseAsync(TimeSpan.FromMilliseconds(_random.Between(1, 20_000)));
                 line.IsCut = false;
                 break;
             case 6:
-                StandStill(_leader!.Line, null, 20_000);
+                StallCaches(_leader!.Line, null, 20_000);
                 break;
             default:
                 _time.Jump += TimeSpan.FromSeconds(_random.Between(1, 600));
-                Tell($"the clocks jump; it is {_time.GetUtcNow():HH:mm:ss} now");
+                Log($"the clocks jump; it is {_time.GetUtcNow():HH:mm:ss} now");
                 break;
         }
     }
 
     // A null kind stalls all caches.
-    private void StandStill(ApiLine line, GroupVersionKind? kind, int millisecondsMax)
+    private void StallCaches(FaultyApiClient line, GroupVersionKind? kind, int millisecondsMax)
     {
         var stall = TimeSpan.FromMilliseconds(_random.Between(1, millisecondsMax));
         var which = kind is { } one ? $" of {one.Kind}s" : "";
-        Tell($"the leader's caches{which} stall for {stall.TotalSeconds:F1} s");
+        Log($"the leader's caches{which} stall for {stall.TotalSeconds:F1} s");
         (line.StalledKind, line.StalledUntil) = (kind, _time.Elapsed + stall);
     }
 
     private Task PauseAsync(TimeSpan span) => _time.PauseAsync(span, CancellationToken.None);
 
-    private void Spoil(ApiLine? line)
+    private void Degrade(FaultyApiClient? line)
     {
-        if (line is null || _time.Elapsed >= Plan.Trouble) return;
+        if (line is null || _time.Elapsed >= Plan.FaultDuration) return;
         line.LossRate = Plan.LossRate;
         line.LatencyMillisecondsMax = Plan.LatencyMillisecondsMax;
         line.LagMillisecondsMax = Plan.LagMillisecondsMax;
     }
 
-    private static void Heal(ApiLine line)
+    private static void Heal(FaultyApiClient line)
     {
         line.LossRate = 0;
         line.LatencyMillisecondsMax = 2;
@@ -286,10 +286,10 @@ internal sealed class ControlWorld
         line.IsCut = false;
     }
 
-    private void Tell(string line)
+    private void Log(string line)
     {
-        if (!_isTold) return;
-        _story.Enqueue(string.Create(CultureInfo.InvariantCulture, $"{_time.Elapsed.TotalSeconds,9:F3} s  {line}"));
-        if (_story.Count > KeptLines) _story.Dequeue();
+        if (!_keepsLog) return;
+        _log.Enqueue(string.Create(CultureInfo.InvariantCulture, $"{_time.Elapsed.TotalSeconds,9:F3} s  {line}"));
+        if (_log.Count > KeptLines) _log.Dequeue();
     }
 }

@@ -16,18 +16,18 @@ internal sealed class Leader
         IResourceClient api, SimulatedTime time, SeededRandom random, NodeLossTimes nodeLoss,
         ILogger logger, int latencyMillisecondsMax = 2)
     {
-        Line = new ApiLine(api, time, random) { LatencyMillisecondsMax = latencyMillisecondsMax };
+        Line = new FaultyApiClient(api, time, random) { LatencyMillisecondsMax = latencyMillisecondsMax };
         var options = new ControllerOptions
         {
             Nodes = NodeOptions.Of(nodeLoss),
-            Chance = new Random((int)(random.Next() >> 33)),
+            Random = new Random((int)(random.Next() >> 33)),
         };
         var runtime = new ControllerRuntime(
             Line, options, time, logger, static context => new SchedulingLoop(context));
         _ = runtime.RunAsync(_stopping.Token);
     }
 
-    public ApiLine Line { get; }
+    public FaultyApiClient Line { get; }
 
     /// <summary>Crashes the leader, possibly between any two writes.</summary>
     public void Crash()

@@ -38,20 +38,20 @@ internal sealed class ObjectLedger
     private readonly string _podPrefix = Encoding.UTF8.GetString(ObjectKeys.Prefix(Pod.Resource, null));
     private readonly string _jobPrefix = Encoding.UTF8.GetString(ObjectKeys.Prefix(Job.Resource, null));
     private Revision _read;
-    private Fingerprint _print;
+    private Fingerprint _fingerprint;
 
     /// <summary>A fingerprint that is equal for two runs with the same writes in the same order.</summary>
-    public ulong Print => _print.Value;
+    public ulong RunFingerprint => _fingerprint.Value;
 
     public int WriteCount { get; private set; }
 
     /// <summary>True while a deposed leader has not yet noticed the new one.</summary>
     public bool HasTwoLeaders { get; set; }
 
-    /// <summary>The writes since <see cref="Forget"/>, in order.</summary>
+    /// <summary>The writes since <see cref="ClearWritten"/>, in order.</summary>
     public List<string> Written { get; } = [];
 
-    public void Forget() => Written.Clear();
+    public void ClearWritten() => Written.Clear();
 
     public void Read(StoreView view)
     {
@@ -80,8 +80,8 @@ internal sealed class ObjectLedger
     private void Check(Change change)
     {
         WriteCount++;
-        _print.Add(change.Key.Span);
-        if (change.Current is { } current) _print.Add(current.Value.Span);
+        _fingerprint.Add(change.Key.Span);
+        if (change.Current is { } current) _fingerprint.Add(current.Value.Span);
         var key = Encoding.UTF8.GetString(change.Key.Span);
         Written.Add($"{(change.Current is null ? "deleted" : change.Previous is null ? "created" : "changed")} {key}");
         if (key.StartsWith(_podPrefix, StringComparison.Ordinal))
@@ -103,7 +103,7 @@ internal sealed class ObjectLedger
         if (!_completions.ContainsKey(job.Metadata.Uid)) return;
         _countedAsFailed.UnionWith(job.Status.UncountedTerminatedPods?.Failed ?? []);
         var counted = _counted.GetValueOrDefault(job.Metadata.Uid);
-        Promise.That(
+        Guarantee.That(
             job.Status.Succeeded <= counted, (job, counted),
             static at => $"job {at.job.Metadata.Name} reports {at.job.Status.Succeeded} succeeded pods, and it"
                 + $" has released {at.counted}");
@@ -114,7 +114,7 @@ internal sealed class ObjectLedger
         var job = StoredObjects.ToObject(Job.Resource, made).As<Job>();
         if (job.Spec is { IsIndexed: false, Completions: { } wanted }) _completions[job.Metadata.Uid] = wanted;
         if (job.Metadata.ControllerRef is not { Kind: "CronJob" } owner) return;
-        Promise.That(
+        Guarantee.That(
             _started.Add((owner.Uid, SlotOf(job))), job,
             static job => $"cron job {job.Metadata.ControllerRef!.Name} runs {SlotOf(job)} twice");
     }
@@ -134,10 +134,10 @@ internal sealed class ObjectLedger
         var index = pod.Metadata.Annotations?.GetValueOrDefault(IndexAnnotation);
         if (index is not null && pod.Metadata.ControllerRef is { } job)
         {
-            Promise.That(
+            Guarantee.That(
                 change.Previous is not null || !_succeeded.Contains((job.Uid, index)), pod,
                 pod => $"index {index} of job {job.Name} has succeeded, and runs again as {pod.Metadata.Name}");
-            Promise.That(
+            Guarantee.That(
                 !pod.IsAlive || !_pods.Values.Any(other => other.IsAlive && other.Metadata.ControllerRef?.Uid == job.Uid
                     && other.Metadata.Annotations?.GetValueOrDefault(IndexAnnotation) == index),
                 pod, pod => $"index {index} of job {job.Name} runs twice at once; the second is {pod.Metadata.Name}");
@@ -155,13 +155,13 @@ internal sealed class ObjectLedger
         }
 
         // A queue in the highest tier is entitled to its full demand.
-        Promise.That(
+        Guarantee.That(
             pod.Metadata.Namespace != Tenant.Important || pod.Status.Conditions.Find("DisruptionTarget")?.Message?
                 .Contains("of queue", StringComparison.Ordinal) != true,
             pod, static pod => $"pod {pod.Metadata.Name} of production is stopped for another queue");
         if (pod.Metadata.Labels?.GetValueOrDefault("app") == Tenant.Guarded) CheckBudget(pod, before);
         _pods[key] = pod;
-        if (pod.IsBound && !pod.IsFinished) CheckRoom(pod.Spec.NodeName!);
+        if (pod.IsBound && !pod.IsFinished) CheckCapacity(pod.Spec.NodeName!);
     }
 
     // A pod that was lost in another way still counts, because the disruption controller may not have seen that yet.
@@ -171,7 +171,7 @@ internal sealed class ObjectLedger
         if (before is not { IsReady: true, IsAlive: true }
             || pod.Status.Conditions.Find("DisruptionTarget")?.Reason != "EvictionByEvictionAPI") return;
         _guarded.Remove(pod.Metadata.Uid);
-        Promise.That(_guarded.Count >= Tenant.GuardedMin, pod,
+        Guarantee.That(_guarded.Count >= Tenant.GuardedMin, pod,
             static pod => $"pod {pod.Metadata.Name} is evicted, and its budget has too few left");
     }
 
@@ -182,7 +182,7 @@ internal sealed class ObjectLedger
         if (before is null)
         {
             var others = _pods.Values.Count(other => other.IsAlive && other.Metadata.ControllerRef?.Uid == job.Uid);
-            Promise.That(
+            Guarantee.That(
                 counted + others < wanted, (pod, job, counted, others, wanted),
                 static at => $"job {at.job.Name} wants {at.wanted} successes, has {at.counted} and {at.others} pods at"
                     + $" work, and starts {at.pod.Metadata.Name} besides");
@@ -202,7 +202,7 @@ internal sealed class ObjectLedger
 
     private static bool IsTracked(Pod pod) => pod.Metadata.Finalizers?.Contains(TrackingFinalizer) == true;
 
-    private void CheckRoom(string node)
+    private void CheckCapacity(string node)
     {
         var used = 0;
         foreach (var pod in _pods.Values)
@@ -211,8 +211,8 @@ internal sealed class ObjectLedger
             used += MilliCpuOf(pod);
         }
 
-        Promise.That(
-            used <= Machine.Capacity, (node, used),
-            static at => $"node {at.node} has {Machine.Capacity}m of CPU, and pods of {at.used}m");
+        Guarantee.That(
+            used <= SimulatedHost.Capacity, (node, used),
+            static at => $"node {at.node} has {SimulatedHost.Capacity}m of CPU, and pods of {at.used}m");
     }
 }

@@ -5,7 +5,8 @@ internal sealed class SimulatedTime : TimeProvider
 {
     private static readonly DateTimeOffset Start = new(2026, 1, 5, 8, 0, 30, TimeSpan.Zero);
 
-    private readonly PriorityQueue<(Alarm Alarm, int Setting), (long Due, long Order)> _alarms = new();
+    private readonly PriorityQueue<(SimulatedTimer SimulatedTimer, int Setting), (long Due,
+        long Order)> _timers = new();
     private long _ticks;
     private long _order;
 
@@ -25,7 +26,7 @@ internal sealed class SimulatedTime : TimeProvider
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {
-        var alarm = new Alarm(this, callback, state);
+        var alarm = new SimulatedTimer(this, callback, state);
         alarm.Change(dueTime, period);
         return alarm;
     }
@@ -42,14 +43,14 @@ internal sealed class SimulatedTime : TimeProvider
     /// <returns>
     /// False if no timer is due before <paramref name="end"/>, in which case time advances to that point.
     /// </returns>
-    public bool MoveOn(TimeSpan end)
+    public bool Advance(TimeSpan end)
     {
-        while (_alarms.TryPeek(out var next, out var place) && place.Due <= end.Ticks)
+        while (_timers.TryPeek(out var next, out var place) && place.Due <= end.Ticks)
         {
-            _alarms.Dequeue();
-            if (!next.Alarm.IsSetAs(next.Setting)) continue;
+            _timers.Dequeue();
+            if (!next.SimulatedTimer.IsSetAs(next.Setting)) continue;
             _ticks = Math.Max(_ticks, place.Due);
-            next.Alarm.Ring();
+            next.SimulatedTimer.Fire();
             return true;
         }
 
@@ -57,7 +58,8 @@ internal sealed class SimulatedTime : TimeProvider
         return false;
     }
 
-    private sealed class Alarm(SimulatedTime time, TimerCallback callback, object? state) : ITimer, IThreadPoolWorkItem
+    private sealed class SimulatedTimer(SimulatedTime time, TimerCallback callback, object? state)
+        : ITimer, IThreadPoolWorkItem
     {
         private TimeSpan _period;
         private int _setting;
@@ -69,13 +71,13 @@ internal sealed class SimulatedTime : TimeProvider
             if (dueTime == Timeout.InfiniteTimeSpan) return true;
             // Real timers have millisecond resolution and never fire immediately.
             var wait = Math.Max(1, (long)Math.Ceiling(dueTime.TotalMilliseconds)) * TimeSpan.TicksPerMillisecond;
-            time._alarms.Enqueue((this, _setting), (time._ticks + wait, time._order++));
+            time._timers.Enqueue((this, _setting), (time._ticks + wait, time._order++));
             return true;
         }
 
         public bool IsSetAs(int setting) => _setting == setting;
 
-        public void Ring()
+        public void Fire()
         {
             if (_period > TimeSpan.Zero) Change(_period, _period);
             ThreadPool.UnsafeQueueUserWorkItem(this, preferLocal: false);

@@ -11,9 +11,9 @@ namespace ControlPlane.Simulation.ControlPlanes;
 internal sealed class SingleThread : IThreadPoolWorkItem
 {
     private readonly TaskCompletionSource _ended = new();
-    private readonly Func<bool> _moveOn;
+    private readonly Func<bool> _advance;
 
-    private SingleThread(Func<bool> moveOn) => _moveOn = moveOn;
+    private SingleThread(Func<bool> advance) => _advance = advance;
 
     /// <summary>Limits the thread pool to one thread for the rest of the process.</summary>
     public static void Claim()
@@ -24,11 +24,11 @@ internal sealed class SingleThread : IThreadPoolWorkItem
         }
     }
 
-    /// <summary>Runs until <paramref name="moveOn"/> returns false. Must not be called on a pool thread.</summary>
-    /// <param name="moveOn">Called on the pool thread whenever it is otherwise idle.</param>
-    public static void Run(Func<bool> moveOn)
+    /// <summary>Runs until <paramref name="advance"/> returns false. Must not be called on a pool thread.</summary>
+    /// <param name="advance">Called on the pool thread whenever it is otherwise idle.</param>
+    public static void Run(Func<bool> advance)
     {
-        var run = new SingleThread(moveOn);
+        var run = new SingleThread(advance);
         run.Queue();
         run._ended.Task.GetAwaiter().GetResult();
     }
@@ -37,7 +37,7 @@ internal sealed class SingleThread : IThreadPoolWorkItem
     {
         try
         {
-            if (ThreadPool.PendingWorkItemCount == 0 && !_moveOn())
+            if (ThreadPool.PendingWorkItemCount == 0 && !_advance())
             {
                 _ended.SetResult();
                 return;

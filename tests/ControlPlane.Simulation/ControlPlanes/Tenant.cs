@@ -20,7 +20,7 @@ namespace ControlPlane.Simulation.ControlPlanes;
 
 /// <summary>A simulated user that sequentially creates, updates and deletes workloads.</summary>
 internal sealed class Tenant(
-    IResourceClient api, Func<ResourceKey, Task> evict, SimulatedTime time, SeededRandom random, Action<string> tell)
+    IResourceClient api, Func<ResourceKey, Task> evict, SimulatedTime time, SeededRandom random, Action<string> log)
 {
     /// <summary>The namespace whose queue is in the highest tier.</summary>
     public const string Important = "shop";
@@ -30,7 +30,7 @@ internal sealed class Tenant(
 
     public const int GuardedMin = 2;
 
-    private const string Usual = "default";
+    private const string DefaultNamespace = "default";
 
     // Services never exit. Even if all their pods ran on one node, it would still fit the largest Job pod.
     private const int ReplicasMax = 15;
@@ -39,7 +39,7 @@ internal sealed class Tenant(
     private readonly List<string> _deployments = [];
     private readonly Dictionary<string, int> _replicas = [];
     private readonly List<string> _jobs = [];
-    private readonly Dictionary<string, string> _homes = [];
+    private readonly Dictionary<string, string> _namespaces = [];
     private int _number;
 
     public async Task WorkAsync(TimeSpan end)
@@ -57,9 +57,10 @@ internal sealed class Tenant(
             {
                 await ActAsync();
             }
-            catch (ApiException refusal) when (refusal.IsNotFound || refusal.IsConflict || refusal.Status.Code == 429)
+            catch (ApiException rejection) when (rejection.IsNotFound || rejection.IsConflict
+                || rejection.Status.Code == 429)
             {
-                tell($"tenant: {refusal.Message}");
+                log($"tenant: {rejection.Message}");
             }
 
             await time.PauseAsync(TimeSpan.FromMilliseconds(random.Between(500, 20_000)), CancellationToken.None);
@@ -104,7 +105,7 @@ internal sealed class Tenant(
         _jobs.Add(name);
         return CreateAsync(Job.Resource, Fill(
             """{"apiVersion":"batch/v1","kind":"Job","metadata":{"name":"$name"},"spec":$spec}""",
-            ("$name", name), ("$spec", JobSpec(isFailing: random.Chance(0.1)))));
+            ("$name", name), ("$spec", JobSpec(isFailing: random.NextBool(0.1)))));
     }
 
     // A gang of three pods, which fit on one node together with all services. The Job is never deleted, because its
@@ -168,10 +169,10 @@ internal sealed class Tenant(
                 ("$name", Guarded), ("$least", GuardedMin)));
         }
 
-        var pods = await api.ListAsync(Pod.Resource, new(Usual, $"app={Guarded}"), CancellationToken.None);
+        var pods = await api.ListAsync(Pod.Resource, new(DefaultNamespace, $"app={Guarded}"), CancellationToken.None);
         foreach (var pod in pods.Items)
         {
-            tell($"tenant: evicts {pod.Name}");
+            log($"tenant: evicts {pod.Name}");
             await evict(pod.Key);
             await time.PauseAsync(TimeSpan.FromMilliseconds(random.Below(300)), CancellationToken.None);
         }
@@ -187,7 +188,7 @@ internal sealed class Tenant(
         ("$completions", random.Between(1, 4)), ("$parallelism", random.Between(1, 3)),
         ("$mode", random.Pick(["Indexed", "NonIndexed"])), ("$limit", isFailing ? 1 : 1_000),
         ("$seconds", random.Below(30)), ("$code", isFailing ? 1 : 0),
-        ("$spec", PodSpec("Never", random.Pick([200, 1_000, 2_500]), isUrgent: random.Chance(0.2))));
+        ("$spec", PodSpec("Never", random.Pick([200, 1_000, 2_500]), isUrgent: random.NextBool(0.2))));
 
     // Urgent pods preempt others if there is no capacity.
     private static string PodSpec(string restartPolicy, int milliCpu, bool isUrgent = false) => Fill(
@@ -214,14 +215,14 @@ internal sealed class Tenant(
         var pods = (await api.ListAsync(Pod.Resource, new ListQuery(null), CancellationToken.None)).Items;
         if (pods.Count == 0) return;
         var pod = pods[random.Below(pods.Count)];
-        _homes[pod.Name] = pod.Namespace!;
+        _namespaces[pod.Name] = pod.Namespace!;
         await DeleteAsync(Pod.Resource, pod.Name);
     }
 
     private string Next(string kind)
     {
         var name = string.Create(CultureInfo.InvariantCulture, $"{kind}{++_number}");
-        _homes[name] = random.Pick([Usual, Usual, Important]);
+        _namespaces[name] = random.Pick([DefaultNamespace, DefaultNamespace, Important]);
         return name;
     }
 
@@ -230,8 +231,8 @@ internal sealed class Tenant(
 
     private Task CreateAsync(ResourceDescriptor resource, string document)
     {
-        var home = _homes.GetValueOrDefault(JsonNode.Parse(document).Text("metadata", "name"), Usual);
-        tell($"tenant: creates in {home}: {document}");
+        var home = _namespaces.GetValueOrDefault(JsonNode.Parse(document).Text("metadata", "name"), DefaultNamespace);
+        log($"tenant: creates in {home}: {document}");
         return api.CreateAsync(
             resource, resource.IsNamespaced ? home : null, Encoding.UTF8.GetBytes(document), WriteQuery.Default,
             CancellationToken.None);
@@ -239,17 +240,17 @@ internal sealed class Tenant(
 
     private Task ChangeAsync(ResourceDescriptor resource, string name, string patch)
     {
-        tell($"tenant: changes {name}: {patch}");
+        log($"tenant: changes {name}: {patch}");
         return api.PatchAsync(
-            new ResourceKey(resource, _homes[name], name), null, PatchKind.Merge, Encoding.UTF8.GetBytes(patch),
+            new ResourceKey(resource, _namespaces[name], name), null, PatchKind.Merge, Encoding.UTF8.GetBytes(patch),
             WriteQuery.Default,
             CancellationToken.None);
     }
 
     private Task DeleteAsync(ResourceDescriptor resource, string name)
     {
-        tell($"tenant: deletes {resource.Plural} {name}");
+        log($"tenant: deletes {resource.Plural} {name}");
         return api.DeleteAsync(
-            new ResourceKey(resource, _homes[name], name), DeleteQuery.Default, CancellationToken.None);
+            new ResourceKey(resource, _namespaces[name], name), DeleteQuery.Default, CancellationToken.None);
     }
 }

@@ -35,7 +35,7 @@ internal sealed class Inode
     /// </summary>
     public void FailSync(SeededRandom random)
     {
-        foreach (var change in _unsynced.Where(_ => random.Chance(0.5))) _durable.Apply(change);
+        foreach (var change in _unsynced.Where(_ => random.NextBool(0.5))) _durable.Apply(change);
         _unsynced.Clear();
     }
 
@@ -44,8 +44,8 @@ internal sealed class Inode
     {
         foreach (var change in _unsynced)
         {
-            if (random.Chance(0.4)) _durable.Apply(change);
-            else if (change.Bytes.Length > 0 && random.Chance(0.5)) Tear(change, random);
+            if (random.NextBool(0.4)) _durable.Apply(change);
+            else if (change.Bytes.Length > 0 && random.NextBool(0.5)) Tear(change, random);
         }
 
         _unsynced.Clear();
@@ -82,7 +82,11 @@ internal sealed class Inode
         {
             var size = Math.Min(
                 change.Bytes.Length - at, SectorSizeBytes - (int)((change.Offset + at) % SectorSizeBytes));
-            if (random.Chance(0.5)) _durable.Apply(new Change(change.Offset + at, change.Bytes[at..(at + size)], null));
+            if (random.NextBool(0.5))
+            {
+                _durable.Apply(new Change(change.Offset + at, change.Bytes[at..(at + size)], null));
+            }
+
             at += size;
         }
     }

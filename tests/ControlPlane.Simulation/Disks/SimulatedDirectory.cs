@@ -111,7 +111,7 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
         var names = _seen.Keys.Where(name => name == "incarnation" || name.EndsWith(".snap", StringComparison.Ordinal))
             .Order(StringComparer.Ordinal).ToList();
         if (names.Count == 0) return null;
-        Settle();
+        FlushAll();
         (_rottenName, _isLost) = (random.Pick(names), true);
         _rotten = _seen[_rottenName];
         _seen.Remove(_rottenName);
@@ -127,10 +127,10 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
             file => file.Value.Length > 0).Select(file => file.Key).Order(StringComparer.Ordinal).ToList();
         if (names.Count == 0) return null;
         // Prefer the tail, where corruption is easily mistaken for a torn write.
-        var isTail = random.Chance(0.6) && names.Exists(IsSegment);
-        var name = isTail ? names.FindLast(IsSegment)! : random.Chance(0.4)
+        var isTail = random.NextBool(0.6) && names.Exists(IsSegment);
+        var name = isTail ? names.FindLast(IsSegment)! : random.NextBool(0.4)
             && names.FindLast(IsSnapshot) is { } newest ? newest : random.Pick(names);
-        Settle();
+        FlushAll();
         (_rotten, _rottenName, _isLost) = (_seen[name], name, false);
         return $"{name} {_rotten.Rot(random, isTail)}";
 
@@ -140,7 +140,7 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
     }
 
     /// <summary>Accepts the loss of a file after the member has started without it.</summary>
-    public void DoWithout()
+    public void AcceptLoss()
     {
         if (_isLost) _rotten = null;
     }
@@ -180,9 +180,9 @@ internal sealed class SimulatedDirectory(string path, SeededRandom random) : ISt
     public void FailSync(Inode inode) => inode.FailSync(random);
 
     /// <summary>Returns the number of bytes of a write that still fit.</summary>
-    public int RoomFor(int length) => random.Below(length + 1);
+    public int SpaceFor(int length) => random.Below(length + 1);
 
-    private void Settle()
+    private void FlushAll()
     {
         foreach (var change in _unsynced) change(_durable);
         _unsynced.Clear();

@@ -15,8 +15,8 @@ internal sealed class SimulatedFile(SimulatedDirectory directory, Inode inode, s
         if (directory.IsFull && offset + bytes.Length > inode.Length)
         {
             // A full disk writes the part that fits and fails the rest.
-            var room = directory.RoomFor((int)Math.Max(0, inode.Length - offset));
-            if (room > 0) inode.Write(offset, bytes[..room]);
+            var capacity = directory.SpaceFor((int)Math.Max(0, inode.Length - offset));
+            if (capacity > 0) inode.Write(offset, bytes[..capacity]);
             throw directory.Full(name);
         }
 

@@ -19,14 +19,14 @@ namespace ControlPlane.Simulation.Mutants;
 /// </remarks>
 /// <param name="Name">The file name without its extension.</param>
 /// <param name="Class">The bug's class number in docs/simulation.md.</param>
-/// <param name="Story">The description.</param>
+/// <param name="Description">The description.</param>
 /// <param name="SourcePath">The patched file, relative to the repository root.</param>
 /// <param name="SeedCountMax">The number of seeds within which it must be found.</param>
 /// <param name="Scenario">The scenario that exposes the bug, or null if seeds find it.</param>
 /// <param name="Find">The text to replace, which must occur exactly once.</param>
 /// <param name="Replacement">The replacement text.</param>
 internal sealed record Mutant(
-    string Name, int Class, string Story, string SourcePath, int SeedCountMax, string? Scenario, string Find,
+    string Name, int Class, string Description, string SourcePath, int SeedCountMax, string? Scenario, string Find,
     string Replacement)
 {
     private const string FindLine = "---- find";
@@ -86,7 +86,7 @@ internal sealed record Mutant(
     /// <summary>
     /// Returns the number of matches. Anything but 1 means that the source has changed and the mutant needs updating.
     /// </summary>
-    public int FitCount(string root)
+    public int MatchCount(string root)
     {
         var source = Source(root);
         var count = 0;

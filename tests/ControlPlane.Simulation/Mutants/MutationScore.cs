@@ -8,12 +8,12 @@ namespace ControlPlane.Simulation.Mutants;
 internal static class MutationScore
 {
     // A bug may cause a hang, but so can a busy host, so a timeout does not count as found.
-    private static readonly TimeSpan Patience = TimeSpan.FromMinutes(5);
-    private static readonly TimeSpan PatiencePerSeed = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan BaseTimeout = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan TimeoutPerSeed = TimeSpan.FromSeconds(2);
 
-    private const string ScenarioFolder = "tests/ControlPlane.Simulation/ControlPlanes/Scenarios";
+    private const string ScenarioDirectory = "tests/ControlPlane.Simulation/ControlPlanes/Scenarios";
 
-    private static readonly string[] LeftAlone = [".pdb", ".xml"];
+    private static readonly string[] SkippedExtensions = [".pdb", ".xml"];
 
     /// <param name="names">The mutants to run, or empty for all.</param>
     /// <returns>The exit code: 0 if all were found.</returns>
@@ -35,7 +35,7 @@ internal static class MutationScore
         {
             Parallel.ForEach(mutants, new ParallelOptions { MaxDegreeOfParallelism = threads }, mutant =>
             {
-                var (isFound, finding) = Look(
+                var (isFound, finding) = RunMutant(
                     root, mutant, projects[mutant.Project], scratch.CreateSubdirectory(mutant.Name).FullName);
                 results.Add((mutant, isFound, finding));
                 Console.WriteLine($"{(isFound ? "found   " : "SURVIVED")} {mutant.Class,2} {mutant.Name}: {finding}");
@@ -62,10 +62,10 @@ internal static class MutationScore
             $"no ControlPlane.sln above {AppContext.BaseDirectory}; run this from a clone of the repository");
     }
 
-    private static (bool IsFound, string Finding) Look(
-        string root, Mutant mutant, PatchedProject project, string folder)
+    private static (bool IsFound, string Finding) RunMutant(
+        string root, Mutant mutant, PatchedProject project, string directory)
     {
-        if (mutant.FitCount(root) is var fits and not 1)
+        if (mutant.MatchCount(root) is var fits and not 1)
         {
             return (false, $"the text to find is there {fits} times in {mutant.SourcePath}; it must be once");
         }
@@ -73,29 +73,29 @@ internal static class MutationScore
         // Copy the build output and replace one assembly.
         foreach (var file in Directory.EnumerateFiles(AppContext.BaseDirectory))
         {
-            if (LeftAlone.Contains(Path.GetExtension(file))) continue;
-            File.Copy(file, Path.Combine(folder, Path.GetFileName(file)));
+            if (SkippedExtensions.Contains(Path.GetExtension(file))) continue;
+            File.Copy(file, Path.Combine(directory, Path.GetFileName(file)));
         }
 
         var inProject = mutant.SourcePath[$"src/{mutant.Project}/".Length..];
         if (project.Compile(inProject, mutant.Apply(root),
-            Path.Combine(folder, $"{mutant.Project}.dll")) is { } problem)
+            Path.Combine(directory, $"{mutant.Project}.dll")) is { } problem)
         {
             return (false, $"does not compile:\n{problem}");
         }
 
         string[] search = mutant.Scenario is { } scenario
-            ? ["scenario", Path.Combine(root, ScenarioFolder, scenario)]
+            ? ["scenario", Path.Combine(root, ScenarioDirectory, scenario)]
             :
             [
                 mutant.Command, mutant.SeedCountMax.ToString(CultureInfo.InvariantCulture),
                 mutant.Command == "seeds" ? "--threads" : "--processes", "1",
             ];
-        string[] arguments = [Path.Combine(folder, "ControlPlane.Simulation.dll"), .. search];
-        var patience = Patience + (PatiencePerSeed * mutant.SeedCountMax);
-        var run = Tool.Run("dotnet", arguments, mutant.Scenario is null ? folder : root, patience);
-        Directory.Delete(folder, recursive: true);
-        if (run.IsOverdue) return (false, $"still running after {patience.TotalMinutes:F0} minutes");
+        string[] arguments = [Path.Combine(directory, "ControlPlane.Simulation.dll"), .. search];
+        var timeout = BaseTimeout + (TimeoutPerSeed * mutant.SeedCountMax);
+        var run = Tool.Run("dotnet", arguments, mutant.Scenario is null ? directory : root, timeout);
+        Directory.Delete(directory, recursive: true);
+        if (run.IsOverdue) return (false, $"still running after {timeout.TotalMinutes:F0} minutes");
         var first = run.Output.Split('\n')[0];
         if (mutant.Scenario is not null)
         {
@@ -105,7 +105,7 @@ internal static class MutationScore
                 : (false, run.ExitCode == 0 ? $"{mutant.Scenario} has the expected output" : Shortened(run.Output));
         }
 
-        if (run.ExitCode == Arguments.Refused) return (false, $"the simulator did not run: {Shortened(first)}");
+        if (run.ExitCode == Arguments.Rejected) return (false, $"the simulator did not run: {Shortened(first)}");
         if (run.ExitCode == 0) return (false, $"not seen in {mutant.SeedCountMax} seeds");
         // The line is "seed 12 at commit …: violation". The seed is also the number of seeds needed.
         var colon = first.IndexOf(": ", StringComparison.Ordinal);

@@ -27,18 +27,18 @@ internal sealed class PatchedProject
     public static PatchedProject Of(string root, string project)
     {
         var directory = Path.Combine(root, "src", project);
-        var answer = Tool.Run("dotnet",
+        var result = Tool.Run("dotnet",
         [
             "msbuild", Path.Combine(directory, $"{project}.csproj"), "-t:Compile",
             $"-p:Configuration={BuiltConfiguration}", "-p:ProvideCommandLineArgs=true", "-p:SkipCompilerExecution=true",
             "-p:NonExistentFile=none", "-p:BuildProjectReferences=false", "-getItem:CscCommandLineArgs",
         ], root);
-        if (answer.ExitCode != 0)
+        if (result.ExitCode != 0)
         {
-            throw new InvalidOperationException($"{project} cannot be compiled:\n{answer.Output}");
+            throw new InvalidOperationException($"{project} cannot be compiled:\n{result.Output}");
         }
 
-        using var json = JsonDocument.Parse(answer.Output);
+        using var json = JsonDocument.Parse(result.Output);
         var arguments = json.RootElement.GetProperty("Items").GetProperty("CscCommandLineArgs").EnumerateArray()
             .Select(item => item.GetProperty("Identity").GetString()!).ToList();
         return new PatchedProject(directory, arguments);
@@ -48,15 +48,15 @@ internal sealed class PatchedProject
     /// <param name="sourcePath">The file to replace, relative to the project directory.</param>
     public string? Compile(string sourcePath, string source, string outputPath)
     {
-        var folder = Path.GetDirectoryName(outputPath)!;
-        var patched = Path.Combine(folder, "Patched.cs");
+        var directory = Path.GetDirectoryName(outputPath)!;
+        var patched = Path.Combine(directory, "Patched.cs");
         File.WriteAllText(patched, source);
         var kept = _arguments.Where(
             argument => !LeftOut.Any(part => argument.StartsWith(part, StringComparison.Ordinal))).ToList();
         var at = kept.IndexOf(sourcePath);
         if (at < 0) return $"{sourcePath} is not part of the project";
         kept[at] = patched;
-        var response = Path.Combine(folder, "csc.rsp");
+        var response = Path.Combine(directory, "csc.rsp");
         // Run source generators, but not analyzers.
         File.WriteAllLines(
             response,

@@ -5,9 +5,9 @@ namespace ControlPlane.Simulation.Mutants;
 /// <summary>Runs a process to completion.</summary>
 internal static class Tool
 {
-    /// <param name="patience">The time after which the process is killed, or null to wait indefinitely.</param>
+    /// <param name="timeout">The time after which the process is killed, or null to wait indefinitely.</param>
     public static (int ExitCode, string Output, bool IsOverdue) Run(
-        string program, IReadOnlyList<string> arguments, string directory, TimeSpan? patience = null)
+        string program, IReadOnlyList<string> arguments, string directory, TimeSpan? timeout = null)
     {
         var start = new ProcessStartInfo(program, arguments)
         {
@@ -18,7 +18,7 @@ internal static class Tool
         using var process = Process.Start(start)!;
         var errors = process.StandardError.ReadToEndAsync();
         var output = process.StandardOutput.ReadToEndAsync();
-        if (process.WaitForExit(patience ?? Timeout.InfiniteTimeSpan))
+        if (process.WaitForExit(timeout ?? Timeout.InfiniteTimeSpan))
         {
             return (process.ExitCode, output.Result + errors.Result, false);
         }

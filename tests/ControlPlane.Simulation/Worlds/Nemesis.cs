@@ -11,7 +11,7 @@ internal sealed class Nemesis
     private const int CalmDiskMicrosecondsMax = 1_000;
 
     private readonly SimulatedCluster _cluster;
-    private readonly List<(int Weight, Action Strike)> _strikes = [];
+    private readonly List<(int Weight, Action Strike)> _faults = [];
     private readonly int _weightSum;
 
     public Nemesis(SimulatedCluster cluster)
@@ -36,7 +36,7 @@ internal sealed class Nemesis
         Add(plan.HasClockJumps, 3, Jump);
         Add(plan.HasTransfers, 5, Transfer);
         Add(true, 1, static () => { });
-        _weightSum = _strikes.Sum(strike => strike.Weight);
+        _weightSum = _faults.Sum(fault => fault.Weight);
     }
 
     /// <summary>True once faults have stopped.</summary>
@@ -56,42 +56,43 @@ internal sealed class Nemesis
 
     private SeededRandom Random => _cluster.Random;
 
-    public void Begin() => _cluster.Schedule.After(Random.Between(10_000, _cluster.Plan.StrikeMicrosecondsMax), () =>
+    public void Start() =>
+        _cluster.Schedule.After(Random.Between(10_000, _cluster.Plan.FaultIntervalMicrosecondsMax), () =>
     {
         if (IsCalm) return;
         var at = Random.Below(_weightSum);
-        foreach (var (weight, strike) in _strikes)
+        foreach (var (weight, fault) in _faults)
         {
             at -= weight;
             if (at >= 0) continue;
-            strike();
+            fault();
             break;
         }
 
-        Begin();
+        Start();
     });
 
     public void Stop()
     {
         IsCalm = true;
-        _cluster.Trace.Story?.Add("calm");
+        _cluster.Trace.EventLog?.Add("calm");
         _cluster.Network.Heal();
-        foreach (var member in _cluster.Members) member.Calm();
+        foreach (var member in _cluster.Members) member.ClearFaults();
     }
 
-    private void Add(bool isAllowed, int weight, Action strike)
+    private void Add(bool isAllowed, int weight, Action fault)
     {
-        if (isAllowed) _strikes.Add((weight, strike));
+        if (isAllowed) _faults.Add((weight, fault));
     }
 
     /// <summary>Chooses the leader half of the time, because its failures do the most harm.</summary>
     private SimulatedMember Victim() =>
-        Random.Chance(0.5) && Leader() is { } leader ? leader : Random.Pick(_cluster.Members);
+        Random.NextBool(0.5) && Leader() is { } leader ? leader : Random.Pick(_cluster.Members);
 
     private SimulatedMember? Leader() => _cluster.Members.Where(member => member.Running?.Core.Node.Role == Role.Leader)
         .MaxBy(member => member.Running!.Core.Node.Term);
 
-    private bool IsPowerCut() => _cluster.Plan.HasPowerCuts && (!_cluster.Plan.HasCrashes || Random.Chance(0.5));
+    private bool IsPowerCut() => _cluster.Plan.HasPowerCuts && (!_cluster.Plan.HasCrashes || Random.NextBool(0.5));
 
     private void CrashOne()
     {
@@ -107,9 +108,9 @@ internal sealed class Nemesis
     private void CrashSeveral()
     {
         var isPowerCut = IsPowerCut();
-        var isAll = Random.Chance(0.4);
+        var isAll = Random.NextBool(0.4);
         var running = _cluster.Members.Where(member => member.Running is not null);
-        foreach (var member in running.Where(_ => isAll || Random.Chance(0.5)))
+        foreach (var member in running.Where(_ => isAll || Random.NextBool(0.5)))
         {
             member.Crash(isPowerCut);
         }
@@ -118,7 +119,7 @@ internal sealed class Nemesis
     private void CutIntoTwo()
     {
         _cluster.Network.Heal();
-        var side = _cluster.Members.Where(_ => Random.Chance(0.5)).ToHashSet();
+        var side = _cluster.Members.Where(_ => Random.NextBool(0.5)).ToHashSet();
         CutWhere((from, to) => side.Contains(from) != side.Contains(to));
     }
 
@@ -127,7 +128,7 @@ internal sealed class Nemesis
     {
         _cluster.Network.Heal();
         var victim = Victim();
-        var isDeaf = Random.Chance(0.5);
+        var isDeaf = Random.NextBool(0.5);
         CutWhere((from, to) => (isDeaf ? to : from) == victim);
         _cluster.Probe(victim);
     }
@@ -135,7 +136,7 @@ internal sealed class Nemesis
     private void CutLinks()
     {
         _cluster.Network.Heal();
-        CutWhere((_, _) => Random.Chance(0.3));
+        CutWhere((_, _) => Random.NextBool(0.3));
     }
 
     private void IsolateLeader()
@@ -146,7 +147,7 @@ internal sealed class Nemesis
         CutWhere((from, to) => from == leader || to == leader);
         _cluster.Probe(leader);
         // A change that it starts now is truncated from its log later.
-        if (_cluster.Plan.HasMembershipChanges && Random.Chance(0.5)) _cluster.ChangeAt(leader);
+        if (_cluster.Plan.HasMembershipChanges && Random.NextBool(0.5)) _cluster.ChangeAt(leader);
     }
 
     private void IsolateFollower()
@@ -161,7 +162,7 @@ internal sealed class Nemesis
     {
         foreach (var from in _cluster.Members)
         {
-            foreach (var to in _cluster.Members.Where(to => to != from && Random.Chance(0.3)))
+            foreach (var to in _cluster.Members.Where(to => to != from && Random.NextBool(0.3)))
             {
                 _cluster.Network.Slow(from.Id, to.Id, Random.Between(100_000, 2_000_000));
             }
@@ -178,25 +179,25 @@ internal sealed class Nemesis
             }
         }
 
-        _cluster.Trace.Story?.Add($"{_cluster.Network.CutCount} links are cut");
+        _cluster.Trace.EventLog?.Add($"{_cluster.Network.CutCount} links are cut");
     }
 
     private void Pause()
     {
         var victim = Victim();
-        var microseconds = Random.Chance(0.8)
+        var microseconds = Random.NextBool(0.8)
             ? Random.Between(100_000, 3_000_000)
             : Random.Between(3_000_000, 30_000_000);
         victim.Pause(microseconds);
         _cluster.Probe(victim);
-        _cluster.Trace.Story?.Add($"{victim.Name} pauses for {microseconds / 1_000_000.0:F1} s");
+        _cluster.Trace.EventLog?.Add($"{victim.Name} pauses for {microseconds / 1_000_000.0:F1} s");
     }
 
     private void Stall()
     {
         var victim = Victim();
         victim.Stall(Random.Between(100_000, 3_000_000), Random.Between(1_000_000, 10_000_000));
-        _cluster.Trace.Story?.Add($"{victim.Name}'s disk stalls");
+        _cluster.Trace.EventLog?.Add($"{victim.Name}'s disk stalls");
     }
 
     private void Hang()
@@ -205,14 +206,14 @@ internal sealed class Nemesis
         var microseconds = Random.Between(4_000_000, 20_000_000);
         victim.Hang(microseconds);
         _cluster.Load(microseconds);
-        _cluster.Trace.Story?.Add($"{victim.Name}'s disk hangs for {microseconds / 1_000_000.0:F1} s");
+        _cluster.Trace.EventLog?.Add($"{victim.Name}'s disk hangs for {microseconds / 1_000_000.0:F1} s");
     }
 
     private void FillDisk()
     {
         var victim = Victim();
         victim.Directory.IsFull = true;
-        _cluster.Trace.Story?.Add($"{victim.Name}'s disk is full");
+        _cluster.Trace.EventLog?.Add($"{victim.Name}'s disk is full");
         _cluster.Schedule.After(Random.Between(500_000, 8_000_000), () => victim.Directory.IsFull = false);
     }
 
@@ -226,15 +227,15 @@ internal sealed class Nemesis
         var victim = Victim();
         var ticks = Random.Below(30) + 1;
         victim.JumpAhead(ticks);
-        _cluster.Trace.Story?.Add($"{victim.Name}'s clock jumps ahead by {ticks} ticks");
+        _cluster.Trace.EventLog?.Add($"{victim.Name}'s clock jumps ahead by {ticks} ticks");
     }
 
     private void Transfer()
     {
         if (Leader() is not { } leader) return;
-        leader.Post(new TurnInput.Transfer(Random.Pick(_cluster.Members).Id));
+        leader.Post(new ReplicaInput.Transfer(Random.Pick(_cluster.Members).Id));
         // Partition the leader during the transfer, to check what it still serves.
-        if (_cluster.Plan.HasPartitions && Random.Chance(0.5))
+        if (_cluster.Plan.HasPartitions && Random.NextBool(0.5))
         {
             _cluster.Schedule.After(Random.Between(1_000, 400_000), IsolateLeader);
         }

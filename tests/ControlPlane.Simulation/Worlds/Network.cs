@@ -22,9 +22,9 @@ internal sealed class Network(SimulatedCluster cluster)
 
     public void Cut(ReplicaId from, ReplicaId to)
     {
-        if (!_cut.Add((from, to)) || !cluster.Random.Chance(0.3)) return;
+        if (!_cut.Add((from, to)) || !cluster.Random.NextBool(0.3)) return;
         // The sender sometimes sees the connection break, and sometimes it is a black hole.
-        cluster.Find(from)?.Post(new TurnInput.PeerLost(to));
+        cluster.Find(from)?.Post(new ReplicaInput.PeerLost(to));
     }
 
     /// <summary>Adds up to this much latency to every message on the link.</summary>
@@ -40,16 +40,16 @@ internal sealed class Network(SimulatedCluster cluster)
     {
         var random = cluster.Random;
         var conditions = cluster.Nemesis;
-        if (conditions.Loss > 0 && random.Chance(conditions.Loss)) return;
+        if (conditions.Loss > 0 && random.NextBool(conditions.Loss)) return;
         var encoded = PeerCodec.Encode(message);
         cluster.Trace.Count((ulong)encoded.Length);
         Deliver(encoded, message.From, message.To, Latency(message.From, message.To));
-        if (conditions.Duplication > 0 && random.Chance(conditions.Duplication))
+        if (conditions.Duplication > 0 && random.NextBool(conditions.Duplication))
         {
             Deliver(encoded, message.From, message.To, Latency(message.From, message.To));
         }
 
-        if (conditions.LateDuplication > 0 && random.Chance(conditions.LateDuplication))
+        if (conditions.LateDuplication > 0 && random.NextBool(conditions.LateDuplication))
         {
             Deliver(encoded, message.From, message.To, random.Between(LateMicrosecondsMin, LateMicrosecondsMax));
         }
@@ -64,11 +64,11 @@ internal sealed class Network(SimulatedCluster cluster)
         var random = cluster.Random;
         var conditions = cluster.Nemesis;
         var encoded = PeerCodec.Encode(new PeerMessage.Consensus(message));
-        var isLost = file is null || random.Chance(conditions.Loss);
+        var isLost = file is null || random.NextBool(conditions.Loss);
         var takes = random.Between(1_000, conditions.LatencyMicrosecondsMax * 4L) + (
             _slow.GetValueOrDefault((message.From, message.To)) * 4);
-        if (conditions.HasSlowSnapshots && random.Chance(0.4)) takes += random.Between(1_000_000, 12_000_000);
-        var copies = random.Chance(conditions.Duplication) ? 2 : 1;
+        if (conditions.HasSlowSnapshots && random.NextBool(0.4)) takes += random.Between(1_000_000, 12_000_000);
+        var copies = random.NextBool(conditions.Duplication) ? 2 : 1;
         for (var i = 0; i < copies; i++)
         {
             cluster.Schedule.After(takes + (i * takes / 2), () =>
@@ -77,7 +77,7 @@ internal sealed class Network(SimulatedCluster cluster)
                 var receiver = cluster.Find(message.To)?.Running;
                 var arrives = !isLost && sender.IsAlive && receiver is not null
                     && !_cut.Contains((message.From, message.To));
-                var cutAt = arrives && conditions.HasSlowSnapshots && random.Chance(0.25)
+                var cutAt = arrives && conditions.HasSlowSnapshots && random.NextBool(0.25)
                     ? random.Below(file!.Bytes.Length)
                     : file?.Bytes.Length ?? 0;
                 end(
@@ -99,7 +99,7 @@ internal sealed class Network(SimulatedCluster cluster)
             return;
         }
 
-        receiver.Post(new TurnInput.FromPeer(PeerCodec.Decode(encoded)));
+        receiver.Post(new ReplicaInput.FromPeer(PeerCodec.Decode(encoded)));
     });
 
     private long Latency(ReplicaId from, ReplicaId to)

@@ -7,7 +7,7 @@ internal sealed class Schedule
     // 16 million events or twelve days.
     private const int NumberBits = 24;
 
-    private readonly PriorityQueue<Action, ulong> _plans = new();
+    private readonly PriorityQueue<Action, ulong> _events = new();
     private ulong _number;
 
     /// <summary>The microseconds since the start.</summary>
@@ -28,12 +28,12 @@ internal sealed class Schedule
             throw new InvalidOperationException("a run of more than 16 million events; make it shorter");
         }
 
-        _plans.Enqueue(action, ((ulong)(Now + microseconds) << NumberBits) | _number++);
+        _events.Enqueue(action, ((ulong)(Now + microseconds) << NumberBits) | _number++);
     }
 
     public bool TryStep()
     {
-        if (!_plans.TryDequeue(out var action, out var when)) return false;
+        if (!_events.TryDequeue(out var action, out var when)) return false;
         Now = (long)(when >> NumberBits);
         StepCount++;
         action();

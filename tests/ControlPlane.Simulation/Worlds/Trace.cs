@@ -3,7 +3,7 @@ namespace ControlPlane.Simulation.Worlds;
 /// <summary>
 /// The events of a run. Always hashed, so that runs can be compared, and optionally kept as a readable log.
 /// </summary>
-internal sealed class Trace(Schedule schedule, bool isTold)
+internal sealed class Trace(Schedule schedule, bool keepsLog)
 {
     private const int KeptLines = 120;
 
@@ -15,7 +15,7 @@ internal sealed class Trace(Schedule schedule, bool isTold)
     /// <summary>
     /// Null if the log is disabled, so that <c>trace.EventLog?.Add(…)</c> does not format its message.
     /// </summary>
-    public Trace? Story => isTold ? this : null;
+    public Trace? EventLog => keepsLog ? this : null;
 
     public IEnumerable<string> Lines => _lines;
 

@@ -11,7 +11,7 @@ internal sealed record WorldPlan
     public required long FaultyMicroseconds { get; init; }
 
     /// <summary>The maximum interval between faults.</summary>
-    public required int StrikeMicrosecondsMax { get; init; }
+    public required int FaultIntervalMicrosecondsMax { get; init; }
 
     public required double Loss { get; init; }
 
@@ -87,9 +87,9 @@ internal sealed record WorldPlan
     /// </summary>
     public bool IsStable { get; init; }
 
-    public static WorldPlan Draw(SeededRandom random)
+    public static WorldPlan Generate(SeededRandom random)
     {
-        var isStable = random.Chance(0.06);
+        var isStable = random.NextBool(0.06);
         // Keep the proportions of the real settings: a snapshot every 100,000 entries with 5,000 retained, and 1 MiB
         // appends with 16 in flight.
         var snapshotEntries = random.Pick([12, 30, 30, 80, 1_000]);
@@ -99,37 +99,37 @@ internal sealed record WorldPlan
         {
             MemberCount = memberCount,
             FaultyMicroseconds = random.Between(8_000_000, 20_000_000),
-            StrikeMicrosecondsMax = random.Pick([400_000, 1_500_000, 4_000_000]),
-            Loss = random.Chance(0.4) ? random.Below(20) / 100.0 : 0,
-            Duplication = random.Chance(0.4) ? random.Below(20) / 100.0 : 0,
-            LateDuplication = random.Chance(0.3) ? random.Below(40) / 1000.0 : 0,
+            FaultIntervalMicrosecondsMax = random.Pick([400_000, 1_500_000, 4_000_000]),
+            Loss = random.NextBool(0.4) ? random.Below(20) / 100.0 : 0,
+            Duplication = random.NextBool(0.4) ? random.Below(20) / 100.0 : 0,
+            LateDuplication = random.NextBool(0.3) ? random.Below(40) / 1000.0 : 0,
             LatencyMicrosecondsMax = random.Pick([1_000, 5_000, 40_000, 200_000]),
             DiskMicrosecondsMax = random.Pick([500, 5_000, 50_000, 300_000]),
             DriftMax = random.Pick([0, 0.01, 0.1]),
             SnapshotEntries = snapshotEntries,
             KeptEntries = (ulong)random.Pick([0, 3, 10, snapshotEntries / 20]),
-            HistoryTicks = random.Chance(0.3) ? 40 : null,
+            HistoryTicks = random.NextBool(0.3) ? 40 : null,
             WindowMessagesMax = random.Pick([1, 4, 16]),
             AppendSizeBytesMax = appendSizeBytesMax,
-            WindowBytesMax = random.Chance(0.5) ? 16 * appendSizeBytesMax : 1 << 20,
+            WindowBytesMax = random.NextBool(0.5) ? 16 * appendSizeBytesMax : 1 << 20,
             ClientCount = random.Pick([2, 4, 6]),
             KeyCount = random.Pick([1, 2, 4]),
             LeaseHolderCount = random.Pick([0, 0, 1, 2]),
             ThinkMicrosecondsMax = random.Pick([100_000, 300_000, 600_000]),
-            HasCrashes = random.Chance(0.5),
-            HasPowerCuts = random.Chance(0.4),
-            HasPartitions = random.Chance(0.6),
-            HasPauses = random.Chance(0.25),
-            HasStalls = random.Chance(0.2),
-            HasBusyMembers = random.Chance(0.25),
-            HasHangs = random.Chance(0.15),
-            HasFullDisks = random.Chance(0.12),
-            HasDiskErrors = random.Chance(0.12),
-            HasRot = random.Chance(0.15),
-            HasClockJumps = random.Chance(0.15),
-            HasTransfers = random.Chance(0.25),
-            HasSlowSnapshots = random.Chance(0.3),
-            HasMembershipChanges = random.Chance(0.4),
+            HasCrashes = random.NextBool(0.5),
+            HasPowerCuts = random.NextBool(0.4),
+            HasPartitions = random.NextBool(0.6),
+            HasPauses = random.NextBool(0.25),
+            HasStalls = random.NextBool(0.2),
+            HasBusyMembers = random.NextBool(0.25),
+            HasHangs = random.NextBool(0.15),
+            HasFullDisks = random.NextBool(0.12),
+            HasDiskErrors = random.NextBool(0.12),
+            HasRot = random.NextBool(0.15),
+            HasClockJumps = random.NextBool(0.15),
+            HasTransfers = random.NextBool(0.25),
+            HasSlowSnapshots = random.NextBool(0.3),
+            HasMembershipChanges = random.NextBool(0.4),
             ChangeMicrosecondsMax = random.Pick([400_000, 3_000_000]),
         };
         // Corruption is detected on the restart after a kill.

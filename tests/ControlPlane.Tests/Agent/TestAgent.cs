@@ -9,9 +9,9 @@ namespace ControlPlane.Tests.Agent;
 /// <summary>An agent for one test, with its data directory and wait helpers that dump state on timeout.</summary>
 internal sealed class TestAgent : IAsyncDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(20);
 
-    private static readonly Lazy<string> Folders = new(() =>
+    private static readonly Lazy<string> Directories = new(() =>
     {
         var root = Directory.CreateDirectory($"/var/tmp/controlplane-tests-{Guid.NewGuid():n}").FullName;
         AppDomain.CurrentDomain.ProcessExit += (_, _) => Directory.Delete(root, recursive: true);
@@ -45,7 +45,7 @@ internal sealed class TestAgent : IAsyncDisposable
     /// A directory that pods can also see. It is neither under <c>/tmp</c>, which is private to each pod, nor in the
     /// data directory.
     /// </summary>
-    public string Shared { get; } = NewFolder();
+    public string Shared { get; } = NewDirectory();
 
     public AgentHost Host { get; }
 
@@ -71,8 +71,8 @@ internal sealed class TestAgent : IAsyncDisposable
     }
 
     /// <summary>Creates a directory outside <c>/tmp</c> that is removed after the test run.</summary>
-    public static string NewFolder() =>
-        Directory.CreateDirectory(Path.Combine(Folders.Value, Guid.NewGuid().ToString("n"))).FullName;
+    public static string NewDirectory() =>
+        Directory.CreateDirectory(Path.Combine(Directories.Value, Guid.NewGuid().ToString("n"))).FullName;
 
     public JsonObject? Pod(string name) => Api.Find(ControlPlane.Api.Kinds.Pods.Pod.Resource, "default", name);
 
@@ -94,7 +94,7 @@ internal sealed class TestAgent : IAsyncDisposable
         using var pulse = new PeriodicTimer(TimeSpan.FromMilliseconds(10));
         while (!holds())
         {
-            Assert.True(waited.Elapsed < Patience, $"waited in vain: {dump()}");
+            Assert.True(waited.Elapsed < WaitTimeout, $"waited in vain: {dump()}");
             await pulse.WaitForNextTickAsync();
         }
     }

@@ -72,12 +72,13 @@ public sealed class ServerFixture : IAsyncLifetime
     public async Task<string> NewNamespaceAsync(string? name = null)
     {
         name ??= $"space-{Interlocked.Increment(ref _namespaces)}";
-        var (code, answer) = await SendAsync("POST", "/api/v1/namespaces", $$$"""{"metadata":{"name":"{{{name}}}"}}""");
-        Assert.True(code == 201, answer?.ToJsonString());
+        var (code, response) = await SendAsync(
+            "POST", "/api/v1/namespaces", $$$"""{"metadata":{"name":"{{{name}}}"}}""");
+        Assert.True(code == 201, response?.ToJsonString());
         return name;
     }
 
-    public Task<(int Code, JsonNode? Answer)> SendAsync(
+    public Task<(int Code, JsonNode? Response)> SendAsync(
         string method,
         string path,
         string? body = null,
@@ -85,7 +86,7 @@ public sealed class ServerFixture : IAsyncLifetime
         string? accept = null) =>
         SendAsync(Admin, method, path, body, contentType, accept);
 
-    public static async Task<(int Code, JsonNode? Answer)> SendAsync(
+    public static async Task<(int Code, JsonNode? Response)> SendAsync(
         HttpClient client,
         string method,
         string path,
@@ -112,11 +113,11 @@ public sealed class ServerFixture : IAsyncLifetime
     /// <summary>Creates a ConfigMap with data and labels.</summary>
     public async Task<JsonObject> CreateConfigMapAsync(string @namespace, string name, string extra = "")
     {
-        var (code, answer) = await SendAsync(
+        var (code, response) = await SendAsync(
             "POST", $"/api/v1/namespaces/{@namespace}/configmaps",
             $$$"""{"metadata":{"name":"{{{name}}}"{{{extra}}}}}""");
-        Assert.True(code == 201, answer?.ToJsonString());
-        return (JsonObject)answer!;
+        Assert.True(code == 201, response?.ToJsonString());
+        return (JsonObject)response!;
     }
 
     public static ResourceKey ConfigMapKey(string @namespace, string name) => new(ConfigMap.Resource, @namespace, name);

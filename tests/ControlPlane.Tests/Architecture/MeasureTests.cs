@@ -9,7 +9,7 @@ public sealed partial class MeasureTests(ITestOutputHelper output)
     [Fact]
     public void The_sources_read_no_worse_than_they_did()
     {
-        var sources = new[] { "src", "tests", "benchmarks" }.SelectMany(folder => Repository.Files(folder, ".cs"))
+        var sources = new[] { "src", "tests", "benchmarks" }.SelectMany(directory => Repository.Files(directory, ".cs"))
             .Select(path => (Path: path, Text: Repository.Read(path))).ToList();
         var comments = sources.SelectMany(source => Prose.CommentsOf(source.Text)).ToList();
         var product = sources.Where(source => source.Path.StartsWith("src/")).ToList();
@@ -23,7 +23,7 @@ public sealed partial class MeasureTests(ITestOutputHelper output)
                 PartOf(1_000, sources.Sum(source => Prose.LongLineCount(source.Text)),
                     sources.Sum(source => source.Text.Count(letter => letter == '\n')))),
             new("projects whose folders use each other in circles", 9, AtMost: 0,
-                FolderCircleTests.ProjectsWithCircles().Count),
+                DirectoryCircleTests.ProjectsWithCircles().Count),
             new("lists to edit for a kind, on the example of CronJob", 4, AtMost: 1, product.Count(IsListOfKinds)),
             new("retry loops around a write, in the API server", 4, AtMost: 1,
                 product.Where(source => source.Path.StartsWith("src/ControlPlane.ApiServer/"))

@@ -31,7 +31,7 @@ public sealed partial class PictureTests
     {
         var solution = Repository.Read("ControlPlane.sln").Replace('\\', '/');
         var missing = new[] { "src", "tests", "benchmarks" }
-            .SelectMany(folder => Repository.Files(folder, ".csproj"))
+            .SelectMany(directory => Repository.Files(directory, ".csproj"))
             .Where(path => !solution.Contains(path));
         Assert.Empty(missing);
     }

@@ -12,11 +12,11 @@ internal static class Repository
 
     public static string Read(string path) => File.ReadAllText(Path.Combine(Root, path));
 
-    /// <summary>Files under <paramref name="folder"/> whose name ends with one of <paramref name="endings"/>, as paths
+    /// <summary>Files under <paramref name="directory"/> whose name ends with one of <paramref name="endings"/>, as paths
     /// from the root.</summary>
-    public static IEnumerable<string> Files(string folder, params string[] endings)
+    public static IEnumerable<string> Files(string directory, params string[] endings)
     {
-        var start = Path.Combine(Root, folder);
+        var start = Path.Combine(Root, directory);
         return !Directory.Exists(start) ? [] : Directory.EnumerateFiles(start, "*", SearchOption.AllDirectories)
             .Where(path => endings.Any(path.EndsWith))
             .Select(path => Path.GetRelativePath(Root, path))
@@ -30,9 +30,9 @@ internal static class Repository
             [AppContext.BaseDirectory, Environment.CurrentDirectory, Path.GetDirectoryName(thisFile)!];
         foreach (var start in starts)
         {
-            for (var folder = new DirectoryInfo(start); folder is not null; folder = folder.Parent)
+            for (var directory = new DirectoryInfo(start); directory is not null; directory = directory.Parent)
             {
-                if (File.Exists(Path.Combine(folder.FullName, "ControlPlane.sln"))) return folder.FullName;
+                if (File.Exists(Path.Combine(directory.FullName, "ControlPlane.sln"))) return directory.FullName;
             }
         }
 

@@ -6,7 +6,7 @@ namespace ControlPlane.Tests.Architecture;
 /// <summary>Reads the sources as text and keeps small promises.</summary>
 public sealed partial class TidyTests
 {
-    private static readonly string[] CodeFolders = ["src", "tests", "benchmarks"];
+    private static readonly string[] CodeDirectories = ["src", "tests", "benchmarks"];
 
     [Fact]
     public void A_todo_carries_an_issue_number()
@@ -131,7 +131,7 @@ public sealed partial class TidyTests
     private static bool Exists(string path) => File.Exists(path) || Directory.Exists(path);
 
     private static IEnumerable<string> CodeFiles(params string[] endings) =>
-        CodeFolders.SelectMany(folder => Repository.Files(folder, endings));
+        CodeDirectories.SelectMany(directory => Repository.Files(directory, endings));
 
     private static IEnumerable<Line> Lines(string ending) => CodeFiles(ending)
         .SelectMany(path => Repository.Read(path).Split('\n').Select((text, index) => new Line(path, index + 1, text)));

@@ -22,29 +22,30 @@ public sealed class ApplierTests : IDisposable
     public ApplierTests() => _connection = new(ClientConfig.ForToken("https://s", "t"), _servers);
 
     [Fact]
-    public async Task What_is_missing_is_created_with_the_memory_of_the_file()
+    public async Task A_missing_object_is_created_with_the_last_applied_annotation()
     {
-        _servers.Answer("s", HttpStatusCode.NotFound, NotFound).Answer("s", HttpStatusCode.Created, Stored(2, 7));
+        _servers.Respond("s", HttpStatusCode.NotFound, NotFound).Respond("s", HttpStatusCode.Created, Stored(2, 7));
         Assert.Equal("job.batch/pi created", (await ApplyAsync(Yaml)).ToString());
-        Assert.Equal("POST https://s/apis/batch/v1/namespaces/demo/jobs?fieldManager=kubectl-client-side-apply&fieldValidation=Strict", _servers.Asked[1]);
+        Assert.Equal(
+            "POST https://s/apis/batch/v1/namespaces/demo/jobs?fieldManager=kubectl-client-side-apply&fieldValidation=Strict", _servers.Requests[1]);
         Assert.Equal(LastApplied.Annotate(Sent(2)).ToJsonString(), _servers.Sent[1].Body);
     }
 
     [Fact]
-    public async Task What_is_there_already_is_not_written()
+    public async Task An_unchanged_object_is_not_written()
     {
-        _servers.Answer("s", HttpStatusCode.OK, Stored(2, 7));
+        _servers.Respond("s", HttpStatusCode.OK, Stored(2, 7));
         Assert.Equal("job.batch/pi unchanged", (await ApplyAsync(Yaml)).ToString());
-        Assert.Single(_servers.Asked);
+        Assert.Single(_servers.Requests);
     }
 
     [Fact]
-    public async Task A_change_is_sent_for_the_state_it_was_made_from_and_made_again_after_a_conflict()
+    public async Task A_patch_carries_its_resourceVersion_and_is_recomputed_after_a_conflict()
     {
-        _servers.Answer("s", HttpStatusCode.OK, Stored(1, 7)).Answer("s", HttpStatusCode.Conflict, Conflict)
-            .Answer("s", HttpStatusCode.OK, Stored(1, 8)).Answer("s", HttpStatusCode.OK, Stored(2, 9));
+        _servers.Respond("s", HttpStatusCode.OK, Stored(1, 7)).Respond("s", HttpStatusCode.Conflict, Conflict)
+            .Respond("s", HttpStatusCode.OK, Stored(1, 8)).Respond("s", HttpStatusCode.OK, Stored(2, 9));
         Assert.Equal("job.batch/pi configured", (await ApplyAsync(Yaml)).ToString());
-        Assert.Equal(["GET", "PATCH", "GET", "PATCH"], _servers.Asked.Select(asked => asked.Split(' ')[0]));
+        Assert.Equal(["GET", "PATCH", "GET", "PATCH"], _servers.Requests.Select(asked => asked.Split(' ')[0]));
         var patch = JsonNode.Parse(_servers.Sent[3].Body)!;
         Assert.Equal("""{"parallelism":2}""", patch["spec"]!.ToJsonString());
         Assert.Equal("8", patch["metadata"]!["resourceVersion"]!.GetValue<string>());
@@ -55,11 +56,11 @@ public sealed class ApplierTests : IDisposable
     [InlineData("""{"kind":"Status","message":"Job.batch \"pi\" is invalid","reason":"Invalid","code":422,"details":{"causes":[{"field":"spec.parallelism","message":"m","reason":"r"}]}}""")]
     [InlineData("""{"kind":"Status","message":"strict decoding error: unknown field \"spec.parallelism\"","reason":"BadRequest","code":400}""")]
     [InlineData("""{"kind":"Status","message":"json: cannot unmarshal string into field spec.parallelism of type int32","reason":"BadRequest","code":400}""")]
-    public async Task A_refused_field_is_found_in_the_file(string status)
+    public async Task A_rejected_field_is_found_in_the_file(string status)
     {
-        _servers.Answer("s", HttpStatusCode.NotFound, NotFound).Answer("s", HttpStatusCode.BadRequest, status);
-        var refusal = await Assert.ThrowsAsync<ApiException>(() => ApplyAsync(Yaml));
-        Assert.StartsWith("x.yaml:6: ", refusal.Message, StringComparison.Ordinal);
+        _servers.Respond("s", HttpStatusCode.NotFound, NotFound).Respond("s", HttpStatusCode.BadRequest, status);
+        var rejection = await Assert.ThrowsAsync<ApiException>(() => ApplyAsync(Yaml));
+        Assert.StartsWith("x.yaml:6: ", rejection.Message, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -67,17 +68,17 @@ public sealed class ApplierTests : IDisposable
         "x.yaml:3: metadata.name is missing; apply needs a fixed name: replace generateName with name")]
     [InlineData("apiVersion: batch/v1\nkind: Job\nmetadata:\n  name: x\n  namespace: other\n",
         "x.yaml:5: the file specifies namespace \"other\", the command line \"demo\"")]
-    public async Task What_cannot_be_applied_is_refused_before_anything_is_sent(string yaml, string expected)
+    public async Task An_invalid_manifest_is_rejected_before_any_request(string yaml, string expected)
     {
-        var refusal = await Assert.ThrowsAsync<ManifestException>(() => ApplyAsync(yaml));
-        Assert.StartsWith(expected, refusal.Message, StringComparison.Ordinal);
-        Assert.Empty(_servers.Asked);
+        var rejection = await Assert.ThrowsAsync<ManifestException>(() => ApplyAsync(yaml));
+        Assert.StartsWith(expected, rejection.Message, StringComparison.Ordinal);
+        Assert.Empty(_servers.Requests);
     }
 
     [Fact]
     public async Task An_export_is_created_without_the_old_objects_identity_and_without_nulls()
     {
-        _servers.Answer("s", HttpStatusCode.NotFound, NotFound).Answer("s", HttpStatusCode.Created, Stored(1, 5));
+        _servers.Respond("s", HttpStatusCode.NotFound, NotFound).Respond("s", HttpStatusCode.Created, Stored(1, 5));
         await ApplyAsync("apiVersion: batch/v1\nkind: Job\n"
             + "metadata: {name: pi, resourceVersion: '9', uid: old, labels: {a: null, b: c}}\n");
         var metadata = JsonNode.Parse(_servers.Sent[^1].Body)!["metadata"]!.AsObject();

@@ -24,9 +24,9 @@ public sealed class CommandTreeTests
         + "kubectl edit job/pi\n")]
     [InlineData("delete", "error: specify what to delete: either RESOURCE NAME or -f FILE\n")]
     [InlineData("apply", "error: nothing to apply: specify a file, a directory, or - for standard input\n")]
-    public async Task Wrong_usage_is_explained_and_ends_with_2(string line, string expected)
+    public async Task A_usage_error_is_explained_and_exits_with_2(string line, string expected)
     {
-        Assert.Equal(ExitCode.WrongUsage, await RunAsync(line));
+        Assert.Equal(ExitCode.UsageError, await RunAsync(line));
         Assert.Equal(expected, _error.ToString());
         Assert.Empty(_out.ToString());
     }
@@ -36,7 +36,7 @@ public sealed class CommandTreeTests
     [InlineData("--kubeconfig /no/such/file -n demo get pods", "error: no kubeconfig at /no/such/file")]
     [InlineData("--kubeconfig=/no/such/file get pods", "error: no kubeconfig at /no/such/file")]
     [InlineData("apply -f /no/such/file", "error: the path \"/no/such/file\" does not exist\n")]
-    public async Task A_failure_is_one_sentence_and_ends_with_1(string line, string expected)
+    public async Task A_failure_prints_one_message_and_exits_with_1(string line, string expected)
     {
         Assert.Equal(ExitCode.Failed, await RunAsync(line));
         Assert.StartsWith(expected, _error.ToString(), StringComparison.Ordinal);
@@ -56,7 +56,7 @@ public sealed class CommandTreeTests
     [InlineData("version")]
     public async Task Every_help_ends_with_examples_that_parse(string command)
     {
-        Assert.Equal(ExitCode.Done, await RunAsync($"help {command}"));
+        Assert.Equal(ExitCode.Success, await RunAsync($"help {command}"));
         var help = _out.ToString();
         var examples = help[help.IndexOf("Examples:\n", StringComparison.Ordinal)..].Split('\n')
             .Where(line => line.Contains("controlplane ", StringComparison.Ordinal)).ToList();
@@ -70,9 +70,9 @@ public sealed class CommandTreeTests
     }
 
     [Fact]
-    public async Task The_version_is_known_without_a_server()
+    public async Task The_version_is_printed_without_a_server()
     {
-        Assert.Equal(ExitCode.Done, await RunAsync("version --client"));
+        Assert.Equal(ExitCode.Success, await RunAsync("version --client"));
         Assert.Matches("^controlplane [0-9]+\\.[0-9]+\\.[0-9]+\n$", _out.ToString());
     }
 

@@ -9,7 +9,7 @@ public sealed class DescriptionTests
     private static readonly DateTimeOffset Now = new(2026, 1, 2, 3, 4, 5, TimeSpan.Zero);
 
     [Fact]
-    public void An_object_reads_from_its_names_to_its_events()
+    public void An_object_is_described_from_metadata_to_events()
     {
         var document = (JsonObject)JsonNode.Parse("""
             {"apiVersion":"batch/v1","kind":"Job","metadata":{"name":"pi","namespace":"demo","labels":{"a":"b","c":"d"},"creationTimestamp":"2026-01-02T03:03:00Z","uid":"u"},
@@ -65,7 +65,7 @@ public sealed class DescriptionTests
     }
 
     [Fact]
-    public void A_secret_shows_how_much_it_holds_and_not_what()
+    public void A_secret_shows_sizes_but_not_values()
     {
         var text = Description.Of(
             (JsonObject)JsonNode.Parse(
@@ -75,7 +75,7 @@ public sealed class DescriptionTests
     }
 
     [Fact]
-    public void A_text_cannot_command_the_readers_terminal()
+    public void Terminal_escape_sequences_are_neutralized()
     {
         var text = Description.Of(
             (JsonObject)JsonNode.Parse(

@@ -24,7 +24,7 @@ public sealed class DurationsTests
     [InlineData("1.5h", 5400)]
     [InlineData("2d", 172_800)]
     [InlineData("500ms", 0.5)]
-    public void Lengths_of_time_are_read(string text, double seconds) =>
+    public void Durations_are_parsed(string text, double seconds) =>
         Assert.Equal(seconds, Durations.Parse(text, "--since").TotalSeconds);
 
     [Theory]
@@ -33,6 +33,6 @@ public sealed class DurationsTests
     [InlineData("s")]
     [InlineData("5x")]
     [InlineData("-5s")]
-    public void What_is_none_is_refused(string text) =>
+    public void Invalid_durations_are_rejected(string text) =>
         Assert.Throws<UsageException>(() => Durations.Parse(text, "--since"));
 }

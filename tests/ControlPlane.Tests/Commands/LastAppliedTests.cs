@@ -38,7 +38,7 @@ public sealed class LastAppliedTests
     }
 
     [Fact]
-    public void A_spoilt_annotation_reads_as_none() =>
+    public void A_corrupt_annotation_is_treated_as_absent() =>
         Assert.Null(
             LastApplied.Of(
                 (JsonObject)JsonNode.Parse(

@@ -9,16 +9,16 @@ namespace ControlPlane.Tests.Controllers;
 /// </summary>
 public sealed class ControllerScenarioTests
 {
-    private const string Folder = "tests/ControlPlane.Tests/Controllers";
+    private const string ScenarioDirectory = "tests/ControlPlane.Tests/Controllers";
 
     public static TheoryData<string> Scenarios() =>
-        [.. Repository.Files(Folder, ".txt").Select(path => Path.GetRelativePath(Folder, path))];
+        [.. Repository.Files(ScenarioDirectory, ".txt").Select(path => Path.GetRelativePath(ScenarioDirectory, path))];
 
     [Theory]
     [MemberData(nameof(Scenarios))]
-    public void A_scenario_unfolds_as_written(string name) =>
-        Scenario.Check(Path.Combine(Folder, name), new ControllerStage());
+    public void A_scenario_matches_its_expected_output(string name) =>
+        Scenario.Check(Path.Combine(ScenarioDirectory, name), new ControllerStage());
 
     [Fact]
-    public void Every_scenario_says_what_it_proves() => Scenario.CheckClaims(Folder);
+    public void Every_scenario_states_its_claim() => Scenario.CheckClaims(ScenarioDirectory);
 }

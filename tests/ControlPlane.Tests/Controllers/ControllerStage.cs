@@ -44,7 +44,7 @@ namespace ControlPlane.Tests.Controllers;
 /// Runs reconciler scenarios. After each command, the reconcilers are called on one thread until they converge, and
 /// each object change is printed as one line. Times are seconds since the start. UIDs and names are deterministic.
 /// </summary>
-internal sealed class ControllerStage : IStage
+internal sealed class ControllerStage : IScenarioTarget
 {
     private const string Namespace = "ns";
 
@@ -54,7 +54,7 @@ internal sealed class ControllerStage : IStage
     private readonly StringBuilder _seen = new();
     private readonly Dictionary<string, EventRecorder> _recorders = [];
     private readonly Dictionary<string, string> _addresses = [];
-    private readonly Dictionary<string, ScaleMemory> _memories = [];
+    private readonly Dictionary<string, ScaleHistory> _histories = [];
 
     // The UIDs of pods whose agents confirm a deletion immediately.
     private readonly HashSet<string> _confirmed = [];
@@ -67,7 +67,7 @@ internal sealed class ControllerStage : IStage
     }
 
     /// <summary>Returns the output since the last call.</summary>
-    public string TakeOutput()
+    public string DrainOutput()
     {
         var output = _seen.ToString();
         _seen.Clear();
@@ -111,7 +111,7 @@ internal sealed class ControllerStage : IStage
                 for (var left = int.Parse(words[1], CultureInfo.InvariantCulture); left > 0; left--)
                 {
                     _time.Advance(TimeSpan.FromMinutes(1));
-                    Settle();
+                    Converge();
                 }
 
                 break;
@@ -135,7 +135,8 @@ internal sealed class ControllerStage : IStage
                 break;
             case "quota":
                 var countMax = int.Parse(words[1], CultureInfo.InvariantCulture);
-                _api.Refuse = (verb, key) => verb == "create" && key.Resource.Kind == Pod.Resource.Kind && _api.All<Pod>().Count >= countMax
+                _api.Reject = (verb, key) =>
+                    verb == "create" && key.Resource.Kind == Pod.Resource.Kind && _api.All<Pod>().Count >= countMax
                     ? ControlPlane.Api.Errors.ApiErrors.Forbidden(Pod.Resource, key.Name, "exceeded quota: pods")
                     : null;
                 break;
@@ -144,14 +145,15 @@ internal sealed class ControllerStage : IStage
         }
 
         WriteChanges();
-        Settle();
+        Converge();
     }
 
     private void Autoscale(string used)
     {
         var now = _time.GetUtcNow();
-        var figures = long.TryParse(used, out var millicores)
-            ? PodFigures.From(_api.All<Pod>().Where(pod => pod.Status.Phase == "Running").Select(pod => new JsonObject
+        var results = long.TryParse(used, out var millicores)
+            ? PodMetricsSnapshot.From(
+                _api.All<Pod>().Where(pod => pod.Status.Phase == "Running").Select(pod => new JsonObject
             {
                 ["metadata"] = new JsonObject { ["name"] = pod.Metadata.Name },
                 ["timestamp"] = Timestamps.Format(now),
@@ -162,19 +164,19 @@ internal sealed class ControllerStage : IStage
                     ["usage"] = new JsonObject { ["cpu"] = $"{millicores}m" },
                 }),
             }))
-            : PodFigures.None(used);
+            : PodMetricsSnapshot.None(used);
         foreach (var autoscaler in _api.All<HorizontalPodAutoscaler>())
         {
-            if (!_memories.TryGetValue(autoscaler.Metadata.Uid, out var memory))
+            if (!_histories.TryGetValue(autoscaler.Metadata.Uid, out var memory))
             {
-                _memories[autoscaler.Metadata.Uid] = memory = new();
+                _histories[autoscaler.Metadata.Uid] = memory = new();
             }
 
             var world = new ApiWorld(_api, now);
             var target = ScaledObject.Find(world, autoscaler, out var problem);
-            var round = new AutoscalerRound(autoscaler, world, target, problem, figures, memory);
-            CarryOut("horizontal-pod-autoscaler", round.ToPlan());
-            if (round.Change is var (from, to, _)) memory.Note(now, from, to);
+            var round = new AutoscalerSync(autoscaler, world, target, problem, results, memory);
+            Execute("horizontal-pod-autoscaler", round.ToPlan());
+            if (round.Change is var (from, to, _)) memory.RecordChange(now, from, to);
         }
     }
 
@@ -199,7 +201,7 @@ internal sealed class ControllerStage : IStage
                 var lineage = Lineage.Read(current.Json.Span);
                 var dependents = _api.All()
                     .Where(other => Lineage.Read(other.Json.Span).Owners.Any(owner => owner.Uid == current.Uid));
-                CarryOut("generic-garbage-collector", GarbageDecision.For(
+                Execute("generic-garbage-collector", GarbageDecision.For(
                     current, lineage, [.. lineage.Owners.Select(StateOf)], [.. dependents]));
             }
         }
@@ -210,44 +212,52 @@ internal sealed class ControllerStage : IStage
         : Lineage.Read(found.Json.Span).WaitsForDependents ? OwnerState.Waiting
         : OwnerState.Present;
 
-    private void Settle()
+    private void Converge()
     {
         var isHeld = false;
         for (var round = 0; round < 100; round++)
         {
             var before = _changeCount;
             ConfirmDeletions();
-            var wasRefused = false;
-            foreach (var job in _api.All<Job>()) wasRefused |= Reconcile(new JobReconciler(), job, "job-controller", isHeld);
-            foreach (var pod in _api.All<Pod>()) wasRefused |= Reconcile(new OrphanRelease(), pod, "job-controller", isHeld);
-            foreach (var service in _api.All<Service>()) wasRefused |= Reconcile(new ServiceReconciler(), service, "endpointslice-controller", isHeld);
-            foreach (var daemon in _api.All<DaemonSet>()) wasRefused |= Reconcile(new DaemonSetReconciler(), daemon, "daemonset-controller", isHeld);
-            foreach (var deployment in _api.All<Deployment>()) wasRefused |= Reconcile(new DeploymentReconciler(), deployment, "deployment-controller", isHeld);
-            foreach (var set in _api.All<ReplicaSet>()) wasRefused |= Reconcile(new ReplicaSetReconciler(), set, "replicaset-controller", isHeld);
+            var wasRejected = false;
+            foreach (var job in _api.All<Job>()) wasRejected |= Reconcile(
+                new JobReconciler(), job, "job-controller", isHeld);
+            foreach (var pod in _api.All<Pod>()) wasRejected |= Reconcile(
+                new OrphanRelease(), pod, "job-controller", isHeld);
+            foreach (var service in _api.All<Service>()) wasRejected |= Reconcile(
+                new ServiceReconciler(), service, "endpointslice-controller", isHeld);
+            foreach (var daemon in _api.All<DaemonSet>()) wasRejected |= Reconcile(
+                new DaemonSetReconciler(), daemon, "daemonset-controller", isHeld);
+            foreach (var deployment in _api.All<Deployment>()) wasRejected |= Reconcile(
+                new DeploymentReconciler(), deployment, "deployment-controller", isHeld);
+            foreach (var set in _api.All<ReplicaSet>()) wasRejected |= Reconcile(
+                new ReplicaSetReconciler(), set, "replicaset-controller", isHeld);
             foreach (var one in _api.All<ReplicationController>())
             {
-                wasRefused |= Reconcile(new ReplicationControllerReconciler(), one, "replication-controller", isHeld);
+                wasRejected |= Reconcile(new ReplicationControllerReconciler(), one, "replication-controller", isHeld);
             }
 
             foreach (var set in _api.All<StatefulSet>())
             {
-                wasRefused |= Reconcile(new StatefulSetReconciler(), set, "statefulset-controller", isHeld);
+                wasRejected |= Reconcile(new StatefulSetReconciler(), set, "statefulset-controller", isHeld);
             }
 
             foreach (var claim in _api.All<PersistentVolumeClaim>())
             {
-                wasRefused |= Reconcile(new ClaimBinder(), claim, "persistentvolume-binder", isHeld);
+                wasRejected |= Reconcile(new ClaimBinder(), claim, "persistentvolume-binder", isHeld);
             }
 
             foreach (var volume in _api.All<PersistentVolume>())
             {
-                wasRefused |= Reconcile(new VolumeReclaimer(), volume, "persistentvolume-reclaimer", isHeld);
+                wasRejected |= Reconcile(new VolumeReclaimer(), volume, "persistentvolume-reclaimer", isHeld);
             }
 
-            foreach (var budget in _api.All<PodDisruptionBudget>()) wasRefused |= Reconcile(new DisruptionBudgetReconciler(), budget, "disruption-controller", isHeld);
-            foreach (var cronJob in _api.All<CronJob>()) wasRefused |= Reconcile(new CronJobReconciler(), cronJob, "cronjob-controller", isHeld);
-            if (_changeCount == before && !(wasRefused && !isHeld)) return;
-            isHeld |= wasRefused;
+            foreach (var budget in _api.All<PodDisruptionBudget>()) wasRejected |= Reconcile(
+                new DisruptionBudgetReconciler(), budget, "disruption-controller", isHeld);
+            foreach (var cronJob in _api.All<CronJob>()) wasRejected |= Reconcile(
+                new CronJobReconciler(), cronJob, "cronjob-controller", isHeld);
+            if (_changeCount == before && !(wasRejected && !isHeld)) return;
+            isHeld |= wasRejected;
         }
 
         throw new InvalidOperationException($"the reconcilers never rest:\n{_seen}");
@@ -258,10 +268,10 @@ internal sealed class ControllerStage : IStage
         // Re-read, because an earlier reconciler in this round may have changed or deleted it.
         if (_api.Find<T>(resource.Metadata.Namespace, resource.Metadata.Name) is not { } current) return false;
         var world = isHeld ? new HeldWorld(new ApiWorld(_api, _time.GetUtcNow())) : (World)new ApiWorld(_api, _time.GetUtcNow());
-        return CarryOut(component, reconciler.Reconcile(current, world)) is PlanOutcome.Refused;
+        return Execute(component, reconciler.Reconcile(current, world)) is PlanOutcome.Rejected;
     }
 
-    private PlanOutcome CarryOut(string component, Plan plan)
+    private PlanOutcome Execute(string component, Plan plan)
     {
         if (!_recorders.TryGetValue(component, out var recorder))
         {
@@ -269,12 +279,12 @@ internal sealed class ControllerStage : IStage
         }
 
         var executor = new PlanExecutor(_api, recorder, component);
-        var outcome = executor.CarryOutAsync(plan, CancellationToken.None).GetAwaiter().GetResult();
+        var outcome = executor.ExecuteAsync(plan, CancellationToken.None).GetAwaiter().GetResult();
         WriteChanges();
         // A quota rejection is reported by an event. Any other rejection is a bug in the reconciler.
-        if (outcome is PlanOutcome.Refused { Status.Code: not 403 } refused)
+        if (outcome is PlanOutcome.Rejected { Status.Code: not 403 } rejected)
         {
-            _seen.AppendLine($"! {refused.Subject}: {refused.Status.Message}");
+            _seen.AppendLine($"! {rejected.Subject}: {rejected.Status.Message}");
         }
 
         recorder.WriteBatchAsync(CancellationToken.None).GetAwaiter().GetResult();
@@ -340,7 +350,7 @@ internal sealed class ControllerStage : IStage
 
     private void WriteChanges()
     {
-        foreach (var change in _api.TakeChanges()) Write(change);
+        foreach (var change in _api.DrainChanges()) Write(change);
     }
 
     private void Write(WatchEvent change)
@@ -442,7 +452,7 @@ internal sealed class ControllerStage : IStage
     {
         public override DateTimeOffset Now => world.Now;
 
-        public override string? CreateRefusal => "exceeded quota: pods";
+        public override string? CreateError => "exceeded quota: pods";
 
         public override T? Get<T>(string? @namespace, string name) where T : class => world.Get<T>(@namespace, name);
 

@@ -30,25 +30,25 @@ public sealed class DashboardTests
     [Fact]
     public async Task Nothing_is_shown_without_a_session_and_a_login_link_works_once()
     {
-        await using var board = await Board.StartAsync();
-        board.Api.AddPod("secretive", TestAgent.Sh("true"));
-        Assert.DoesNotContain("secretive", await board.Browser.GetStringAsync("/"));
-        Assert.Equal(HttpStatusCode.Unauthorized, (await board.Browser.GetAsync("/live")).StatusCode);
+        await using var dashboard = await TestDashboard.StartAsync();
+        dashboard.Api.AddPod("secretive", TestAgent.Sh("true"));
+        Assert.DoesNotContain("secretive", await dashboard.Browser.GetStringAsync("/"));
+        Assert.Equal(HttpStatusCode.Unauthorized, (await dashboard.Browser.GetAsync("/live")).StatusCode);
         Assert.Equal(HttpStatusCode.Unauthorized,
-            (await board.Browser.PostAsync("/login", new StringContent("guess"))).StatusCode);
+            (await dashboard.Browser.PostAsync("/login", new StringContent("guess"))).StatusCode);
 
-        var ticket = board.Login.IssueLink();
-        await board.LogInAsync(ticket);
+        var ticket = dashboard.Login.IssueLink();
+        await dashboard.LogInAsync(ticket);
         Assert.Equal(HttpStatusCode.Unauthorized,
-            (await board.Browser.PostAsync("/login", new StringContent(ticket))).StatusCode);
-        Assert.Equal(HttpStatusCode.OK, await board.AskLiveAsync());
+            (await dashboard.Browser.PostAsync("/login", new StringContent(ticket))).StatusCode);
+        Assert.Equal(HttpStatusCode.OK, await dashboard.GetLiveStatusAsync());
 
-        await board.Browser.PostAsync("/logout", null);
-        Assert.Equal(HttpStatusCode.Unauthorized, await board.AskLiveAsync());
+        await dashboard.Browser.PostAsync("/logout", null);
+        Assert.Equal(HttpStatusCode.Unauthorized, await dashboard.GetLiveStatusAsync());
     }
 
     [Fact]
-    public void Sessions_hold_on_every_server_of_the_cluster_and_after_a_restart_until_they_expire()
+    public void Sessions_are_valid_on_every_server_and_across_restarts_until_they_expire()
     {
         var time = new FakeTimeProvider(DateTimeOffset.UtcNow);
         var authority = CertificateAuthority.Create(time.GetUtcNow());
@@ -71,19 +71,19 @@ public sealed class DashboardTests
     }
 
     [Fact]
-    public async Task A_pod_that_appears_is_seen_live_and_what_its_agent_says_cannot_become_markup()
+    public async Task A_new_pod_appears_live_and_its_status_is_HTML_escaped()
     {
-        await using var board = await Board.StartAsync();
-        await board.LogInAsync(board.Login.IssueLink());
-        using var live = new StreamReader(await board.Browser.GetStreamAsync("/live?at=/work"));
-        var pod = board.Api.AddPod("seen", TestAgent.Sh("true"));
-        board.Api.Patch(new(Pod.Resource, "default", pod.Metadata.Name),
+        await using var dashboard = await TestDashboard.StartAsync();
+        await dashboard.LogInAsync(dashboard.Login.IssueLink());
+        using var live = new StreamReader(await dashboard.Browser.GetStreamAsync("/live?at=/work"));
+        var pod = dashboard.Api.AddPod("seen", TestAgent.Sh("true"));
+        dashboard.Api.Patch(new(Pod.Resource, "default", pod.Metadata.Name),
             new() { ["status"] = new JsonObject { ["phase"] = "Failed", ["reason"] = "odd<script>" } }, "status");
-        using var patience = new CancellationTokenSource(TimeSpan.FromSeconds(20));
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(20));
         var text = "";
         while (!text.Contains("odd", StringComparison.Ordinal))
         {
-            text = await live.ReadLineAsync(patience.Token) ?? throw new IOException("the stream ended");
+            text = await live.ReadLineAsync(timeout.Token) ?? throw new IOException("the stream ended");
         }
 
         Assert.StartsWith("{\"id\":\"work\",", text, StringComparison.Ordinal);
@@ -94,19 +94,19 @@ public sealed class DashboardTests
     [InlineData("/", "see the whole map", 300)]
     [InlineData("/nodes", "n300", 301)]
     [InlineData("/o/core/nodes/n1", "4 pods: pending", 0)]
-    public async Task Many_nodes_and_equal_pods_take_little_room(string address, string wanted, int cellCount)
+    public async Task Many_nodes_and_identical_pods_render_compactly(string address, string wanted, int cellCount)
     {
-        await using var board = await Board.StartAsync();
-        await board.LogInAsync(board.Login.IssueLink());
-        for (var node = 0; node <= 300; node++) board.Api.Create(Node.Resource, Given.NodeDocument($"n{node}"));
-        for (var pod = 0; pod < 4; pod++) board.Api.AddPod($"p{pod}", TestAgent.Sh("true"));
-        using var patience = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+        await using var dashboard = await TestDashboard.StartAsync();
+        await dashboard.LogInAsync(dashboard.Login.IssueLink());
+        for (var node = 0; node <= 300; node++) dashboard.Api.Create(Node.Resource, Given.NodeDocument($"n{node}"));
+        for (var pod = 0; pod < 4; pod++) dashboard.Api.AddPod($"p{pod}", TestAgent.Sh("true"));
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         var text = "";
         while (!text.Contains(wanted, StringComparison.Ordinal))
         {
             // A new stream starts with the whole page, followed by an empty line.
-            using var live = new StreamReader(await board.Browser.GetStreamAsync($"/live?at={address}"));
-            for (text = ""; await live.ReadLineAsync(patience.Token) is { Length: > 0 } line;) text += line;
+            using var live = new StreamReader(await dashboard.Browser.GetStreamAsync($"/live?at={address}"));
+            for (text = ""; await live.ReadLineAsync(timeout.Token) is { Length: > 0 } line;) text += line;
         }
 
         Assert.Equal(cellCount, text.AsSpan().Count("title=\\\"n"));
@@ -117,19 +117,19 @@ public sealed class DashboardTests
     [InlineData("/o/core/secrets/ns/gone", "This object does not exist.")]
     public async Task An_object_is_shown_as_it_is_but_not_the_values_of_a_secret(string address, string wanted)
     {
-        await using var board = await Board.StartAsync();
-        await board.LogInAsync(board.Login.IssueLink());
-        board.Api.Create(Secret.Resource, new()
+        await using var dashboard = await TestDashboard.StartAsync();
+        await dashboard.LogInAsync(dashboard.Login.IssueLink());
+        dashboard.Api.Create(Secret.Resource, new()
         {
             ["metadata"] = new JsonObject { ["name"] = "s" },
             ["data"] = new JsonObject { ["password"] = "aHVudGVyMg==" },
         });
-        using var live = new StreamReader(await board.Browser.GetStreamAsync($"/live?at={address}"));
-        using var patience = new CancellationTokenSource(TimeSpan.FromSeconds(20));
+        using var live = new StreamReader(await dashboard.Browser.GetStreamAsync($"/live?at={address}"));
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(20));
         var text = "";
         while (!text.Contains(wanted, StringComparison.Ordinal))
         {
-            text += await live.ReadLineAsync(patience.Token) ?? throw new IOException("the stream ended");
+            text += await live.ReadLineAsync(timeout.Token) ?? throw new IOException("the stream ended");
         }
 
         Assert.DoesNotContain("aHVudGVyMg", text);
@@ -140,54 +140,54 @@ public sealed class DashboardTests
     {
         // Times in URLs have a resolution of one second.
         var time = new FakeTimeProvider(new(2026, 12, 21, 12, 0, 0, TimeSpan.Zero));
-        await using var board = await Board.StartAsync(time);
-        await board.LogInAsync(board.Login.IssueLink());
-        var pod = board.Api.AddPod("short", TestAgent.Sh("true"));
+        await using var dashboard = await TestDashboard.StartAsync(time);
+        await dashboard.LogInAsync(dashboard.Login.IssueLink());
+        var pod = dashboard.Api.AddPod("short", TestAgent.Sh("true"));
         time.Advance(TimeSpan.FromSeconds(2));
         var then = Timestamps.Format(time.GetUtcNow());
         time.Advance(TimeSpan.FromSeconds(2));
-        board.Api.Delete(new(Pod.Resource, pod.Metadata.Namespace, pod.Metadata.Name), new(GracePeriodSeconds: 0));
+        dashboard.Api.Delete(new(Pod.Resource, pod.Metadata.Namespace, pod.Metadata.Name), new(GracePeriodSeconds: 0));
         time.Advance(TimeSpan.FromSeconds(2));
 
         var address = $"/o/core/pods/{pod.Metadata.Namespace}/{pod.Metadata.Name}";
         foreach (var (at, wanted) in new[] { ("", "This object does not exist"), ($"?at={then}", pod.Metadata.Uid) })
         {
             using var live = new StreamReader(
-                await board.Browser.GetStreamAsync($"/live?at={Uri.EscapeDataString(address + at)}"));
-            using var patience = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+                await dashboard.Browser.GetStreamAsync($"/live?at={Uri.EscapeDataString(address + at)}"));
+            using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
             var text = "";
             while (!text.Contains(wanted, StringComparison.Ordinal))
             {
-                text += await live.ReadLineAsync(patience.Token) ?? throw new IOException("the stream ended");
+                text += await live.ReadLineAsync(timeout.Token) ?? throw new IOException("the stream ended");
             }
 
             // Historical pages are read-only.
             Assert.DoesNotContain("data-do", text);
         }
 
-        Assert.Equal(HttpStatusCode.NotFound, (await board.Browser.GetAsync("/?at=yesterday")).StatusCode);
+        Assert.Equal(HttpStatusCode.NotFound, (await dashboard.Browser.GetAsync("/?at=yesterday")).StatusCode);
     }
 
     [Theory]
     [InlineData("/o/core/pods/ns")]
     [InlineData("/o/apps/pods/ns/p")]
     [InlineData("/o/core/nodes/a/b")]
-    public async Task What_is_no_address_of_an_object_is_not_found(string address)
+    public async Task An_invalid_object_URL_returns_404(string address)
     {
-        await using var board = await Board.StartAsync();
-        Assert.Equal(HttpStatusCode.NotFound, (await board.Browser.GetAsync(address)).StatusCode);
+        await using var dashboard = await TestDashboard.StartAsync();
+        Assert.Equal(HttpStatusCode.NotFound, (await dashboard.Browser.GetAsync(address)).StatusCode);
     }
 
     [Fact]
-    public async Task A_button_does_what_it_says_and_a_refusal_names_the_reason()
+    public async Task An_action_is_performed_and_a_rejection_gives_the_reason()
     {
-        await using var board = await Board.StartAsync();
-        board.Api.Create(Deployment.Resource, Given.Parse(
+        await using var dashboard = await TestDashboard.StartAsync();
+        dashboard.Api.Create(Deployment.Resource, Given.Parse(
             "{'metadata':{'name':'web'},'spec':{'replicas':1,'selector':{'matchLabels':{'app':'web'}},"
             + "'template':{'metadata':{'labels':{'app':'web'}},'spec':{'containers':[{'name':'c','image':'i'}]}}}}"));
         const string Web = "/o/apps/deployments/ns/web";
-        Assert.Equal(HttpStatusCode.Unauthorized, (await board.DoAsync(Web, "{'do':'restart'}")).StatusCode);
-        await board.LogInAsync(board.Login.IssueLink());
+        Assert.Equal(HttpStatusCode.Unauthorized, (await dashboard.DoAsync(Web, "{'do':'restart'}")).StatusCode);
+        await dashboard.LogInAsync(dashboard.Login.IssueLink());
 
         Assert.Equal((200, "{\"text\":\"Done: Scale, web\",\"isDone\":true}"),
             await AskAsync(Web, "{'do':'scale','number':3}"));
@@ -195,26 +195,26 @@ public sealed class DashboardTests
         Assert.Equal(200, (await AskAsync(Web, "{'do':'pause'}")).Code);
         Assert.True(Current().Spec.Paused);
 
-        Assert.Equal((422, "replicas"), await RefusedAsync(Web, "{'do':'scale','number':-1}", "replicas"));
-        Assert.Equal((409, "no \"fly\""), await RefusedAsync(Web, "{'do':'fly'}", "no \"fly\""));
-        Assert.Equal((400, "body"), await RefusedAsync(Web, "{'number':'x'}", "body"));
+        Assert.Equal((422, "replicas"), await RejectedAsync(Web, "{'do':'scale','number':-1}", "replicas"));
+        Assert.Equal((409, "no \"fly\""), await RejectedAsync(Web, "{'do':'fly'}", "no \"fly\""));
+        Assert.Equal((400, "body"), await RejectedAsync(Web, "{'number':'x'}", "body"));
         Assert.Equal((404, "not found"),
-            await RefusedAsync("/o/apps/deployments/ns/gone", "{'do':'restart'}", "not found"));
+            await RejectedAsync("/o/apps/deployments/ns/gone", "{'do':'restart'}", "not found"));
         Assert.Equal((400, "address of an object"),
-            await RefusedAsync("/work", "{'do':'restart'}", "address of an object"));
+            await RejectedAsync("/work", "{'do':'restart'}", "address of an object"));
 
         Assert.Equal(200, (await AskAsync(Web, "{'do':'delete'}")).Code);
-        Assert.Empty(board.Api.All<Deployment>());
+        Assert.Empty(dashboard.Api.All<Deployment>());
 
-        Deployment Current() => board.Api.All<Deployment>().Single();
+        Deployment Current() => dashboard.Api.All<Deployment>().Single();
 
         async Task<(int Code, string Text)> AskAsync(string at, string body)
         {
-            using var answer = await board.DoAsync(at, body);
-            return ((int)answer.StatusCode, await answer.Content.ReadAsStringAsync());
+            using var response = await dashboard.DoAsync(at, body);
+            return ((int)response.StatusCode, await response.Content.ReadAsStringAsync());
         }
 
-        async Task<(int Code, string Found)> RefusedAsync(string at, string body, string wanted)
+        async Task<(int Code, string Found)> RejectedAsync(string at, string body, string wanted)
         {
             var (code, text) = await AskAsync(at, body);
             return (code, text.Contains(wanted, StringComparison.Ordinal) ? wanted : text);
@@ -224,15 +224,15 @@ public sealed class DashboardTests
     [Fact]
     public async Task An_edit_is_shown_before_it_is_saved_and_keeps_what_others_wrote()
     {
-        await using var board = await Board.StartAsync();
-        await board.LogInAsync(board.Login.IssueLink());
+        await using var dashboard = await TestDashboard.StartAsync();
+        await dashboard.LogInAsync(dashboard.Login.IssueLink());
         const string Address = "/o/core/configmaps/ns/m";
-        var made = board.Api.Create(
+        var made = dashboard.Api.Create(
             ConfigMap.Resource, Given.Parse("{'metadata':{'name':'m'},'data':{'a':'1','b':'1'}}"));
         var before = made.ToDocument();
         var after = before.DeepClone().AsObject();
         after["data"]!["a"] = "2";
-        board.Api.Patch(made.Key, Given.Parse("{'data':{'b':'3'}}"));
+        dashboard.Api.Patch(made.Key, Given.Parse("{'data':{'b':'3'}}"));
 
         string BodyOf(bool isTrial) => new JsonObject
         {
@@ -241,42 +241,43 @@ public sealed class DashboardTests
             ["before"] = before.ToJsonString(),
             ["after"] = after.ToJsonString(),
         }.ToJsonString();
-        Assert.Contains("2", await (await board.DoAsync(Address, BodyOf(true))).Content.ReadAsStringAsync());
+        Assert.Contains("2", await (await dashboard.DoAsync(Address, BodyOf(true))).Content.ReadAsStringAsync());
         Assert.Equal("1", Data("a"));
-        Assert.Equal(HttpStatusCode.OK, (await board.DoAsync(Address, BodyOf(false))).StatusCode);
+        Assert.Equal(HttpStatusCode.OK, (await dashboard.DoAsync(Address, BodyOf(false))).StatusCode);
         Assert.Equal(("2", "3"), (Data("a"), Data("b")));
 
-        string Data(string name) => board.Api.Find(made.Key)!.ToDocument().Text("data", name);
+        string Data(string name) => dashboard.Api.Find(made.Key)!.ToDocument().Text("data", name);
     }
 
     [Fact]
-    public async Task A_change_of_a_secret_is_taken_back_without_showing_it_and_later_changes_stay()
+    public async Task Reverting_a_secret_change_hides_its_values_and_keeps_later_changes()
     {
-        await using var board = await Board.StartAsync();
-        await board.LogInAsync(board.Login.IssueLink());
+        await using var dashboard = await TestDashboard.StartAsync();
+        await dashboard.LogInAsync(dashboard.Login.IssueLink());
         const string Address = "/o/core/secrets/ns/s";
-        var key = board.Api.Create(Secret.Resource, Given.Parse("{'metadata':{'name':'s'},'data':{'a':'b2xk'}}")).Key;
-        var wrong = board.Api.Patch(key, Given.Parse("{'data':{'a':'bmV3'}}")).ResourceVersion;
-        board.Api.Patch(key, Given.Parse("{'data':{'b':'bmV3'}}"));
+        var key = dashboard.Api.Create(
+            Secret.Resource, Given.Parse("{'metadata':{'name':'s'},'data':{'a':'b2xk'}}")).Key;
+        var wrong = dashboard.Api.Patch(key, Given.Parse("{'data':{'a':'bmV3'}}")).ResourceVersion;
+        dashboard.Api.Patch(key, Given.Parse("{'data':{'b':'bmV3'}}"));
 
-        using var live = new StreamReader(await board.Browser.GetStreamAsync($"/live?at={Address}"));
+        using var live = new StreamReader(await dashboard.Browser.GetStreamAsync($"/live?at={Address}"));
         var page = "";
         while (await live.ReadLineAsync() is { Length: > 0 } line) page += line;
         Assert.Contains($"by writer {wrong}", page);
         Assert.DoesNotMatch("b2xk|bmV3", page);
-        Assert.Equal(HttpStatusCode.Conflict, (await board.DoAsync(Address, "{'do':'revert'}")).StatusCode);
-        await board.DoAsync(Address, $"{{'do':'revert','revision':{wrong}}}");
-        Assert.Equal("""{"a":"b2xk","b":"bmV3"}""", board.Api.Find(key)!.ToDocument()["data"]!.ToJsonString());
+        Assert.Equal(HttpStatusCode.Conflict, (await dashboard.DoAsync(Address, "{'do':'revert'}")).StatusCode);
+        await dashboard.DoAsync(Address, $"{{'do':'revert','revision':{wrong}}}");
+        Assert.Equal("""{"a":"b2xk","b":"bmV3"}""", dashboard.Api.Find(key)!.ToDocument()["data"]!.ToJsonString());
     }
 
     [Fact]
     public async Task A_shell_needs_a_session_and_ends_with_it()
     {
-        await using var board = await Board.StartAsync();
+        await using var dashboard = await TestDashboard.StartAsync();
         await Assert.ThrowsAsync<WebSocketException>(() => OpenAsync("guess"));
-        var session = board.Login.Redeem(board.Login.IssueLink())!;
+        var session = dashboard.Login.Redeem(dashboard.Login.IssueLink())!;
         using var shell = await OpenAsync(session);
-        board.Login.End(session);
+        dashboard.Login.LogOut(session);
         await Assert.ThrowsAsync<WebSocketException>(
             () => shell.ReceiveAsync(new byte[1], default).WaitAsync(TimeSpan.FromSeconds(60)));
 
@@ -285,7 +286,7 @@ public sealed class DashboardTests
             var socket = new ClientWebSocket();
             socket.Options.AddSubProtocol("shell");
             socket.Options.AddSubProtocol(shown);
-            var server = board.Browser.BaseAddress!.Authority;
+            var server = dashboard.Browser.BaseAddress!.Authority;
             await socket.ConnectAsync(new($"ws://{server}/shell?at=/o/core/pods/ns/p"), default);
             return socket;
         }
@@ -317,11 +318,12 @@ public sealed class DashboardTests
         public Task<string> PlanAsync(string node, CancellationToken cancellationToken) =>
             throw new NotSupportedException();
 
-        public Task<DrainStep> GoOnAsync(string node, CancellationToken cancellationToken) =>
+        public Task<DrainStep> StepAsync(string node, CancellationToken cancellationToken) =>
             throw new NotSupportedException();
     }
 
-    private sealed class Board(WebApplication app, TestApi api, DashboardLogin login, CancellationTokenSource stopping)
+    private sealed class TestDashboard(
+        WebApplication app, TestApi api, DashboardLogin login, CancellationTokenSource stopping)
         : IAsyncDisposable
     {
         public TestApi Api => api;
@@ -330,7 +332,7 @@ public sealed class DashboardTests
 
         public HttpClient Browser { get; } = new() { BaseAddress = new(app.Urls.First()) };
 
-        public static async Task<Board> StartAsync(TimeProvider? time = null)
+        public static async Task<TestDashboard> StartAsync(TimeProvider? time = null)
         {
             var builder = WebApplication.CreateSlimBuilder();
             builder.Logging.ClearProviders();
@@ -353,15 +355,15 @@ public sealed class DashboardTests
         /// <summary>Redeems a login link, as the page does.</summary>
         public async Task LogInAsync(string ticket)
         {
-            using var answer = await Browser.PostAsync("/login", new StringContent(ticket));
-            Assert.Equal(HttpStatusCode.OK, answer.StatusCode);
-            Browser.DefaultRequestHeaders.Authorization = new("Bearer", await answer.Content.ReadAsStringAsync());
+            using var response = await Browser.PostAsync("/login", new StringContent(ticket));
+            Assert.Equal(HttpStatusCode.OK, response.StatusCode);
+            Browser.DefaultRequestHeaders.Authorization = new("Bearer", await response.Content.ReadAsStringAsync());
         }
 
-        public async Task<HttpStatusCode> AskLiveAsync()
+        public async Task<HttpStatusCode> GetLiveStatusAsync()
         {
-            using var answer = await Browser.GetAsync("/live", HttpCompletionOption.ResponseHeadersRead);
-            return answer.StatusCode;
+            using var response = await Browser.GetAsync("/live", HttpCompletionOption.ResponseHeadersRead);
+            return response.StatusCode;
         }
 
         public async ValueTask DisposeAsync()

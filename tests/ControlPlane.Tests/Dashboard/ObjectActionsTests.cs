@@ -23,14 +23,14 @@ public sealed class ObjectActionsTests
             "{'metadata':{'name':'backup'},'spec':{'schedule':'0 3 * * *',"
             + "'jobTemplate':{'metadata':{'labels':{'team':'a'}},'spec':{" + Work + "}}}}"));
         Assert.Equal(["Run now", "Suspend", "Delete"], LabelsOf(cron));
-        var made = _api.Create(Job.Resource, Assert.IsType<Created>(ActionOf(cron, "run").Change).Document);
+        var made = _api.Create(Job.Resource, Assert.IsType<CreateChange>(ActionOf(cron, "run").Change).Document);
         Assert.StartsWith("backup-", made.Name);
         Assert.Equal("a", made.ToDocument().Text("metadata", "labels", "team"));
         Assert.Equal(cron.Uid, made.As<Job>().Metadata.ControllerRef?.Uid);
     }
 
     [Fact]
-    public void A_job_that_has_ended_runs_again_as_a_copy_and_one_that_runs_can_be_paused()
+    public void A_finished_job_reruns_as_a_copy_and_a_running_one_can_be_suspended()
     {
         var job = _api.Create(Job.Resource,
             Given.Parse("{'metadata':{'name':'" + new string('j', 63) + "'},'spec':{" + Work + "}}"));
@@ -38,7 +38,7 @@ public sealed class ObjectActionsTests
         job = _api.Patch(job.Key, Given.Parse("{'status':{'startTime':'2026-01-01T00:00:00Z','failed':1,'conditions':["
             + "{'type':'FailureTarget','status':'True'},{'type':'Failed','status':'True'}]}}"), "status");
         Assert.Equal(["Run again", "Delete"], LabelsOf(job));
-        var copy = _api.Create(Job.Resource, Assert.IsType<Created>(ActionOf(job, "run").Change).Document);
+        var copy = _api.Create(Job.Resource, Assert.IsType<CreateChange>(ActionOf(job, "run").Change).Document);
         Assert.NotEqual(job.Name, copy.Name);
         Assert.False(copy.As<Job>().IsFinished);
         Assert.Equal(copy.Uid,
@@ -46,13 +46,13 @@ public sealed class ObjectActionsTests
     }
 
     [Fact]
-    public void A_node_is_closed_opened_and_drained()
+    public void A_node_is_cordoned_uncordoned_and_drained()
     {
         var node = _api.Create(Node.Resource, Given.Parse("{'metadata':{'name':'n'}}"));
         Assert.Equal(["Cordon", "Drain", "Delete"], LabelsOf(node));
         node = _api.Patch(node.Key, Given.Parse("{'spec':{'unschedulable':true}}"));
         Assert.Equal("kubectl uncordon n", ActionOf(node, "close").Command);
-        var opening = Assert.IsType<Patched>(ActionOf(node, "close").Change);
+        var opening = Assert.IsType<PatchChange>(ActionOf(node, "close").Change);
         node = _api.Patch(node.Key, opening.Patch.AsObject());
         Assert.False(node.As<Node>().Spec.Unschedulable);
     }
@@ -63,8 +63,8 @@ public sealed class ObjectActionsTests
     [InlineData("a", "a\nb", "  a\n+ b\n")]
     [InlineData(
         "1\n2\n3\n4\n5\n6\n7\n8\n9", "0\n2\n3\n4\n5\n6\n7\n8\n0", "- 1\n+ 0\n  2\n  3\n  …\n  7\n  8\n- 9\n+ 0\n")]
-    public void A_change_of_a_text_is_shown_line_by_line(string before, string after, string wanted) =>
-        Assert.Equal(wanted, TextChange.Between(before, after));
+    public void A_diff_is_shown_line_by_line(string before, string after, string wanted) =>
+        Assert.Equal(wanted, LineDiff.Between(before, after));
 
     private static IEnumerable<string> LabelsOf(ResourceObject item) => ActionsOf(item).Select(action => action.Label);
 

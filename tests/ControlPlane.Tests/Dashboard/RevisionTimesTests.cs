@@ -22,7 +22,7 @@ public sealed class RevisionTimesTests
     }
 
     [Fact]
-    public void Revisions_that_are_ten_minutes_old_or_forgotten_by_the_store_are_left_out()
+    public void Revisions_that_are_ten_minutes_old_or_compacted_are_dropped()
     {
         Add(0, 1);
         Add(10, 2);

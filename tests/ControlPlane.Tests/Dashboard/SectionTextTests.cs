@@ -7,7 +7,7 @@ namespace ControlPlane.Tests.Dashboard;
 public sealed class SectionTextTests
 {
     [Fact]
-    public void A_browser_that_takes_every_step_has_every_text()
+    public void Applying_every_edit_reproduces_the_content()
     {
         Gen.Int[0, 6].Select(line => $"{line}").Array[0, 8].Select(lines => string.Join('\n', lines)).Array[1, 10]
             .Sample(texts =>

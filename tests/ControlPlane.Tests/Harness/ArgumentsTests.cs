@@ -22,16 +22,16 @@ public sealed class ArgumentsTests
     [InlineData("--nodes 5k", "--nodes \"5k\": give a whole number, such as 10")]
     [InlineData("2k", "the count \"2k\": give a whole number, such as 200")]
     [InlineData("--placement apar", "--placement \"apar\": give one of free, apart")]
-    public void A_wrong_word_is_refused(string line, string message) =>
+    public void A_wrong_word_is_rejected(string line, string message) =>
         Assert.Equal(message, Assert.Throws<WrongWordException>(() => Read(line)).Message);
 
     [Fact]
-    public void Every_command_that_a_person_types_refuses_words_that_it_does_not_know()
+    public void Every_command_that_a_person_types_rejects_words_that_it_does_not_know()
     {
         // The nemesis writes the command lines of its members.
         var careless = Repository.Files("benchmarks", ".cs").Concat(Repository.Files("tests", ".cs"))
             .Where(path => !path.EndsWith("Member.cs") && Repository.Read(path) is var source
-                && source.Split("new Arguments(").Length > source.Split(".RefuseOthers()").Length);
+                && source.Split("new Arguments(").Length > source.Split(".RejectOthers()").Length);
         Assert.Empty(careless);
     }
 
@@ -40,7 +40,7 @@ public sealed class ArgumentsTests
         var arguments = new Arguments(line.Split(' ', StringSplitOptions.RemoveEmptyEntries));
         var read = $"{arguments.Count(200)} {arguments.OneOf("put", "get")} {arguments.Number("nodes", 10)} "
             + $"{arguments.Choice("placement", "free", "apart")} {arguments.Has("quick")}";
-        arguments.RefuseOthers();
+        arguments.RejectOthers();
         return read;
     }
 }

@@ -15,7 +15,7 @@ public sealed class AgentCommandTests
     [InlineData("--simulated-nodes", "0")]
     [InlineData("--simulated-capacity", "cpu=many")]
     [InlineData("--simulated-run-seconds", "soon")]
-    public async Task A_wrong_value_is_refused_before_the_agent_looks_for_a_server(string flag, string value)
+    public async Task An_invalid_value_is_rejected_before_the_agent_connects(string flag, string value)
     {
         using var scratch = new Scratch();
         var output = new StringWriter();

@@ -8,7 +8,7 @@ namespace ControlPlane.Tests.Hosting;
 public sealed class InstallCommandTests
 {
     [Fact]
-    public void A_unit_quotes_what_systemd_would_read_otherwise()
+    public void A_unit_escapes_characters_that_are_special_to_systemd()
     {
         var unit = InstallCommand.Unit(
             "agent", "/opt/control plane/controlplane", "/srv/100%", ["--data", "a \"b\" $HOME", "--name", "n1"]);
@@ -23,7 +23,7 @@ public sealed class InstallCommandTests
     [InlineData("install --print agent", 0, " agent\n")]
     [InlineData("install --print server -- --nonsense", 2, "controlplane server --nonsense: ")]
     [InlineData("install --nonsense server", 2, "unknown option \"--nonsense\"")]
-    public async Task What_stands_behind_two_dashes_is_for_the_server_or_agent(string line, int code, string expected)
+    public async Task Arguments_after_a_double_dash_go_to_the_server_or_agent(string line, int code, string expected)
     {
         var output = new StringWriter { NewLine = "\n" };
         var terminal = new Terminal(output, output, TextReader.Null);
@@ -42,9 +42,10 @@ public sealed class InstallCommandTests
         using var scratch = new Scratch();
         var path = scratch[$"controlplane-{what}.service"];
         await File.WriteAllTextAsync(path,
-            InstallCommand.Unit(what, Environment.ProcessPath!, scratch.Folder, ["--name", "n 1", "--data", "x"]));
+            InstallCommand.Unit(
+                what, Environment.ProcessPath!, scratch.DirectoryPath, ["--name", "n 1", "--data", "x"]));
         var checkedUnit =
-            await BinaryProcess.RunAsync("/usr/bin/systemd-analyze", scratch.Folder, null, ["verify", path]);
+            await BinaryProcess.RunAsync("/usr/bin/systemd-analyze", scratch.DirectoryPath, null, ["verify", path]);
         Assert.DoesNotContain($"controlplane-{what}", checkedUnit.Error, StringComparison.Ordinal);
         Assert.Equal(0, checkedUnit.ExitCode);
     }

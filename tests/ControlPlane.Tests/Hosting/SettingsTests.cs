@@ -30,15 +30,15 @@ public sealed class SettingsTests
     }
 
     [Fact]
-    public void A_misspelt_name_in_the_file_is_refused_with_the_known_ones()
+    public void An_unknown_key_in_the_file_is_rejected_with_the_valid_ones()
     {
         var file = Path.GetTempFileName();
         File.WriteAllText(file, "peer-lisen: 10.0.0.1:7000\n");
         try
         {
-            var refusal = Assert.Throws<CommandException>(() => Read(ServerFlags.Table, "--config", file));
-            Assert.Contains("unknown setting \"peer-lisen\"", refusal.Message);
-            Assert.Contains("peer-listen, ", refusal.Message);
+            var rejection = Assert.Throws<CommandException>(() => Read(ServerFlags.Table, "--config", file));
+            Assert.Contains("unknown setting \"peer-lisen\"", rejection.Message);
+            Assert.Contains("peer-listen, ", rejection.Message);
         }
         finally
         {

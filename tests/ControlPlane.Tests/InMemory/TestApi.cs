@@ -22,31 +22,31 @@ namespace ControlPlane.Tests.InMemory;
 
 /// <summary>
 /// The real API pipeline over an in-memory store. The code under test uses it as a client, through
-/// <see cref="ApiGate"/>. The test acts as users and other components through the methods here, which bypass fault
+/// <see cref="FaultInjectingClient"/>. The test acts as users and other components through the methods here, which bypass fault
 /// injection.
 /// </summary>
-internal sealed class TestApi : ApiGate
+internal sealed class TestApi : FaultInjectingClient
 {
     // Only a failing test waits this long.
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(60);
 
     private readonly LocalStore _store;
     private readonly InProcessClient _api;
     private readonly ConcurrentDictionary<(GroupVersionKind, string?, string), ResourceObject> _read = new();
-    private Revision _told;
+    private Revision _lastReportedRevision;
 
     public TestApi(TimeProvider? time = null)
-        : this(new LocalStore(), time ?? TimeProvider.System, new CountedIds())
+        : this(new LocalStore(), time ?? TimeProvider.System, new SequentialIds())
     {
     }
 
-    private TestApi(LocalStore store, TimeProvider time, CountedIds ids)
+    private TestApi(LocalStore store, TimeProvider time, SequentialIds ids)
         : this(store, new InProcessClient(new ApiPipeline(
             store, KindTable.Served, time, ids, new(), NullLogger.Instance)), ids)
     {
     }
 
-    private TestApi(LocalStore store, InProcessClient api, CountedIds ids)
+    private TestApi(LocalStore store, InProcessClient api, SequentialIds ids)
         : base(api)
     {
         _store = store;
@@ -57,7 +57,7 @@ internal sealed class TestApi : ApiGate
         }
 
         ids.Restart();
-        TakeChanges();
+        DrainChanges();
     }
 
     /// <summary>Returns the warnings from a dry-run create in the <c>default</c> namespace.</summary>
@@ -65,7 +65,7 @@ internal sealed class TestApi : ApiGate
     {
         var request = new WriteRequest(Caller.Server, FieldValidation.Strict, DryRun: true, []);
         var pipeline = new ApiPipeline(
-            _store, KindTable.Served, TimeProvider.System, new CountedIds(), new(), NullLogger.Instance);
+            _store, KindTable.Served, TimeProvider.System, new SequentialIds(), new(), NullLogger.Instance);
         (document["apiVersion"], document["kind"]) = (resource.Kind.ApiVersion, resource.Kind.Kind);
         await pipeline.CreateAsync(resource, "default", () => document.DeepClone().AsObject(), request, default);
         return request.Warnings;
@@ -100,7 +100,7 @@ internal sealed class TestApi : ApiGate
     public ResourceObject Create(ResourceDescriptor resource, JsonObject document)
     {
         var @namespace = resource.IsNamespaced ? (string?)document["metadata"]!["namespace"] ?? "ns" : null;
-        var created = Now(_api.CreateAsync(resource, @namespace, Bytes(document), WriteQuery.Default, default));
+        var created = ResultOf(_api.CreateAsync(resource, @namespace, Bytes(document), WriteQuery.Default, default));
         return document["status"] is { } status && resource.HasSubresource("status")
             ? Patch(created.Key, new() { ["status"] = status.DeepClone() }, "status")
             : created;
@@ -125,39 +125,39 @@ internal sealed class TestApi : ApiGate
             return Find(key)!;
         }
 
-        return Now(_api.PatchAsync(key, subresource, PatchKind.Merge, Bytes(patch), WriteQuery.Default, default));
+        return ResultOf(_api.PatchAsync(key, subresource, PatchKind.Merge, Bytes(patch), WriteQuery.Default, default));
     }
 
     public ResourceObject Delete(ResourceKey key, DeleteQuery? query = null) =>
-        Now(_api.DeleteAsync(key, query ?? DeleteQuery.Default, default));
+        ResultOf(_api.DeleteAsync(key, query ?? DeleteQuery.Default, default));
 
     /// <summary>Binds a pod to a node, as the scheduler does.</summary>
-    public void Bind(Pod pod, string node) => Assert.Null(Assert.Single(Now(_api.BindAsync(
+    public void Bind(Pod pod, string node) => Assert.Null(Assert.Single(ResultOf(_api.BindAsync(
         [new(pod.Metadata.Namespace!, pod.Metadata.Name, pod.Metadata.Uid, node)], default))));
 
     /// <summary>Returns the changes since the last call, in revision order.</summary>
-    public IReadOnlyList<WatchEvent> TakeChanges()
+    public IReadOnlyList<WatchEvent> DrainChanges()
     {
         var changes = new List<WatchEvent>();
         var view = _store.Latest;
-        while (_told < view.Revision)
+        while (_lastReportedRevision < view.Revision)
         {
-            var read = Assert.IsType<ChangesOutcome.Read>(view.ReadChanges(_told, 1_000));
+            var read = Assert.IsType<ChangesOutcome.Read>(view.ReadChanges(_lastReportedRevision, 1_000));
             changes.AddRange(read.Changes.Select(ToEvent).OfType<WatchEvent>());
-            _told = read.Through;
+            _lastReportedRevision = read.Through;
         }
 
         return changes;
     }
 
     /// <summary>Waits until a function returns a non-null value.</summary>
-    public async Task<T> Until<T>(Func<T?> look, string what) where T : class
+    public async Task<T> Until<T>(Func<T?> probe, string what) where T : class
     {
-        using var deadline = new CancellationTokenSource(Patience);
+        using var deadline = new CancellationTokenSource(Timeout);
         while (true)
         {
             var seen = _store.Latest.Revision;
-            if (look() is { } found) return found;
+            if (probe() is { } found) return found;
             try
             {
                 await _store.WaitForChangeAsync(seen, deadline.Token);
@@ -174,7 +174,7 @@ internal sealed class TestApi : ApiGate
     private static byte[] Bytes(JsonObject document) => Encoding.UTF8.GetBytes(document.ToJsonString());
 
     // The in-memory store completes synchronously, so this does not block.
-    private static T Now<T>(Task<T> answer) => answer.GetAwaiter().GetResult();
+    private static T ResultOf<T>(Task<T> task) => task.GetAwaiter().GetResult();
 
     private static WatchEvent? ToEvent(Change change)
     {
@@ -195,7 +195,7 @@ internal sealed class TestApi : ApiGate
     }
 
     /// <summary>Generates deterministic IDs.</summary>
-    private sealed class CountedIds : IdSource
+    private sealed class SequentialIds : IdSource
     {
         private int _count;
 

@@ -53,7 +53,7 @@ public sealed class ManifestModelTests
     }
 
     [Fact]
-    public void A_model_of_another_kind_is_refused()
+    public void A_model_of_another_kind_is_rejected()
     {
         _model.Kind = "Deployment";
         Assert.StartsWith("the model is a Deployment, not a ConfigMap",

@@ -10,7 +10,7 @@ namespace ControlPlane.Tests.Plugin;
 public sealed class ManifestTextTests
 {
     [Fact]
-    public void Values_keep_their_type_and_quotes_make_a_text()
+    public void Values_keep_their_type_unless_they_are_quoted()
     {
         var (port, names) = (80, new[] { "a", "b" });
         var manifest = Manifest.Of<Pod>($$"""
@@ -34,7 +34,7 @@ public sealed class ManifestTextTests
     [InlineData("# no")]
     [InlineData("true")]
     [InlineData("\uE0000\uE001")]
-    public void A_text_cannot_leave_its_place(string text)
+    public void A_value_cannot_inject_yaml(string text)
     {
         var manifest = Manifest.Of<ConfigMap>($$"""
             data:
@@ -48,7 +48,7 @@ public sealed class ManifestTextTests
     }
 
     [Fact]
-    public void Broken_yaml_is_named_with_its_line() => Assert.StartsWith(
+    public void Invalid_yaml_is_reported_with_its_line() => Assert.StartsWith(
         "the manifest of a Pod:2",
         Assert.Throws<ManifestException>(() => Manifest.Of<Pod>($"spec:\n  a: [1\nb: 2")).Message);
 }

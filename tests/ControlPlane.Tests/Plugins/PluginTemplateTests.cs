@@ -17,7 +17,7 @@ public sealed class PluginTemplateTests
     {
         var template = PluginTemplate.For(name);
         Assert.Equal((kind, plural), (template.Kind, template.Plural));
-        var text = template.Text();
+        var text = template.Render();
         Assert.StartsWith($"#:package ControlPlane.Plugin@{PluginPackage.Version}\n", text);
         Assert.Contains(
             $"[Resource(\"example.dev/v1\", \"{plural}\")]\npublic sealed record {kind} : Custom<{kind}, ", text);
@@ -29,42 +29,42 @@ public sealed class PluginTemplateTests
     [InlineData("../x")]
     [InlineData("a--b")]
     [InlineData("9lives")]
-    public void Another_name_is_refused(string name) =>
+    public void An_invalid_name_is_rejected(string name) =>
         Assert.Contains("is not a valid name", Assert.Throws<UsageException>(() => PluginTemplate.For(name)).Message);
 
     [Fact]
-    public void A_kind_of_the_program_is_refused() => Assert.Contains(
+    public void A_built_in_kind_is_rejected() => Assert.Contains(
         "Service already exists", Assert.Throws<UsageException>(() => PluginTemplate.For("service")).Message);
 
     [Fact]
     public void The_package_is_unpacked_once_and_replaced_when_it_differs()
     {
         using var scratch = new Scratch();
-        PluginPackage.Unpack(scratch.Folder);
-        var folder = Path.Combine(scratch.Folder, "controlplane.plugin", PluginPackage.Version);
+        PluginPackage.Unpack(scratch.DirectoryPath);
+        var directory = Path.Combine(scratch.DirectoryPath, "controlplane.plugin", PluginPackage.Version);
         Assert.Equal(
             [
                 "ControlPlane.Api.dll", "ControlPlane.Client.dll", "ControlPlane.Controllers.dll",
                 "ControlPlane.Plugin.dll", "ControlPlane.Scheduler.dll", "SharpYaml.dll", "YamlDotNet.dll",
             ],
-            Directory.GetFiles(Path.Combine(folder, "lib", "net10.0"), "*.dll").Select(Path.GetFileName).Order());
-        var specification = Path.Combine(folder, "controlplane.plugin.nuspec");
+            Directory.GetFiles(Path.Combine(directory, "lib", "net10.0"), "*.dll").Select(Path.GetFileName).Order());
+        var specification = Path.Combine(directory, "controlplane.plugin.nuspec");
         File.WriteAllText(specification, "mine");
-        PluginPackage.Unpack(scratch.Folder);
+        PluginPackage.Unpack(scratch.DirectoryPath);
         Assert.Equal("mine", File.ReadAllText(specification));
-        File.WriteAllText(Directory.GetFiles(folder, "*.sha512").Single(), "of another build");
-        PluginPackage.Unpack(scratch.Folder);
+        File.WriteAllText(Directory.GetFiles(directory, "*.sha512").Single(), "of another build");
+        PluginPackage.Unpack(scratch.DirectoryPath);
         Assert.Contains("<id>ControlPlane.Plugin</id>", File.ReadAllText(specification));
         Assert.Equal(
             ["0.1.0", PluginPackage.Version],
-            Directory.GetDirectories(Path.GetDirectoryName(folder)!).Select(Path.GetFileName).Order());
+            Directory.GetDirectories(Path.GetDirectoryName(directory)!).Select(Path.GetFileName).Order());
     }
 
     [Fact]
     public void A_plug_in_sees_every_typed_kind_without_a_using()
     {
         using var scratch = new Scratch();
-        PluginPackage.Unpack(scratch.Folder);
+        PluginPackage.Unpack(scratch.DirectoryPath);
         var props = File.ReadAllText(
             scratch[$"controlplane.plugin/{PluginPackage.Version}/build/ControlPlane.Plugin.props"]);
         var kinds = typeof(IResource).Assembly.GetExportedTypes()

@@ -14,7 +14,7 @@ public sealed class RandomScheduleTests
     private const int MemberCount = 5;
 
     [Fact]
-    public void No_schedule_breaks_agreement_and_every_one_ends_in_a_group_that_works()
+    public void Every_schedule_preserves_agreement_and_ends_in_a_working_cluster()
     {
         for (var seed = 0; seed < 150; seed++) new Play(seed).Run(commandCount: 250);
     }
@@ -44,7 +44,7 @@ public sealed class RandomScheduleTests
                     if (Next() is { } command) Do(command);
                 }
 
-                Settle();
+                Converge();
             }
             catch (Exception exception)
             {
@@ -57,7 +57,7 @@ public sealed class RandomScheduleTests
         {
             _script.Add(command);
             _cluster.Run(command);
-            _cluster.TakeOutput();
+            _cluster.DrainOutput();
             foreach (var member in _cluster.Members.Where(member => member is { IsUp: true, Node.Role: Role.Leader }))
             {
                 _leaders.TryAdd(member.Node.Term, member.Id);
@@ -66,7 +66,7 @@ public sealed class RandomScheduleTests
 
             foreach (var read in _reads)
             {
-                if (read.Member.Answers.GetValueOrDefault(read.Context) is Answer.ReadReady ready)
+                if (read.Member.Responses.GetValueOrDefault(read.Context) is Response.ReadReady ready)
                 {
                     Assert.True(
                         ready.Index >= read.Committed,
@@ -74,7 +74,7 @@ public sealed class RandomScheduleTests
                 }
             }
 
-            _reads.RemoveAll(read => read.Member.Answers.ContainsKey(read.Context));
+            _reads.RemoveAll(read => read.Member.Responses.ContainsKey(read.Context));
         }
 
         private string? Next()
@@ -121,7 +121,7 @@ public sealed class RandomScheduleTests
         }
 
         // Stop the faults. The cluster must converge and make progress.
-        private void Settle()
+        private void Converge()
         {
             Do("heal");
             foreach (var member in _cluster.Members.Where(member => !member.IsUp)) Do($"restart {member.Id}");
@@ -131,7 +131,7 @@ public sealed class RandomScheduleTests
             {
                 Do("tick all 5");
                 if (_cluster.Members.FirstOrDefault(member => member.Node.Role == Role.Leader) is { } leader
-                    && IsSettled(leader.Node, committed))
+                    && IsConverged(leader.Node, committed))
                 {
                     return;
                 }
@@ -143,7 +143,7 @@ public sealed class RandomScheduleTests
                 $"{string.Join(" | ", _cluster.Members.Select(member => $"{member.Status()} {member.Membership()}"))}");
         }
 
-        private bool IsSettled(RaftNode leader, LogIndex committed)
+        private bool IsConverged(RaftNode leader, LogIndex committed)
         {
             if (leader.Commit < committed || leader.Commit < leader.LastIndex || leader.IsChangingConfiguration)
             {

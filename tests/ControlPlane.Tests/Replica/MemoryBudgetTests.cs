@@ -22,7 +22,7 @@ public sealed class MemoryBudgetTests
     private const long HistoryBytes = 8 << 20;
 
     // Bounds the in-memory log: the entries since the last snapshot, and those retained before it.
-    private static readonly TurnOptions Options = TurnOptions.Usual with
+    private static readonly ReplicaCoreOptions Options = ReplicaCoreOptions.Default with
     {
         SnapshotBytes = 4 << 20,
         KeptBytes = 2 << 20,

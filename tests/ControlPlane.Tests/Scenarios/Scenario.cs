@@ -4,13 +4,13 @@ using ControlPlane.Tests.Architecture;
 namespace ControlPlane.Tests.Scenarios;
 
 /// <summary>The system that a scenario runs against.</summary>
-internal interface IStage
+internal interface IScenarioTarget
 {
     /// <summary>Executes one command.</summary>
     void Run(string line);
 
     /// <summary>Returns the output since the last call as terminated lines, or "" if there is none.</summary>
-    string TakeOutput();
+    string DrainOutput();
 }
 
 /// <summary>
@@ -22,10 +22,10 @@ internal static class Scenario
     private const string Dashes = "----";
 
     /// <summary>Runs a file in the repository and compares its output.</summary>
-    public static void Check(string path, IStage stage)
+    public static void Check(string path, IScenarioTarget target)
     {
         var written = Repository.Read(path);
-        var played = Play(written, stage);
+        var played = Play(written, target);
         if (Environment.GetEnvironmentVariable("UPDATE_GOLDEN") == "1")
         {
             File.WriteAllText(Path.Combine(Repository.Root, path), played);
@@ -34,31 +34,31 @@ internal static class Scenario
     }
 
     /// <summary>Checks that each scenario starts with a comment that states what it tests.</summary>
-    public static void CheckClaims(string folder) =>
-        Assert.All(Repository.Files(folder, ".txt"), path => Assert.StartsWith("# ", Repository.Read(path)));
+    public static void CheckClaims(string directory) =>
+        Assert.All(Repository.Files(directory, ".txt"), path => Assert.StartsWith("# ", Repository.Read(path)));
 
-    private static string Play(string text, IStage stage)
+    private static string Play(string text, IScenarioTarget target)
     {
         var played = new StringBuilder();
-        var isAnswer = false;
+        var isExpectedOutput = false;
         foreach (var line in text.TrimEnd('\n').Split('\n'))
         {
-            if (isAnswer)
+            if (isExpectedOutput)
             {
                 // The expected output ends at an empty line. It is replaced with the actual output.
-                isAnswer = line.Length > 0;
+                isExpectedOutput = line.Length > 0;
                 continue;
             }
 
             played.Append(line).Append('\n');
             if (line == Dashes)
             {
-                played.Append(stage.TakeOutput()).Append('\n');
-                isAnswer = true;
+                played.Append(target.DrainOutput()).Append('\n');
+                isExpectedOutput = true;
             }
             else if (line.Length > 0 && !line.StartsWith('#'))
             {
-                stage.Run(line);
+                target.Run(line);
             }
         }
 

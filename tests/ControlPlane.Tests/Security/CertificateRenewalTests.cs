@@ -11,7 +11,7 @@ using ControlPlane.Security;
 using ControlPlane.Tests.ApiServer;
 using ControlPlane.Tests.Replica.Hosting;
 using Microsoft.Extensions.Time.Testing;
-using PkiFolder = ControlPlane.Security.PkiFolder;
+using PkiDirectory = ControlPlane.Security.PkiDirectory;
 
 namespace ControlPlane.Tests.Security;
 
@@ -20,17 +20,17 @@ public sealed class CertificateRenewalTests : IDisposable
 {
     private const int Days = 340;
 
-    private readonly string _folder = Directory.CreateTempSubdirectory("renewal").FullName;
+    private readonly string _directory = Directory.CreateTempSubdirectory("renewal").FullName;
 
     // The clock starts in the past and ends today, because TLS handshakes use the system clock.
     private readonly FakeTimeProvider _time = new(DateTimeOffset.UtcNow.AddDays(-Days));
 
-    public void Dispose() => Directory.Delete(_folder, true);
+    public void Dispose() => Directory.Delete(_directory, true);
 
     [Fact]
     public async Task Every_open_port_presents_the_renewed_certificate()
     {
-        var identity = PkiFolder.OpenOrCreate(_folder, ["known.example"], _time);
+        var identity = PkiDirectory.OpenOrCreate(_directory, ["known.example"], _time);
         var anyPort = new IPEndPoint(IPAddress.Loopback, 0);
         await using var api = await ApiServerHost.StartAsync(
             new ApiServerOptions { Listen = [anyPort], ServerCertificate = identity.Certificate, ClientAuthority = identity.Authority }, new LocalStore(), CancellationToken.None);
@@ -66,19 +66,20 @@ public sealed class CertificateRenewalTests : IDisposable
         Assert.Contains("kubeconfigs with the old administrator certificate work until", Assert.Single(notices));
         Assert.False(identity.TryRenew(out _));
         // The next start loads the renewed certificate.
-        Assert.Equal(identity.Server, PkiFolder.OpenOrCreate(_folder, [], _time).Server);
+        Assert.Equal(identity.Server, PkiDirectory.OpenOrCreate(_directory, [], _time).Server);
     }
 
     [Fact]
-    public void Names_outlive_a_renewal_at_a_start()
+    public void Host_names_survive_a_renewal_at_startup()
     {
-        PkiFolder.OpenOrCreate(_folder, ["known.example"], _time);
+        PkiDirectory.OpenOrCreate(_directory, ["known.example"], _time);
         _time.Advance(TimeSpan.FromDays(Days));
         Assert.True(
-            PkiFolder.OpenOrCreate(_folder, ["127.0.0.1"], _time).Certificate.Current.MatchesHostname("known.example"));
+            PkiDirectory.OpenOrCreate(_directory, ["127.0.0.1"], _time).Certificate.Current.MatchesHostname(
+                "known.example"));
     }
 
-    private static async Task<X509Certificate2> PresentedAsync(int port, PkiFolder identity)
+    private static async Task<X509Certificate2> PresentedAsync(int port, PkiDirectory identity)
     {
         using var client = new TcpClient();
         await client.ConnectAsync(IPAddress.Loopback, port);

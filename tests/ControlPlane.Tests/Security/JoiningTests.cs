@@ -17,21 +17,21 @@ using ControlPlane.Replica;
 using ControlPlane.Security;
 using ControlPlane.Tests.ApiServer;
 using Microsoft.Extensions.Time.Testing;
-using PkiFolder = ControlPlane.Security.PkiFolder;
+using PkiDirectory = ControlPlane.Security.PkiDirectory;
 
 namespace ControlPlane.Tests.Security;
 
 /// <summary>An agent joins a server over TLS with a join token, as <c>controlplane agent</c> does.</summary>
 public sealed class JoiningTests : IAsyncLifetime
 {
-    private readonly string _folder = Directory.CreateTempSubdirectory("joining").FullName;
+    private readonly string _directory = Directory.CreateTempSubdirectory("joining").FullName;
     private readonly FakeTimeProvider _time = new(DateTimeOffset.UtcNow);
-    private PkiFolder _identity = null!;
+    private PkiDirectory _identity = null!;
     private ApiServerHost _host = null!;
 
     public async ValueTask InitializeAsync()
     {
-        _identity = PkiFolder.OpenOrCreate(Path.Combine(_folder, "server"), ["127.0.0.1"], _time);
+        _identity = PkiDirectory.OpenOrCreate(Path.Combine(_directory, "server"), ["127.0.0.1"], _time);
         _host = await ApiServerHost.StartAsync(
             new ApiServerOptions
             {
@@ -49,36 +49,37 @@ public sealed class JoiningTests : IAsyncLifetime
     public async ValueTask DisposeAsync()
     {
         await _host.DisposeAsync();
-        Directory.Delete(_folder, true);
+        Directory.Delete(_directory, true);
     }
 
     [Fact]
-    public async Task A_token_buys_a_certificate_that_names_the_node_and_is_found_again_at_the_next_start()
+    public async Task A_token_is_exchanged_for_a_node_certificate_that_is_reused_on_restart()
     {
-        var folder = Path.Combine(_folder, "agent");
-        var joined = await JoinAsync(folder, "worker-1", _identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token);
+        var directory = Path.Combine(_directory, "agent");
+        var joined = await JoinAsync(
+            directory, "worker-1", _identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token);
         using (var connection = new ApiConnection(joined.Config))
         {
             var client = new HttpResourceClient(connection);
             await client.CreateAsync(Node.Resource, null, """{"metadata":{"name":"worker-1"}}"""u8.ToArray(),
                 WriteQuery.Default, CancellationToken.None);
-            var refusal = await Assert.ThrowsAsync<ApiException>(() =>
+            var rejection = await Assert.ThrowsAsync<ApiException>(() =>
                 client.CreateAsync(Node.Resource, null, """{"metadata":{"name":"worker-2"}}"""u8.ToArray(),
                     WriteQuery.Default, CancellationToken.None));
-            Assert.Equal(403, refusal.Status.Code);
+            Assert.Equal(403, rejection.Status.Code);
         }
 
-        Assert.NotNull(NodeCredentials.Open(folder, new("worker-1"), null, _time));
-        Assert.Null(NodeCredentials.Open(folder, new("worker-2"), null, _time));
+        Assert.NotNull(NodeCredentials.Open(directory, new("worker-1"), null, _time));
+        Assert.Null(NodeCredentials.Open(directory, new("worker-2"), null, _time));
         _time.Advance(TimeSpan.FromDays(400));
-        Assert.Null(NodeCredentials.Open(folder, new("worker-1"), null, _time));
+        Assert.Null(NodeCredentials.Open(directory, new("worker-1"), null, _time));
     }
 
     [Fact]
-    public async Task A_token_opens_nothing_but_the_door()
+    public async Task A_token_is_valid_only_for_joining()
     {
         var config = await JoinToken.Parse(_identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token)
-            .RecogniseAsync(_host.Addresses[0].ToString(), CancellationToken.None);
+            .DiscoverAsync(_host.Addresses[0].ToString(), CancellationToken.None);
         using var connection = new ApiConnection(config);
         foreach (var path in (string[])["/api/v1/secrets", "/api/v1/pods", "/api/v1/nodes", "/controlplane/v1/members"])
         {
@@ -89,7 +90,7 @@ public sealed class JoiningTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_token_does_not_buy_the_name_of_a_node_that_exists()
+    public async Task A_token_cannot_claim_an_existing_node()
     {
         await _host.Client.CreateAsync(Node.Resource, null, """{"metadata":{"name":"taken"}}"""u8.ToArray(),
             WriteQuery.Default, CancellationToken.None);
@@ -117,9 +118,9 @@ public sealed class JoiningTests : IAsyncLifetime
         await PatchAsync(node, "status", """{"status":{"nodeInfo":{"kubeletVersion":"v0.1.0"}}}""");
         await PatchAsync(pod, "status", """{"status":{"phase":"Running"}}""");
         var token = _identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token;
-        Directory.CreateDirectory(Path.Combine(_folder, "stranger", "pods", Guid.NewGuid().ToString()));
-        Directory.CreateDirectory(Path.Combine(_folder, "owner", "pods", pod.Uid));
-        Directory.CreateDirectory(Path.Combine(_folder, "late", "pods", pod.Uid));
+        Directory.CreateDirectory(Path.Combine(_directory, "stranger", "pods", Guid.NewGuid().ToString()));
+        Directory.CreateDirectory(Path.Combine(_directory, "owner", "pods", pod.Uid));
+        Directory.CreateDirectory(Path.Combine(_directory, "late", "pods", pod.Uid));
 
         await Assert.ThrowsAsync<CommandException>(() => JoinAsync("stranger", "old", token));
         var joined = await JoinAsync("owner", "old", token);
@@ -139,12 +140,12 @@ public sealed class JoiningTests : IAsyncLifetime
     [Fact]
     public void The_kubeconfig_has_an_rsa_key_and_follows_the_port_and_the_certificate()
     {
-        var path = Path.Combine(_folder, "kubeconfig");
+        var path = Path.Combine(_directory, "kubeconfig");
         var oldAdmin = _identity.IssueNode(new("any"));
-        File.WriteAllText(Path.Combine(_folder, "server/pki/admin.crt"), oldAdmin.CertificatePem);
-        File.WriteAllText(Path.Combine(_folder, "server/pki/admin.key"), oldAdmin.KeyPem);
+        File.WriteAllText(Path.Combine(_directory, "server/pki/admin.crt"), oldAdmin.CertificatePem);
+        File.WriteAllText(Path.Combine(_directory, "server/pki/admin.key"), oldAdmin.KeyPem);
         AdminKubeConfig.Write(path, [new("https://public.example:6443")], _identity);
-        var reopened = PkiFolder.OpenOrCreate(Path.Combine(_folder, "server"), [], _time);
+        var reopened = PkiDirectory.OpenOrCreate(Path.Combine(_directory, "server"), [], _time);
 
         var config = KubeConfig.Load(AdminKubeConfig.Refresh(path, new("https://127.0.0.1:6443"), reopened)).Resolve();
         Assert.Equal("public.example", config.Servers[0].Host);
@@ -155,7 +156,7 @@ public sealed class JoiningTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_expired_or_altered_token_is_refused_with_the_command_that_makes_a_new_one()
+    public async Task An_expired_or_altered_token_is_rejected_with_the_command_to_create_a_new_one()
     {
         var token = _identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token;
         var parts = token.Split('.');
@@ -175,23 +176,23 @@ public sealed class JoiningTests : IAsyncLifetime
     public async Task An_agent_renews_its_certificate_while_it_runs()
     {
         var joined = await JoinAsync(
-            Path.Combine(_folder, "agent"), "worker-1", _identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token);
+            Path.Combine(_directory, "agent"), "worker-1", _identity.Nodes.IssueJoinToken(TimeSpan.FromHours(1)).Token);
         var first = joined.Config.ClientCertificate!().NotAfter;
         using var connection = new ApiConnection(joined.Config);
         using var stopping = new CancellationTokenSource();
         var renewed = new TaskCompletionSource<string>();
         // More than two thirds of the certificate's one-year lifetime.
         _time.Advance(TimeSpan.FromDays(300));
-        var keeping = joined.KeepAsync(connection, new LineLogger(text => renewed.TrySetResult(text)), stopping.Token);
+        var renewal = joined.RenewAsync(connection, new LineLogger(text => renewed.TrySetResult(text)), stopping.Token);
         Assert.StartsWith("the certificate of worker-1 was renewed",
             await renewed.Task.WaitAsync(ServerFixture.Deadline), StringComparison.Ordinal);
         Assert.True(joined.Config.ClientCertificate!().NotAfter > first);
         await stopping.CancelAsync();
-        await keeping;
+        await renewal;
     }
 
     [Fact]
-    public void A_request_with_another_kind_of_key_is_refused()
+    public void A_request_with_another_kind_of_key_is_rejected()
     {
         using var key = RSA.Create(2048);
         var request = new CertificateRequest("CN=agent", key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1)
@@ -202,10 +203,10 @@ public sealed class JoiningTests : IAsyncLifetime
             _identity.Nodes.IssueNode(new NodeScope("n"), "no")).Message, StringComparison.Ordinal);
     }
 
-    private async Task<NodeCredentials> JoinAsync(string folder, string nodes, string token)
+    private async Task<NodeCredentials> JoinAsync(string directory, string nodes, string token)
     {
-        var config = await JoinToken.Parse(token).RecogniseAsync(_host.Addresses[0].ToString(), CancellationToken.None);
+        var config = await JoinToken.Parse(token).DiscoverAsync(_host.Addresses[0].ToString(), CancellationToken.None);
         return await NodeCredentials.JoinAsync(
-            Path.Combine(_folder, folder), new(nodes), config, _time, CancellationToken.None);
+            Path.Combine(_directory, directory), new(nodes), config, _time, CancellationToken.None);
     }
 }

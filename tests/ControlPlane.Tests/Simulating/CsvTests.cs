@@ -40,7 +40,7 @@ public sealed class CsvTests : IDisposable
     [InlineData(Header + "a,1,1,0,\nTotal,5,5,0,\n", null, ":3: sn: \"Total\" looks like a row of totals")]
     [InlineData("sn,cpu_milli,memory_mib,GPUs\na,1,1,1\n", null, "a column \"gpus\" but none named \"gpu\"")]
     [InlineData("sn,cpu_milli,memory_mib,SN\na,1,1,b\n", null, "two columns are named \"sn\"")]
-    public void What_could_be_misread_is_an_error(string nodes, string? team, string expected) =>
+    public void Ambiguous_input_is_an_error(string nodes, string? team, string expected) =>
         Assert.Contains(expected, Assert.Throws<CommandException>(() => Read(nodes, team, Encoding.UTF8)).Message);
 
     private Trace Read(string nodes, string? team, Encoding encoding)

@@ -11,13 +11,13 @@ public sealed class SimulateTests : IDisposable
 
     private readonly StringWriter _out = new() { NewLine = "\n" };
     private readonly StringWriter _error = new() { NewLine = "\n" };
-    private readonly string _folder = Directory.CreateTempSubdirectory("simulate").FullName;
+    private readonly string _directory = Directory.CreateTempSubdirectory("simulate").FullName;
 
-    public void Dispose() => Directory.Delete(_folder, recursive: true);
+    public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     // Two GPUs, and pods that request 0.6 of one. Each GPU holds one pod in any order.
     [Fact]
-    public async Task Allocation_is_counted_when_as_much_was_asked_for_as_there_is()
+    public async Task Allocation_is_measured_when_demand_reaches_capacity()
     {
         var report = await JsonAsync([NodeHeadings, "a,8000,8192,2,T4"], [PodHeadings, "p,1000,1024,1,600,,LS"]);
         Assert.Equal(60, (double)report["allocationPercent"]!["at100"]!);
@@ -38,11 +38,11 @@ public sealed class SimulateTests : IDisposable
     [Theory]
     [InlineData("50", 0)]
     [InlineData("200", 50)]
-    public async Task Pods_that_come_and_go_find_room_as_far_as_there_is_some(string load, double refusedPercent)
+    public async Task Under_churn_pods_are_placed_up_to_capacity(string load, double rejectedPercent)
     {
         string[] nodes = [NodeHeadings, .. Enumerable.Range(0, 4).Select(node => $"n{node},8000,8192,1,T4")];
         var report = await JsonAsync(nodes, [PodHeadings, "p,1000,1024,1,1000,,LS"], "--load", load);
-        Assert.Equal(refusedPercent, (double)report["refusedPercent"]!);
+        Assert.Equal(rejectedPercent, (double)report["refusedPercent"]!);
     }
 
     [Fact]
@@ -65,7 +65,7 @@ public sealed class SimulateTests : IDisposable
             Headings, "a,1,1,1,1000,,red,0,10", "b,1,1,1,1000,,red,5,10", "c,1,1,1,1000,,blue,10,20",
             "d,1,1,1,1000,,blue,10,20", "e,1,1,1,1000,,blue,15,",
         ];
-        var picture = Path.Combine(_folder, "pools.svg");
+        var picture = Path.Combine(_directory, "pools.svg");
         var report = await JsonAsync(nodes, pods, "--compare", "--svg", picture);
         Assert.Equal((4, 2), ((int)report["static"]!["nodes"]!, (int)report["shared"]!["nodes"]!));
         Assert.Equal((43.75, 87.5), ((double)report["static"]!["usedPercent"]!, (double)report["shared"]!["usedPercent"]!));
@@ -78,7 +78,7 @@ public sealed class SimulateTests : IDisposable
     }
 
     [Fact]
-    public async Task The_same_seeds_give_the_same_answer()
+    public async Task The_same_seeds_give_the_same_result()
     {
         string[] nodes = [NodeHeadings, .. Enumerable.Range(0, 20).Select(node => $"n{node},8000,8192,2,T4")];
         string[] pods = [PodHeadings, .. Enumerable.Range(1, 50).Select(pod => $"p{pod},{pod * 100},512,1,{pod * 20},,LS")];
@@ -99,7 +99,7 @@ public sealed class SimulateTests : IDisposable
     public async Task Wrong_input_is_named_by_file_line_field_and_value(string node, string pod, string expected)
     {
         Assert.Equal(ExitCode.Failed, await RunAsync([NodeHeadings, node], [PodHeadings, pod]));
-        Assert.Equal($"error: {expected}\n", _error.ToString().Replace(_folder + Path.DirectorySeparatorChar, ""));
+        Assert.Equal($"error: {expected}\n", _error.ToString().Replace(_directory + Path.DirectorySeparatorChar, ""));
     }
 
     [Fact]
@@ -113,13 +113,13 @@ public sealed class SimulateTests : IDisposable
     private async Task<JsonNode> JsonAsync(string[] nodes, string[] pods, params string[] more)
     {
         _out.GetStringBuilder().Clear();
-        Assert.Equal((ExitCode.Done, ""), (await RunAsync(nodes, pods, [.. more, "-o", "json"]), _error.ToString()));
+        Assert.Equal((ExitCode.Success, ""), (await RunAsync(nodes, pods, [.. more, "-o", "json"]), _error.ToString()));
         return JsonNode.Parse(_out.ToString())!;
     }
 
     private Task<int> RunAsync(string[] nodes, string[] pods, params string[] more)
     {
-        var (nodesPath, podsPath) = (Path.Combine(_folder, "nodes.csv"), Path.Combine(_folder, "pods.csv"));
+        var (nodesPath, podsPath) = (Path.Combine(_directory, "nodes.csv"), Path.Combine(_directory, "pods.csv"));
         File.WriteAllLines(nodesPath, nodes);
         File.WriteAllLines(podsPath, pods);
         var terminal = new Terminal(_out, _error, new StringReader(""));

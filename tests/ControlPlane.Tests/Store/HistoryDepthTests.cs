@@ -50,7 +50,7 @@ public sealed class HistoryDepthTests
     }
 
     [Fact]
-    public void History_beyond_its_bytes_goes_a_part_at_a_time_and_the_rest_is_whole()
+    public void History_over_its_limit_is_dropped_by_group_and_the_rest_stays_intact()
     {
         var state = new StoreState(historyBytesMax: 2 << 20);
         var hashes = new List<ulong> { state.View.StateHash };

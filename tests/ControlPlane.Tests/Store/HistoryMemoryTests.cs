@@ -18,7 +18,7 @@ public sealed class HistoryMemoryTests
     private readonly StoreState _state = new(HistoryBytesMax);
 
     [Fact]
-    public void Large_values_that_outgrow_the_history_are_let_go()
+    public void Large_values_that_outgrow_the_history_are_released()
     {
         var values = Replace(count: 400);
         Assert.InRange(AliveBytes(values), HistoryBytesMax / 2, HistoryBytesMax + SlackBytes);
@@ -26,7 +26,7 @@ public sealed class HistoryMemoryTests
     }
 
     [Fact]
-    public void A_compaction_lets_go_of_what_was_replaced()
+    public void A_compaction_releases_replaced_values()
     {
         var values = Replace(count: 100);
         Compact();
@@ -35,7 +35,7 @@ public sealed class HistoryMemoryTests
     }
 
     [Fact]
-    public void A_small_record_does_not_keep_what_came_with_it()
+    public void A_small_record_does_not_keep_its_entry_alive()
     {
         var entries = PutBesideLargeValues(count: 50);
         Compact();

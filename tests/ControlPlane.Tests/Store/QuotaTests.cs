@@ -8,18 +8,18 @@ namespace ControlPlane.Tests.Store;
 public sealed class QuotaTests
 {
     [Fact]
-    public void A_write_that_would_outgrow_the_quota_is_refused_whole_and_says_so_to_programs()
+    public void A_write_that_would_exceed_the_quota_is_rejected_atomically_as_no_space()
     {
         var state = Limited(10);
         state.Run(Put("a", "1234"));
         var before = state.View;
 
-        var refused = Assert.IsType<RefusedResult>(
+        var rejected = Assert.IsType<RejectedResult>(
             state.Apply(Always(Delete("a"), Put("b", "1"), Put("c", "123456789"))));
 
-        Assert.Equal(Refusal.NoSpace, refused.Refusal);
-        Assert.Contains("quota of 10", refused.Reason);
-        Assert.Equal(1, state.SpaceRefusals);
+        Assert.Equal(Rejection.NoSpace, rejected.Rejection);
+        Assert.Contains("quota of 10", rejected.Reason);
+        Assert.Equal(1, state.SpaceRejections);
         Assert.Equal(
             (before.StateHash, before.LiveBytes, "a=1234"),
             (state.View.StateHash, state.View.LiveBytes, state.View.Line()));
@@ -27,7 +27,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void A_full_store_takes_deletes_compaction_the_end_of_leases_and_whatever_does_not_grow()
+    public void A_full_store_accepts_deletes_compaction_revocation_and_writes_that_do_not_grow()
     {
         var state = Limited(1000);
         state.Apply(new GrantLease(new LeaseId(1), 10));
@@ -44,25 +44,25 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public void Of_a_batch_only_what_does_not_fit_is_refused()
+    public void Of_a_batch_only_what_does_not_fit_is_rejected()
     {
         var state = Limited(6);
         var result = Assert.IsType<BatchResult>(
             state.Apply(new Batch([Always(Put("a", "12")), Always(Put("b", "1234")), Always(Put("c", "12"))])));
         Assert.Equal(
-            [typeof(TransactionResult), typeof(RefusedResult), typeof(TransactionResult)],
+            [typeof(TransactionResult), typeof(RejectedResult), typeof(TransactionResult)],
             result.Transactions.Select(one => one.GetType()));
         Assert.Equal("a=12 c=12", state.View.Line());
     }
 
     [Fact]
-    public void While_nobody_knows_which_state_is_right_nothing_is_written()
+    public void The_corrupt_alarm_blocks_writes()
     {
         var state = Limited(100);
         state.Run(Put("a", "1"));
         state.Apply(new SetAlarm(new Alarm(3, AlarmKind.Corrupt), IsRaised: true));
 
-        Assert.Equal(Refusal.Corrupt, Assert.IsType<RefusedResult>(state.Apply(Always(Put("a", "2")))).Refusal);
+        Assert.Equal(Rejection.Corrupt, Assert.IsType<RejectedResult>(state.Apply(Always(Put("a", "2")))).Rejection);
         Assert.Empty(
             Assert.IsType<AlarmResult>(
                 state.Apply(new SetAlarm(new Alarm(3, AlarmKind.Corrupt), IsRaised: false))).Alarms);
@@ -83,13 +83,14 @@ public sealed class QuotaTests
         count = 0;
         while (state.Apply(new GrantLease(new LeaseId(count + 1), 10)) is LeaseResult) count++;
         Assert.InRange(count, 100, 1_000);
-        Assert.Equal(2, state.SpaceRefusals);
+        Assert.Equal(2, state.SpaceRejections);
         Assert.Equal(
-            Refusal.NoSpace,
-            Assert.IsType<RefusedResult>(state.Apply(new GrantLease(new LeaseId(count + 1), 10))).Refusal);
+            Rejection.NoSpace,
+            Assert.IsType<RejectedResult>(state.Apply(new GrantLease(new LeaseId(count + 1), 10))).Rejection);
 
         var restored = StoreState.Restore(state.View.Head, state.View.Range(default, null));
-        Assert.Equal((state.View.LiveBytes, state.View.WholeHash), (restored.View.LiveBytes, restored.View.WholeHash));
+        Assert.Equal(
+            (state.View.LiveBytes, state.View.FullStateHash), (restored.View.LiveBytes, restored.View.FullStateHash));
     }
 
     private static StoreState Limited(long quotaBytes)

@@ -20,7 +20,7 @@ internal sealed class StoreModel
 
     public IEnumerable<Lease> Leases => _leases.Values;
 
-    public long QuotaBytes { get; private set; } = StoreState.QuotaBytesUsual;
+    public long QuotaBytes { get; private set; } = StoreState.DefaultQuotaBytes;
 
     public SortedSet<(ulong, AlarmKind)> Alarms { get; } = [];
 
@@ -116,7 +116,7 @@ internal sealed class StoreModel
         var next = new SortedDictionary<string, Record>(_revisions[^1], StringComparer.Ordinal);
         var revision = Revision + 1;
         var isMutated = false;
-        var answers = new List<string>();
+        var responses = new List<string>();
         foreach (var operation in operations)
         {
             switch (operation)
@@ -126,25 +126,25 @@ internal sealed class StoreModel
                     next[Text(put.Key)] = new Record(
                         put.Key, put.Value, previous?.Created ?? new Revision(revision), new Revision(revision),
                         (previous?.Version ?? 0) + 1, put.Lease);
-                    answers.Add($"put over {previous?.Modified}");
+                    responses.Add($"put over {previous?.Modified}");
                     isMutated = true;
                     break;
                 case Operation.Delete delete:
                     var deleted = Matching(next, delete.Key, delete.End);
                     foreach (var record in deleted) next.Remove(Text(record.Key));
                     isMutated |= deleted.Count > 0;
-                    answers.Add($"deleted {string.Join(',', deleted.Select(record => Text(record.Key)))}");
+                    responses.Add($"deleted {string.Join(',', deleted.Select(record => Text(record.Key)))}");
                     break;
                 case Operation.Read read:
                     var found = Matching(next, read.Key, read.End).Take(read.Limit ?? int.MaxValue);
-                    answers.Add($"read {string.Join(',', found.Select(record => Text(record.Key)))}");
+                    responses.Add($"read {string.Join(',', found.Select(record => Text(record.Key)))}");
                     break;
             }
         }
 
         if (BytesOf(next) > QuotaBytes && BytesOf(next) > BytesOf(_revisions[^1])) return "refused NoSpace";
         if (isMutated) _revisions.Add(next);
-        return $"{succeeded} {Revision} {string.Join(' ', answers)}";
+        return $"{succeeded} {Revision} {string.Join(' ', responses)}";
     }
 
     private static bool IsChangedTwice(IReadOnlyList<Operation> operations)

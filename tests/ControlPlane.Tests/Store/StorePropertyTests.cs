@@ -41,7 +41,7 @@ public sealed class StorePropertyTests
     }
 
     [Fact]
-    public void Equal_states_reached_on_different_ways_have_equal_hashes_and_different_ones_do_not()
+    public void The_hash_depends_on_the_state_and_not_on_how_it_was_reached()
     {
         var random = new Random(5);
         var hashes = new Dictionary<ulong, string>();
@@ -93,7 +93,7 @@ public sealed class StorePropertyTests
     }
 
     [Fact]
-    public void Readers_on_other_threads_see_whole_revisions_while_the_writer_goes_on()
+    public void Concurrent_readers_see_only_complete_revisions()
     {
         var state = new StoreState(historyBytesMax: 1 << 20);
         StoreView published = state.View;
@@ -148,21 +148,21 @@ public sealed class StorePropertyTests
         0 => new SetAlarm(new Alarm(7, AlarmKind.NoSpace), IsRaised: random.Next(3) == 0),
         1 => new SetAlarm(new Alarm(8, AlarmKind.Corrupt), IsRaised: random.Next(5) == 0),
         2 => new SetQuota(Math.Max(1, StoreModel.BytesOf(model.At(model.Revision)) + random.Next(-50, 100))),
-        _ => new SetQuota(StoreState.QuotaBytesUsual),
+        _ => new SetQuota(StoreState.DefaultQuotaBytes),
     };
 
     private static Command AnyLeaseCommand(Random random, StoreModel model)
     {
         var lease = new LeaseId(random.Next(1, 4));
         // Use the current renewal number, or a stale or invalid one.
-        var seen = new LeaseSighting(
+        var seen = new ObservedLease(
             lease,
             (model.Leases.FirstOrDefault(known => known.Id == lease)?.Renewal ?? 1) - (random.Next(4) == 0 ? 1 : 0));
         return random.Next(4) switch
         {
             0 => new RevokeLease(lease),
             1 => new RenewLeases([lease, new LeaseId(9)]),
-            2 => new ExpireLeases([seen, new LeaseSighting(new LeaseId(9), 0), seen]),
+            2 => new ExpireLeases([seen, new ObservedLease(new LeaseId(9), 0), seen]),
             _ => new CheckpointLeases([new LeaseCheckpoint(seen, random.Next(0, 50))]),
         };
     }
@@ -205,7 +205,7 @@ public sealed class StorePropertyTests
     {
         TransactionResult ran => $"{ran.Succeeded} {ran.Revision} {string.Join(' ', ran.Operations.Select(Line))}",
         BatchResult batch => string.Join(" & ", batch.Transactions.Select(Line)),
-        RefusedResult refused => $"refused {refused.Refusal}",
+        RejectedResult rejected => $"refused {rejected.Rejection}",
         QuotaResult quota => $"quota {quota.Bytes}",
         AlarmResult alarm => $"alarms {alarm.Alarms.Length}",
         CompactResult compact => $"floor {compact.Floor}",

@@ -101,7 +101,7 @@ public sealed class StoreStateTests
 
     [Theory]
     [MemberData(nameof(ChangedTwice))]
-    public void A_key_changed_twice_in_one_transaction_is_refused_whole(string steps)
+    public void A_key_changed_twice_in_one_transaction_is_rejected_whole(string steps)
     {
         var state = new StoreState();
         state.Run(Put("k", "before"));
@@ -114,7 +114,7 @@ public sealed class StoreStateTests
 
         var result = state.Apply(Always([.. operations]));
 
-        Assert.Contains("twice", Assert.IsType<RefusedResult>(result).Reason);
+        Assert.Contains("twice", Assert.IsType<RejectedResult>(result).Reason);
         Assert.Equal("k=before", state.View.Line());
         Assert.Equal(1, state.View.Revision.Value);
     }
@@ -132,7 +132,7 @@ public sealed class StoreStateTests
     }
 
     [Fact]
-    public void Each_transaction_of_a_batch_has_its_own_revision_and_answer()
+    public void Each_transaction_of_a_batch_has_its_own_revision_and_result()
     {
         var state = new StoreState();
 
@@ -153,7 +153,7 @@ public sealed class StoreStateTests
     }
 
     [Fact]
-    public void A_restored_store_goes_on_as_the_one_it_was_taken_from()
+    public void A_restored_store_behaves_like_its_source()
     {
         var source = new StoreState();
         source.Apply(new GrantLease(new LeaseId(7), 30));
@@ -182,7 +182,7 @@ public sealed class StoreStateTests
     }
 
     [Fact]
-    public void A_snapshot_that_contradicts_itself_is_refused()
+    public void A_snapshot_that_contradicts_itself_is_rejected()
     {
         var record = new Record(Bytes("a"), Bytes("1"), new Revision(1), new Revision(5), 2, new LeaseId(3));
 

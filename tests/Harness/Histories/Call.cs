@@ -18,7 +18,7 @@ public sealed record Call(
         new(client, key, request, invokedMicroseconds, Never, new Outcome.Unknown());
 
     /// <summary>Took effect, as the client knows.</summary>
-    public bool IsCertain => Outcome is not (Outcome.Unknown or Outcome.Refused);
+    public bool IsCertain => Outcome is not (Outcome.Unknown or Outcome.Rejected);
 
     /// <summary>The same call as it looked at the given time: still open.</summary>
     public Call SeenAt(long microseconds) =>

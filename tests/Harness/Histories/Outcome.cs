@@ -29,7 +29,7 @@ public abstract record Outcome
     }
 
     /// <summary>It did not happen and never will.</summary>
-    public sealed record Refused : Outcome
+    public sealed record Rejected : Outcome
     {
         public override string ToString() => "refused";
     }

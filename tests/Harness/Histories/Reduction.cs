@@ -22,7 +22,7 @@ internal static class Reduction
             }
         }
 
-        return [.. kept.Where(call => call.Outcome is not Outcome.Refused).OrderBy(call => call.InvokedMicroseconds)];
+        return [.. kept.Where(call => call.Outcome is not Outcome.Rejected).OrderBy(call => call.InvokedMicroseconds)];
     }
 
     // What has an order has one at every earlier time too, so the first time without one can be found by halving.

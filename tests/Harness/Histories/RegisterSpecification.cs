@@ -24,7 +24,7 @@ internal sealed class RegisterSpecification : ISpecification
     /// candidate at every later step of the search.</summary>
     public static List<Call> Relevant(IEnumerable<Call> calls)
     {
-        var kept = calls.Where(call => call.Outcome is not Outcome.Refused
+        var kept = calls.Where(call => call.Outcome is not Outcome.Rejected
             && (call.IsCertain || call.Request is not Request.Read)).ToList();
         while (true)
         {

@@ -127,7 +127,7 @@ internal sealed class CustomResourceDefinitionRules() : KindRules(hasStatus: tru
         foreach (var field in (ReadOnlySpan<string>)["plural", "singular", "kind", "listKind"])
         {
             if (names.Text(field) is not { Length: > 0 } name) continue;
-            Spelled($"spec.names.{field}", name, name.ToLowerInvariant());
+            CheckName($"spec.names.{field}", name, name.ToLowerInvariant());
         }
 
         if (names.Text("kind") is { Length: > 0 } kind && kind == names.Text("listKind"))
@@ -138,10 +138,10 @@ internal sealed class CustomResourceDefinitionRules() : KindRules(hasStatus: tru
         foreach (var list in (ReadOnlySpan<string>)["shortNames", "categories"])
         {
             var words = names.Texts(list);
-            for (var i = 0; i < words.Count; i++) Spelled($"spec.names.{list}[{i}]", words[i], words[i]);
+            for (var i = 0; i < words.Count; i++) CheckName($"spec.names.{list}[{i}]", words[i], words[i]);
         }
 
-        void Spelled(string field, string name, string label)
+        void CheckName(string field, string name, string label)
         {
             if (ObjectNames.Dns1035LabelProblem(label) is { } problem) errors.Invalid(field, $"\"{name}\"", problem);
         }

@@ -58,7 +58,7 @@ internal sealed class SchemaChecks(FieldErrors errors, Budget budget)
         CheckItems(schema, path);
         CheckType(schema, path, withoutType);
         CheckPatterns(schema, path, isAlternative: false);
-        if (schema.At("default") is not { } value || budget.IsSpent) return;
+        if (schema.At("default") is not { } value || budget.IsExhausted) return;
         var structure = StructuralSchema.Of(schema);
         new StructuralValidation(errors, $"{path}.default", budget).Check(value, structure);
         var pruning = new StructuralPruning();
@@ -72,7 +72,7 @@ internal sealed class SchemaChecks(FieldErrors errors, Budget budget)
     // Check already recurses into properties and items, but not into allOf, anyOf, oneOf or not.
     private void CheckPatterns(JsonObject schema, string path, bool isAlternative)
     {
-        if (schema.Text("pattern") is { Length: > 0 } text && !budget.IsSpent)
+        if (schema.Text("pattern") is { Length: > 0 } text && !budget.IsExhausted)
         {
             if (Pattern.Parse(text, out var problem) is not { } pattern)
             {

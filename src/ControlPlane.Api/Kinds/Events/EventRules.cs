@@ -36,7 +36,11 @@ internal sealed class EventRules : KindRules
         }
 
         if (path is "reportingComponent" or "reportingController") return Reporter(document, "Component", "Controller");
-        if (path.Split('.') is ["involvedObject" or "regarding", var field]) return About(document).Text(field);
+        if (path.Split('.') is ["involvedObject" or "regarding", var field])
+        {
+            return InvolvedObject(document).Text(field);
+        }
+
         return base.SelectableField(document, path);
     }
 
@@ -52,17 +56,17 @@ internal sealed class EventRules : KindRules
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
     {
-        var first = When(document, now, "firstTimestamp", "deprecatedFirstTimestamp")
-            ?? When(document, now, "eventTime", "eventTime");
-        var last = When(document, now, "lastTimestamp", "deprecatedLastTimestamp") ?? first;
+        var first = AgeOf(document, now, "firstTimestamp", "deprecatedFirstTimestamp")
+            ?? AgeOf(document, now, "eventTime", "eventTime");
+        var last = AgeOf(document, now, "lastTimestamp", "deprecatedLastTimestamp") ?? first;
         var count = document.Number("count") ?? document.Number("deprecatedCount") ?? 1;
         if (document.Object("series") is { } series)
         {
-            last = When(series, now, "lastObservedTime", "lastObservedTime") ?? last;
+            last = AgeOf(series, now, "lastObservedTime", "lastObservedTime") ?? last;
             count = series.Number("count") ?? count;
         }
 
-        var about = About(document);
+        var about = InvolvedObject(document);
         var kind = (about.Text("kind")).ToLowerInvariant();
         return
         [
@@ -79,8 +83,8 @@ internal sealed class EventRules : KindRules
         ];
     }
 
-    private static string? When(JsonNode node, DateTimeOffset now, string field, string otherSpelling) =>
-        node.TryGetTime(out var time, field) || node.TryGetTime(out time, otherSpelling)
+    private static string? AgeOf(JsonNode node, DateTimeOffset now, string field, string alternateField) =>
+        node.TryGetTime(out var time, field) || node.TryGetTime(out time, alternateField)
             ? HumanDuration.Format(now - time) : null;
 
     private static string SourceText(JsonObject document)
@@ -92,7 +96,7 @@ internal sealed class EventRules : KindRules
         return string.IsNullOrEmpty(host) ? component : $"{component}, {host}";
     }
 
-    private static JsonNode? About(JsonObject document) => document["involvedObject"] ?? document["regarding"];
+    private static JsonNode? InvolvedObject(JsonObject document) => document["involvedObject"] ?? document["regarding"];
 
     private static JsonNode? Source(JsonObject document) => document["source"] ?? document["deprecatedSource"];
 

@@ -9,7 +9,7 @@ namespace ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
 /// </summary>
 public static class FirstAutoscalerVersion
 {
-    internal const string CpuGoal = "targetCPUUtilizationPercentage";
+    internal const string CpuTarget = "targetCPUUtilizationPercentage";
     internal const string Metrics = Prefix + "metrics";
     internal const string Behavior = Prefix + "behavior";
     internal const string CurrentMetrics = Prefix + "current-metrics";
@@ -22,13 +22,13 @@ public static class FirstAutoscalerVersion
     /// <returns>A new document.</returns>
     public static JsonObject From(JsonObject document)
     {
-        var first = Begin(document, "autoscaling/v1");
+        var first = CopyAs(document, "autoscaling/v1");
         var (spec, status) = (first.ObjectOrNew("spec"), first.ObjectOrNew("status"));
         var metrics = spec.Items("metrics").ToList();
-        if (metrics.Find(IsCpuGoal) is { } cpu)
+        if (metrics.Find(IsCpuTarget) is { } cpu)
         {
             metrics.Remove(cpu);
-            spec[CpuGoal] = cpu.At("resource", "target", "averageUtilization")!.DeepClone();
+            spec[CpuTarget] = cpu.At("resource", "target", "averageUtilization")!.DeepClone();
         }
 
         var current = status.Items("currentMetrics").ToList();
@@ -41,9 +41,9 @@ public static class FirstAutoscalerVersion
         status.Default("currentReplicas", 0);
         var annotations = new (string Name, JsonNode? Value)[]
         {
-            (Metrics, ListOf(metrics, metric => Respell(metric, "target", toFirst: true))),
+            (Metrics, ListOf(metrics, metric => ConvertMetric(metric, "target", toV1: true))),
             (Behavior, spec["behavior"]?.DeepClone()),
-            (CurrentMetrics, ListOf(current, metric => Respell(metric, "current", toFirst: true))),
+            (CurrentMetrics, ListOf(current, metric => ConvertMetric(metric, "current", toV1: true))),
             (Conditions, status.Count("conditions") > 0 ? status["conditions"]!.DeepClone() : null),
         };
         foreach (var (name, value) in annotations)
@@ -62,10 +62,10 @@ public static class FirstAutoscalerVersion
     public static JsonObject ToSecond(JsonObject document)
     {
         var given = document.Object("metadata", "annotations");
-        var second = Begin(document, "autoscaling/v2");
+        var second = CopyAs(document, "autoscaling/v2");
         var (spec, status) = (second.ObjectOrNew("spec"), second.ObjectOrNew("status"));
         var metrics = new JsonArray();
-        if (spec[CpuGoal] is { } goal)
+        if (spec[CpuTarget] is { } goal)
         {
             metrics.Add(new JsonObject
             {
@@ -78,20 +78,20 @@ public static class FirstAutoscalerVersion
             });
         }
 
-        foreach (var metric in Read(given, Metrics).Items()) metrics.Add(Respell(metric, "target", toFirst: false));
+        foreach (var metric in Read(given, Metrics).Items()) metrics.Add(ConvertMetric(metric, "target", toV1: false));
         if (metrics.Count > 0) spec["metrics"] = metrics;
         if (Read(given, Behavior) is JsonObject behavior) spec["behavior"] = behavior;
-        var current = Read(given, CurrentMetrics).Items().Select(one => Respell(one, "current", toFirst: false));
+        var current = Read(given, CurrentMetrics).Items().Select(one => ConvertMetric(one, "current", toV1: false));
         status["currentMetrics"] = ListOf([.. current], one => one);
         if (Read(given, Conditions) is JsonArray conditions) status["conditions"] = conditions;
         status.Default("desiredReplicas", 0);
-        spec.Remove(CpuGoal);
+        spec.Remove(CpuTarget);
         status.Remove("currentCPUUtilizationPercentage");
         return second;
     }
 
     /// <summary>Returns the name of the first malformed annotation, or null.</summary>
-    internal static string? FindBroken(JsonObject document)
+    internal static string? FindMalformedAnnotation(JsonObject document)
     {
         var annotations = document.Object("metadata", "annotations");
         foreach (var name in (ReadOnlySpan<string>)[Metrics, Behavior, CurrentMetrics, Conditions])
@@ -106,12 +106,12 @@ public static class FirstAutoscalerVersion
         return null;
     }
 
-    private static bool IsCpuGoal(JsonObject metric) => metric.Text("type") == "Resource"
+    private static bool IsCpuTarget(JsonObject metric) => metric.Text("type") == "Resource"
         && metric.Text("resource", "name") == "cpu"
         && metric.At("resource", "target", "averageUtilization") is not null;
 
     // Returns a copy without the v1 annotations.
-    private static JsonObject Begin(JsonObject document, string apiVersion)
+    private static JsonObject CopyAs(JsonObject document, string apiVersion)
     {
         var copy = (JsonObject)document.DeepClone();
         copy["apiVersion"] = apiVersion;
@@ -132,9 +132,9 @@ public static class FirstAutoscalerVersion
         EmbeddedJson.Read(annotations?[name]?.ToString());
 
     /// <param name="values"><c>target</c> for a metric spec, or <c>current</c> for a metric status.</param>
-    private static JsonObject Respell(JsonObject metric, string values, bool toFirst)
+    private static JsonObject ConvertMetric(JsonObject metric, string values, bool toV1)
     {
-        var spelled = new JsonObject { ["type"] = metric.Text("type") };
+        var converted = new JsonObject { ["type"] = metric.Text("type") };
         foreach (var (name, value) in metric)
         {
             if (value is not JsonObject source) continue;
@@ -146,22 +146,22 @@ public static class FirstAutoscalerVersion
 
             foreach (var (first, outer, inner) in Names(name, values))
             {
-                if (toFirst && source.At(outer, inner) is { } nested) result[first] = nested.DeepClone();
-                else if (!toFirst && source[first] is { } flat) result.ObjectOrNew(outer)[inner] = flat.DeepClone();
+                if (toV1 && source.At(outer, inner) is { } nested) result[first] = nested.DeepClone();
+                else if (!toV1 && source[first] is { } flat) result.ObjectOrNew(outer)[inner] = flat.DeepClone();
             }
 
-            if (toFirst && source["describedObject"] is { } described) result["target"] = described.DeepClone();
-            else if (!toFirst && source["target"] is { } target) result["describedObject"] = target.DeepClone();
-            if (!toFirst && values == "target" && result.Object("target") is { } goal)
+            if (toV1 && source["describedObject"] is { } described) result["target"] = described.DeepClone();
+            else if (!toV1 && source["target"] is { } target) result["describedObject"] = target.DeepClone();
+            if (!toV1 && values == "target" && result.Object("target") is { } goal)
             {
                 goal["type"] = goal.Has("averageUtilization") ? "Utilization"
                     : goal.Has("averageValue") ? "AverageValue" : "Value";
             }
 
-            spelled[name] = result;
+            converted[name] = result;
         }
 
-        return spelled;
+        return converted;
     }
 
     // Maps each v1 field name to its location in v2.

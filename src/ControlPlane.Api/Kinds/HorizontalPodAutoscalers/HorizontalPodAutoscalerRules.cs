@@ -31,8 +31,8 @@ internal sealed class HorizontalPodAutoscalerRules() : KindRules(hasStatus: true
         }
 
         if (spec.Object("behavior") is not { } behavior) return;
-        DefaultSpeed(behavior.ObjectOrNew("scaleUp"), isUp: true);
-        DefaultSpeed(behavior.ObjectOrNew("scaleDown"), isUp: false);
+        DefaultScalingRules(behavior.ObjectOrNew("scaleUp"), isUp: true);
+        DefaultScalingRules(behavior.ObjectOrNew("scaleDown"), isUp: false);
     }
 
     public override void PrepareForCreate(JsonObject document, in WriteContext context)
@@ -78,7 +78,7 @@ internal sealed class HorizontalPodAutoscalerRules() : KindRules(hasStatus: true
         ];
     }
 
-    private static void DefaultSpeed(JsonObject rules, bool isUp)
+    private static void DefaultScalingRules(JsonObject rules, bool isUp)
     {
         if (isUp) rules.Default("stabilizationWindowSeconds", 0);
         rules.DefaultText("selectPolicy", "Max");

@@ -24,7 +24,7 @@ internal sealed class IngressClassRules() : KindRules(hasGeneration: true)
     {
         var spec = document.Object("spec") ?? [];
         if (!spec.Has("controller")) errors.Required("spec.controller");
-        Checks.ProgramName(spec, "controller", "spec", ControllerLengthMax, errors);
+        Checks.DomainPrefixedPath(spec, "controller", "spec", ControllerLengthMax, errors);
         if (spec.Object("parameters") is not { } parameters) return;
         const string Path = "spec.parameters";
         foreach (var field in (ReadOnlySpan<string>)["kind", "name"])

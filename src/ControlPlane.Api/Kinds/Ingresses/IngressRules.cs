@@ -16,14 +16,14 @@ internal sealed class IngressRules() : KindRules(hasStatus: true, hasGeneration:
     private const int HostsShownMax = 3;
 
     // The legacy annotation that predates spec.ingressClassName.
-    private const string OldClass = "kubernetes.io/ingress.class";
+    private const string LegacyClassAnnotation = "kubernetes.io/ingress.class";
 
     public override void Admit(JsonObject document, bool isNew, Surroundings others)
     {
         var spec = document.ObjectOrNew("spec");
         if (!isNew || spec.Has("ingressClassName")) return;
-        if (document.At("metadata", "annotations", OldClass) is not null) return;
-        if (IngressClassRules.DefaultOne.In(others) is { } chosen) spec["ingressClassName"] = chosen;
+        if (document.At("metadata", "annotations", LegacyClassAnnotation) is not null) return;
+        if (IngressClassRules.DefaultOne.FindName(others) is { } chosen) spec["ingressClassName"] = chosen;
     }
 
     public override void PrepareForCreate(JsonObject document, in WriteContext context)

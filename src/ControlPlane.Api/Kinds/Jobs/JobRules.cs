@@ -89,7 +89,7 @@ internal sealed class JobRules() : KindRules(hasStatus: true, hasGeneration: tru
     }
 
     public override void Warn(JsonObject document, ICollection<string> warnings) =>
-        PodSpecWarnings.AddOfTemplate(document, warnings);
+        PodSpecWarnings.AddForTemplate(document, warnings);
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now)
     {

@@ -23,7 +23,7 @@ internal static class JobSpecValidation
             Checks.NotNegative(spec, field, path, errors);
         }
 
-        Checks.ProgramName(spec, "managedBy", path, ManagerLengthMax, errors);
+        Checks.DomainPrefixedPath(spec, "managedBy", path, ManagerLengthMax, errors);
         Checks.OneOf(spec, "completionMode", path, errors, "NonIndexed", "Indexed");
         if (spec.Has("podFailurePolicy")) Checks.OneOf(spec, "podReplacementPolicy", path, errors, "Failed");
         CheckIndexes(spec, path, errors);

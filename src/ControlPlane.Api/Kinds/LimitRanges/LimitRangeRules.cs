@@ -30,9 +30,9 @@ internal sealed class LimitRangeRules : KindRules
         foreach (var item in document.Items("spec", "limits"))
         {
             if (item.Text("type") != "Container") continue;
-            Complete(item, "default", "max");
-            Complete(item, "defaultRequest", "default");
-            Complete(item, "defaultRequest", "min");
+            DefaultFrom(item, "default", "max");
+            DefaultFrom(item, "defaultRequest", "default");
+            DefaultFrom(item, "defaultRequest", "min");
         }
     }
 
@@ -102,7 +102,7 @@ internal sealed class LimitRangeRules : KindRules
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
         [Cell.Name(document), document.Text("metadata", "creationTimestamp")];
 
-    private static void Complete(JsonObject item, string field, string source)
+    private static void DefaultFrom(JsonObject item, string field, string source)
     {
         foreach (var (name, value) in item.Object(source) ?? [])
         {

@@ -114,7 +114,7 @@ internal sealed class NetworkPolicyRules() : KindRules(hasGeneration: true)
             {
                 errors.Invalid($"{path}.except[{i}]", Fields.Show(except[i]), NoRange);
             }
-            else if (isRange && !range.HasPart(part))
+            else if (isRange && !range.StrictlyContains(part))
             {
                 errors.Invalid($"{path}.except[{i}]", Fields.Show(except[i]), "must be a strict subset of `cidr`");
             }

@@ -44,7 +44,7 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
     {
         document.ObjectOrNew("metadata").Remove("generation");
         var spec = document.ObjectOrNew("spec");
-        if (!IsReady(document)) Taint(spec);
+        if (!IsReady(document)) AddNotReadyTaint(spec);
         var status = document.ObjectOrNew("status");
         status.Default("daemonEndpoints", new JsonObject { ["kubeletEndpoint"] = new JsonObject { ["Port"] = 0 } });
         var info = status.ObjectOrNew("nodeInfo");
@@ -135,7 +135,7 @@ internal sealed class NodeRules() : KindRules(hasStatus: true)
         ];
     }
 
-    private static void Taint(JsonObject spec)
+    private static void AddNotReadyTaint(JsonObject spec)
     {
         if (spec["taints"] is not JsonArray taints) spec["taints"] = taints = [];
         if (taints.OfType<JsonObject>()

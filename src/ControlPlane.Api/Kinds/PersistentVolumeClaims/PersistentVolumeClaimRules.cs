@@ -37,7 +37,7 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
         var spec = document.ObjectOrNew("spec");
         if (isNew)
         {
-            if (!spec.Has("storageClassName") && StorageClassRules.DefaultOne.In(others) is { } chosen)
+            if (!spec.Has("storageClassName") && StorageClassRules.DefaultOne.FindName(others) is { } chosen)
             {
                 spec["storageClassName"] = chosen;
             }
@@ -45,7 +45,7 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
             return;
         }
 
-        AdmitGrowth(document, spec, others);
+        AdmitResize(document, spec, others);
     }
 
     public override void PrepareForCreate(JsonObject document, in WriteContext context)
@@ -105,7 +105,7 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
             VolumeChecks.Phase(document),
             document.Text("spec", "volumeName"),
             isBound ? document.At("status", "capacity", "storage")?.ToString() ?? "0" : "",
-            isBound ? VolumeChecks.Short(document.Texts("status", "accessModes")) : "",
+            isBound ? VolumeChecks.AbbreviateModes(document.Texts("status", "accessModes")) : "",
             document.Text("spec", "storageClassName"),
             VolumeChecks.Unset,
             Cell.Age(document, now),
@@ -113,7 +113,7 @@ internal sealed class PersistentVolumeClaimRules() : KindRules(hasStatus: true)
         ];
     }
 
-    private static void AdmitGrowth(JsonObject document, JsonObject spec, Surroundings others)
+    private static void AdmitResize(JsonObject document, JsonObject spec, Surroundings others)
     {
         var (@namespace, name) = (document.Text("metadata", "namespace"), document.Text("metadata", "name"));
         if (others.Find(PersistentVolumeClaim.Resource, @namespace, name) is not { } existing) return;

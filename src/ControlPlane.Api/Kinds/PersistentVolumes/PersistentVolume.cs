@@ -41,8 +41,8 @@ public sealed record PersistentVolume : IResource<PersistentVolume>
 
     /// <summary>The node whose agent manages the volume's directory, or null for any other volume.</summary>
     [JsonIgnore]
-    public string? FolderNode => Spec.Csi is { Driver: StorageClass.Local } folder
-        ? folder.VolumeAttributes?.GetValueOrDefault(NodeAttribute) : null;
+    public string? FolderNode => Spec.Csi is { Driver: StorageClass.Local } directory
+        ? directory.VolumeAttributes?.GetValueOrDefault(NodeAttribute) : null;
 }
 
 public sealed record VolumeSpec

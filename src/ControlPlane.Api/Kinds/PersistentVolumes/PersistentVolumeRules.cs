@@ -66,7 +66,7 @@ internal sealed class PersistentVolumeRules() : KindRules(hasStatus: true)
             errors.Forbidden($"spec.{more}", "may not specify more than 1 volume type");
         }
 
-        if (spec.Text("csi", "driver") == StorageClass.Local) ValidateFolder(spec, errors);
+        if (spec.Text("csi", "driver") == StorageClass.Local) ValidateLocalVolume(spec, errors);
         if (spec.Has("local") && !spec.Has("nodeAffinity"))
         {
             errors.Required("spec.nodeAffinity", "Local volume requires node affinity");
@@ -109,7 +109,7 @@ internal sealed class PersistentVolumeRules() : KindRules(hasStatus: true)
     [
         Cell.Name(document),
         document.At("spec", "capacity", "storage")?.ToString() ?? "0",
-        VolumeChecks.Short(document.Texts("spec", "accessModes")),
+        VolumeChecks.AbbreviateModes(document.Texts("spec", "accessModes")),
         document.Text("spec", "persistentVolumeReclaimPolicy"),
         VolumeChecks.Phase(document),
         document.Object("spec", "claimRef") is { } claim ? $"{claim.Text("namespace")}/{claim.Text("name")}" : "",
@@ -121,13 +121,13 @@ internal sealed class PersistentVolumeRules() : KindRules(hasStatus: true)
     ];
 
     // The agent creates and removes a directory with this name.
-    private static void ValidateFolder(JsonObject spec, FieldErrors errors)
+    private static void ValidateLocalVolume(JsonObject spec, FieldErrors errors)
     {
         const string Handle = "spec.csi.volumeHandle";
-        if (!spec.TryGetText(out var folder, "csi", "volumeHandle")) errors.Required(Handle);
-        else if (ObjectNames.Dns1123SubdomainProblem(folder) is { } problem)
+        if (!spec.TryGetText(out var directory, "csi", "volumeHandle")) errors.Required(Handle);
+        else if (ObjectNames.Dns1123SubdomainProblem(directory) is { } problem)
         {
-            errors.Invalid(Handle, $"\"{folder}\"", problem);
+            errors.Invalid(Handle, $"\"{directory}\"", problem);
         }
 
         if (!spec.TryGetText(out _, "csi", "volumeAttributes", PersistentVolume.NodeAttribute))

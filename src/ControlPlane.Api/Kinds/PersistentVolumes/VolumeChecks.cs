@@ -65,7 +65,8 @@ internal static class VolumeChecks
         document.Text("metadata", "deletionTimestamp").Length > 0 ? "Terminating" : document.Text("status", "phase");
 
     /// <summary>Returns the Access Modes cell, such as <c>RWO,ROX</c>.</summary>
-    public static string Short(IEnumerable<string> modes) => string.Join(',', modes.Select(Abbreviation).Distinct());
+    public static string AbbreviateModes(IEnumerable<string> modes) =>
+        string.Join(',', modes.Select(Abbreviation).Distinct());
 
     private static void ClaimSpec(ObjectCheck spec)
     {

@@ -36,14 +36,14 @@ internal sealed class QueueRules() : KindRules(hasStatus: true, hasGeneration: t
             errors.Invalid("spec.parent", $"\"{parent}\"", "there is no such queue; create it first");
         }
 
-        var way = new List<string> { name };
-        for (var above = parent; above.Length > 0 && !errors.Any; above = ParentOf(above) ?? "")
+        var chain = new List<string> { name };
+        for (var ancestor = parent; ancestor.Length > 0 && !errors.Any; ancestor = ParentOf(ancestor) ?? "")
         {
-            way.Add(above);
-            if (above == name) errors.Invalid("spec.parent", $"\"{parent}\"",
-                $"a queue cannot be its own ancestor: {string.Join(" → ", way)}");
+            chain.Add(ancestor);
+            if (ancestor == name) errors.Invalid("spec.parent", $"\"{parent}\"",
+                $"a queue cannot be its own ancestor: {string.Join(" → ", chain)}");
             // A cycle among the ancestors already existed and does not include this queue.
-            else if (way.IndexOf(above) < way.Count - 1) break;
+            else if (chain.IndexOf(ancestor) < chain.Count - 1) break;
         }
 
         if (errors.Any) throw ApiErrors.Invalid(Queue.Resource.Kind, name, errors);

@@ -106,7 +106,7 @@ internal sealed class SecretRules : KindRules
         {
             using var document = JsonDocument.Parse(Convert.FromBase64String(data[key]!.ToString()));
         }
-        catch (Exception refused) when (refused is JsonException or FormatException)
+        catch (Exception invalid) when (invalid is JsonException or FormatException)
         {
             errors.Invalid($"data[{key}]", "\"<secret contents redacted>\"",
                 "must be the JSON of a docker configuration");

@@ -12,7 +12,7 @@ namespace ControlPlane.Api.Kinds.StatefulSets;
 internal sealed class StatefulSetRules() : PodSetRules("StatefulSet")
 {
     // Changing any other field would require different pods or pod names.
-    private static readonly string[] Changeable =
+    private static readonly string[] MutableFields =
     [
         "replicas", "ordinals", "template", "updateStrategy", "revisionHistoryLimit",
         "persistentVolumeClaimRetentionPolicy", "minReadySeconds",
@@ -62,11 +62,11 @@ internal sealed class StatefulSetRules() : PodSetRules("StatefulSet")
     {
         if (subresource is not null) return;
         var (after, before) = (updated.Object("spec") ?? [], existing.Object("spec") ?? []);
-        var isFixed = after.Select(field => field.Key).Union(before.Select(field => field.Key)).Except(Changeable)
+        var isFixed = after.Select(field => field.Key).Union(before.Select(field => field.Key)).Except(MutableFields)
             .All(field => JsonNode.DeepEquals(after[field], before[field]));
         if (isFixed) return;
         errors.Forbidden("spec", "updates to statefulset spec for fields other than"
-            + $" {string.Join(", ", Changeable[..^1].Select(field => $"'{field}'"))} and '{Changeable[^1]}' are"
+            + $" {string.Join(", ", MutableFields[..^1].Select(field => $"'{field}'"))} and '{MutableFields[^1]}' are"
             + " forbidden");
     }
 

@@ -68,7 +68,7 @@ internal sealed class StorageClassRules : KindRules
 
     public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
     [
-        document.Text("metadata", "name") + (DefaultOne.Is(document) ? " (default)" : ""),
+        document.Text("metadata", "name") + (DefaultOne.IsDefault(document) ? " (default)" : ""),
         document.Text("provisioner"),
         document.Text("reclaimPolicy"),
         document.Text("volumeBindingMode"),

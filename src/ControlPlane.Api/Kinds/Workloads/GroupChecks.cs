@@ -8,7 +8,7 @@ namespace ControlPlane.Api.Kinds.Workloads;
 /// <summary>Validation shared by groups and by the templates of a Workload.</summary>
 internal static class GroupChecks
 {
-    private static readonly string[] Fixed =
+    private static readonly string[] ImmutableFields =
     [
         "schedulingConstraints", "disruptionMode", "priorityClassName", "priority", "preemptionPolicy", "workloadRef",
         "parentCompositePodGroupName",
@@ -65,7 +65,7 @@ internal static class GroupChecks
     {
         var remedy = $"may not be changed in an update; create a new {kind}.";
         if (IsGang(updated) != IsGang(existing)) errors.Forbidden($"{path}.schedulingPolicy", remedy);
-        foreach (var field in Fixed)
+        foreach (var field in ImmutableFields)
         {
             if (!JsonNode.DeepEquals(updated[field], existing[field])) errors.Forbidden($"{path}.{field}", remedy);
         }

@@ -19,7 +19,7 @@ namespace ControlPlane.Tests.Agent.Containers;
 [Collection(ImageSupport.OneAtATime)]
 public sealed class ContainerPodTests : IAsyncLifetime
 {
-    private static readonly Lazy<byte[]> Programs = new(() => TestImage.Programs(
+    private static readonly Lazy<byte[]> Programs = new(() => TestImage.Binaries(
         "sh", "cat", "id", "sleep", "ls", "hostname", "touch", "mkdir", "grep", "ln", "unshare", "stat"));
 
     private readonly FakeRegistry _registry = new();
@@ -34,7 +34,7 @@ public sealed class ContainerPodTests : IAsyncLifetime
             ["Entrypoint"] = new JsonArray("sh", "-c"),
             ["Cmd"] = new JsonArray("echo $GREETING $HOME $$; id -u; cat /proc/1/comm"),
             ["Env"] = new JsonArray("GREETING=hello"),
-        }, [Programs.Value, TestImage.Layer(TestImage.Folder("tmp", 0x3ff), TestImage.Text("only-here", "x"),
+        }, [Programs.Value, TestImage.Layer(TestImage.DirectoryEntry("tmp", 0x3ff), TestImage.Text("only-here", "x"),
             TestImage.Text("etc/passwd", "root:x:0:0::/root:/bin/sh\nweb:x:101:102::/srv:/bin/sh\n"))],
             TestImage.Gzip));
         (_server, var address) = await _registry.ServeAsync();
@@ -49,7 +49,7 @@ public sealed class ContainerPodTests : IAsyncLifetime
 
     [Fact(Explicit = true)]
     [Trait("Speed", "Slow")]
-    public async Task An_image_runs_with_its_own_program_files_and_processes()
+    public async Task An_image_runs_with_its_own_command_files_and_processes()
     {
         await using var agent = await StartAsync();
         agent.Api.Create(ConfigMap.Resource, new()
@@ -95,12 +95,12 @@ public sealed class ContainerPodTests : IAsyncLifetime
             (string?)State(wrong)["terminated"]!["message"]);
         var group = $"controlplane/{agent.Pod("wrong")!["metadata"]!["uid"]}-main-0";
         Assert.False(
-            Path.Exists($"{ControlGroup.Machine}/{group}") || Path.Exists($"{ControlGroup.Machine}/pids/{group}"));
+            Path.Exists($"{ControlGroup.HostRoot}/{group}") || Path.Exists($"{ControlGroup.HostRoot}/pids/{group}"));
     }
 
     [Fact(Explicit = true)]
     [Trait("Speed", "Slow")]
-    public async Task A_container_has_the_rights_that_it_asks_for_and_no_link_leads_out_of_a_volume()
+    public async Task A_container_has_the_requested_privileges_and_no_symlink_escapes_a_volume()
     {
         const string Rights = "grep -E '^(CapEff|NoNewPrivs|Seccomp):' /proc/self/status; id -G; touch /new";
         await using var agent = await StartAsync();
@@ -151,18 +151,18 @@ public sealed class ContainerPodTests : IAsyncLifetime
 
     [Fact(Explicit = true)]
     [Trait("Speed", "Slow")]
-    public async Task A_hostile_image_reaches_nothing_of_the_machine_while_it_starts()
+    public async Task A_hostile_image_cannot_reach_the_host_during_startup()
     {
         await using var agent = await StartAsync();
         var outside = agent.Shared;
         Directory.CreateDirectory($"{outside}/lent");
         File.WriteAllText($"{outside}/secret", "ESCAPED");
         List<string> pods = [];
-        void Attack(string script, string folder, params TarEntry[] entries)
+        void Attack(string script, string directory, params TarEntry[] entries)
         {
             pods.Add($"attack{pods.Count}");
             _registry.Add($"team/{pods[^1]}:1", TestImage.Of(
-                new() { ["Entrypoint"] = new JsonArray("sh", "-c"), ["WorkingDir"] = folder },
+                new() { ["Entrypoint"] = new JsonArray("sh", "-c"), ["WorkingDir"] = directory },
                 [Programs.Value, TestImage.Layer([TestImage.Text("own", pods[^1]), .. entries])]));
             agent.Api.AddPod(pods[^1], ImagePod($"exec 2>/dev/null; {script}", main =>
             {
@@ -189,12 +189,12 @@ public sealed class ContainerPodTests : IAsyncLifetime
 
         // The volume redirects the path to /proc, so that its protection is lost.
         Attack("test -w /real/sys/kernel/core_pattern && echo ESCAPED", "/",
-            TestImage.Folder("real"), Link("lent/way", "/real"), Link("proc", "/lent/way"));
+            TestImage.DirectoryEntry("real"), Link("lent/way", "/real"), Link("proc", "/lent/way"));
         Attack("cat /null && echo ESCAPED", "/",
             new PaxTarEntry(TarEntryType.CharacterDevice, "null") { DeviceMajor = 1, DeviceMinor = 3 });
 
         // A benign image with symlinks at these paths still runs.
-        Attack("cat /etc/hostname; ls /lent/ && ! touch /lent/made", "/", TestImage.Folder("real"),
+        Attack("cat /etc/hostname; ls /lent/ && ! touch /lent/made", "/", TestImage.DirectoryEntry("real"),
             Link("lent", "real"), Link("etc/hostname", "../real-name"));
         await agent.UntilAsync(pods[^1], "Succeeded");
         Assert.Equal($"{pods[^1]}\n", agent.Log(pods[^1]));
@@ -211,8 +211,8 @@ public sealed class ContainerPodTests : IAsyncLifetime
             Directory.EnumerateFileSystemEntries(outside, "made", SearchOption.AllDirectories))));
 
         // With #!/proc/self/exe, a container can obtain the syscall interpreter (CVE-2019-5736).
-        Assert.NotNull(Record.Exception(() => File.AppendAllText(StartProgram.Path, "x")));
-        Assert.Equal(StartProgram.Executable(), File.ReadAllBytes(StartProgram.Path));
+        Assert.NotNull(Record.Exception(() => File.AppendAllText(SyscallInterpreter.Path, "x")));
+        Assert.Equal(SyscallInterpreter.BuildExecutable(), File.ReadAllBytes(SyscallInterpreter.Path));
     }
 
     [Fact(Explicit = true)]
@@ -247,7 +247,7 @@ public sealed class ContainerPodTests : IAsyncLifetime
 
     [Fact(Explicit = true)]
     [Trait("Speed", "Slow")]
-    public async Task By_default_a_command_runs_in_its_image_and_a_pod_that_began_on_the_machine_stays_there()
+    public async Task By_default_a_command_runs_in_its_image_and_an_adopted_host_process_pod_keeps_its_runtime()
     {
         const string Where = "test -e /only-here && echo image || echo machine";
         var data = Directory.CreateTempSubdirectory("agent-").FullName;
@@ -279,7 +279,7 @@ public sealed class ContainerPodTests : IAsyncLifetime
 
     [Fact(Explicit = true)]
     [Trait("Speed", "Slow")]
-    public async Task A_further_program_has_a_terminal_and_the_files_and_the_user_of_its_container()
+    public async Task An_exec_has_a_terminal_and_the_files_and_user_of_its_container()
     {
         using var streams = new FakeStreams();
         await using var agent = new TestAgent(
@@ -293,7 +293,7 @@ public sealed class ContainerPodTests : IAsyncLifetime
         await agent.UntilAsync("a", "Running");
         using var stream = await streams.NextAsync();
         await FakeStreams.ReceiveAsync(stream);
-        var (session, refusal) = await streams.OpenSessionAsync(stream, new()
+        var (session, rejection) = await streams.OpenSessionAsync(stream, new()
         {
             Namespace = "default",
             Pod = "a",
@@ -303,7 +303,7 @@ public sealed class ContainerPodTests : IAsyncLifetime
             HasInput = true,
             HasTerminal = true,
         });
-        Assert.Null(refusal);
+        Assert.Null(rejection);
         const string asked = "ls /; id -u; echo x > /dev/tty; exit $((3 + 4))\n";
         await FakeStreams.SendAsync(session, PodSession.Input, asked);
         var texts = await FakeStreams.ReadSessionAsync(session, "ExitCode");
@@ -316,7 +316,7 @@ public sealed class ContainerPodTests : IAsyncLifetime
 
     [Fact(Explicit = true)]
     [Trait("Speed", "Slow")]
-    public async Task Nothing_is_left_of_a_hundred_pods()
+    public async Task A_hundred_pods_leak_no_resources()
     {
         const int count = 100, firstPort = 8_100;
         var data = Directory.CreateTempSubdirectory("agent-").FullName;
@@ -335,14 +335,14 @@ public sealed class ContainerPodTests : IAsyncLifetime
         Assert.Equal(count, ProcessesOf(data).Count());
         var links = Enumerable.Range(0, count)
             .Select(i => PodNetworks.LinkOf($"{data}/pods/{agent.Pod($"p{i}")!["metadata"]!["uid"]}/network")).ToList();
-        Assert.All(links, link => Assert.NotEqual(0, NetworkCalls.FindLink(link)));
-        using var kernel = NetlinkSocket.ForRules();
-        var table = PacketRules.TableOf(data);
+        Assert.All(links, link => Assert.NotEqual(0, NetworkSyscalls.FindLink(link)));
+        using var kernel = NetlinkSocket.ForNetfilter();
+        var table = NftablesRules.TableOf(data);
         int RuleCount() => Enumerable.Range(firstPort, count)
-            .Sum(port => RuleQueries.Rules(kernel, table, $"to-machine-6-{port}").Count);
+            .Sum(port => NftablesQueries.Rules(kernel, table, $"to-machine-6-{port}").Count);
         Assert.Equal(count, RuleCount());
         var uids = Enumerable.Range(0, count).Select(i => $"{agent.Pod($"p{i}")!["metadata"]!["uid"]}").ToList();
-        var spaces = uids.Select(uid => ContainerRun.ReadProgram($"{data}/pods/{uid}/logs/main/0"))
+        var spaces = uids.Select(uid => ContainerRun.ReadPid($"{data}/pods/{uid}/logs/main/0"))
             .SelectMany(pid => ((string[])["net", "pid", "ipc", "uts"]).Select(kind => $"/proc/{pid}/ns/{kind}"))
             .Select(link => new FileInfo(link).LinkTarget!).ToHashSet();
         Assert.Equal(4 * count, spaces.Count);
@@ -353,17 +353,17 @@ public sealed class ContainerPodTests : IAsyncLifetime
         await UntilAsync(() => !Directory.EnumerateDirectories($"{data}/pods").Any() && !ProcessesOf(data).Any(),
             () => string.Join('\n', Directory.EnumerateDirectories($"{data}/pods").Concat(ProcessesOf(data))));
         Assert.Empty(MountsBelow(data));
-        Assert.All(links, link => Assert.Equal(0, NetworkCalls.FindLink(link)));
+        Assert.All(links, link => Assert.Equal(0, NetworkSyscalls.FindLink(link)));
         Assert.All(cgroups, cgroup => Assert.False(cgroup.Exists));
         Assert.Equal(0, RuleCount());
 
         // A container process, or a thread or descriptor of the agent, would keep the namespaces alive.
         await UntilAsync(() => !HeldNamespaces().Any(spaces.Contains),
             () => string.Join(' ', HeldNamespaces().Where(spaces.Contains)));
-        Assert.Single(new ImageShelf(data, TimeProvider.System).Prune());
+        Assert.Single(new LocalImages(data, TimeProvider.System).Prune());
         Assert.Empty(Directory.EnumerateDirectories($"{data}/images/layers"));
         await agent.Host.StopAsync(killPods: true, CancellationToken.None);
-        Assert.DoesNotContain(table, RuleQueries.Tables(kernel));
+        Assert.DoesNotContain(table, NftablesQueries.Tables(kernel));
     }
 
     /// <summary>
@@ -372,11 +372,12 @@ public sealed class ContainerPodTests : IAsyncLifetime
     /// </summary>
     private static IEnumerable<string> HeldNamespaces()
     {
-        static string[] Targets(string folder)
+        static string[] Targets(string directory)
         {
             try
             {
-                return [.. new DirectoryInfo(folder).EnumerateFileSystemInfos().Select(link => link.LinkTarget ?? "")];
+                return [.. new DirectoryInfo(directory).EnumerateFileSystemInfos().Select(
+                    link => link.LinkTarget ?? "")];
             }
             catch (Exception gone) when (gone is IOException or UnauthorizedAccessException)
             {
@@ -414,8 +415,8 @@ public sealed class ContainerPodTests : IAsyncLifetime
 
     private static JsonObject Mount(string name) => new() { ["name"] = name, ["mountPath"] = $"/{name}" };
 
-    private static IEnumerable<string> MountsBelow(string folder) =>
-        File.ReadLines("/proc/self/mounts").Where(line => line.Contains(folder, StringComparison.Ordinal));
+    private static IEnumerable<string> MountsBelow(string directory) =>
+        File.ReadLines("/proc/self/mounts").Where(line => line.Contains(directory, StringComparison.Ordinal));
 
     private static async Task<TestAgent> StartAsync(InMemory.TestApi? api = null, string? data = null)
     {

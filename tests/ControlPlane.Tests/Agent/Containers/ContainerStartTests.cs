@@ -30,7 +30,7 @@ public sealed class ContainerStartTests
     [Theory]
     [InlineData("nginx", "unable to find user nginx: no matching entries in passwd file")]
     [InlineData("web:nginx", "unable to find group nginx: no matching entries in group file")]
-    public void An_unknown_name_is_refused(string name, string message) => Assert.Equal(message,
+    public void An_unknown_name_is_rejected(string name, string message) => Assert.Equal(message,
         Assert.Throws<FormatException>(() => ContainerUser.Resolve(name, null, Users, Groups)).Message);
 
     [Theory]
@@ -46,7 +46,7 @@ public sealed class ContainerStartTests
     [InlineData("9", 9)]
     [InlineData("SIGRTMIN+3", 37)]
     [InlineData("nonsense", null)]
-    public void An_image_says_how_it_wants_to_be_stopped(string? name, int? number) =>
+    public void The_stop_signal_of_an_image_is_parsed(string? name, int? number) =>
         Assert.Equal(number, Signals.Parse(name));
 
     [Theory]
@@ -61,7 +61,7 @@ public sealed class ContainerStartTests
     [InlineData(nameof(ImageUse.Always), null, "", "process", false)]
     [InlineData(nameof(ImageUse.Never), null, "", null, false)]
     [InlineData(nameof(ImageUse.Never), null, "", "images", true)]
-    public void A_pod_runs_its_images_when_it_or_the_agent_says_so(
+    public void A_pod_runs_its_images_according_to_its_annotation_and_the_agent_default(
         string use, string? missing, string command, string? annotation, bool runs)
     {
         var pod = new Pod
@@ -79,17 +79,17 @@ public sealed class ContainerStartTests
     [Theory]
     [InlineData("x86_64")]
     [InlineData("aarch64")]
-    public void The_start_program_is_what_its_listing_says(string name)
+    public void The_interpreter_code_matches_its_assembly_listing(string name)
     {
-        var processor = name == Processor.X64.Name ? Processor.X64 : Processor.Arm64;
+        var processor = name == CpuArchitecture.X64.Name ? CpuArchitecture.X64 : CpuArchitecture.Arm64;
         var tools = $"/usr/bin/{name}-linux-gnu-";
         Assert.SkipUnless(File.Exists($"{tools}as"), $"the assembler for {name} is missing (binutils)");
-        var folder = Directory.CreateTempSubdirectory("start-").FullName;
-        File.WriteAllText($"{folder}/start.s", processor.Listing);
-        Run($"{tools}as", "-o", $"{folder}/start.o", $"{folder}/start.s");
-        Run($"{tools}objcopy", "-O", "binary", "-j", ".text", $"{folder}/start.o", $"{folder}/start");
-        var assembled = Convert.ToHexStringLower(File.ReadAllBytes($"{folder}/start"));
-        Directory.Delete(folder, recursive: true);
+        var directory = Directory.CreateTempSubdirectory("start-").FullName;
+        File.WriteAllText($"{directory}/start.s", processor.Listing);
+        Run($"{tools}as", "-o", $"{directory}/start.o", $"{directory}/start.s");
+        Run($"{tools}objcopy", "-O", "binary", "-j", ".text", $"{directory}/start.o", $"{directory}/start");
+        var assembled = Convert.ToHexStringLower(File.ReadAllBytes($"{directory}/start"));
+        Directory.Delete(directory, recursive: true);
         Assert.Equal(assembled, processor.Code);
     }
 

@@ -10,7 +10,7 @@ public sealed class ControlGroupTests : IDisposable
 
     private readonly string _root = Directory.CreateTempSubdirectory("groups-").FullName;
 
-    public void Dispose() => FolderRemoval.Delete(_root);
+    public void Dispose() => RecursiveDelete.Delete(_root);
 
     [Fact]
     public void Limits_are_written_for_cgroup_v2_and_controllers_that_systemd_enabled_are_left_alone()
@@ -25,9 +25,9 @@ public sealed class ControlGroupTests : IDisposable
         Assert.Equal(["67108864", "1", "15000 100000", "4"],
             ((string[])["memory.max", "memory.oom.group", "cpu.max", "cpu.weight"])
                 .Select(file => Get($"controlplane/a/{file}")));
-        Assert.False(group.RanOutOfMemory());
+        Assert.False(group.WasOomKilled());
         Put("controlplane/a/memory.events", "low 0\noom 1\noom_kill 1\noom_group_kill 0\n");
-        Assert.True(group.RanOutOfMemory());
+        Assert.True(group.WasOomKilled());
     }
 
     [Fact]
@@ -56,9 +56,9 @@ public sealed class ControlGroupTests : IDisposable
         Assert.Equal("15000", Get("cpu/controlplane/a/cpu.cfs_quota_us"));
         Assert.Equal("102", Get("cpu/controlplane/a/cpu.shares"));
         Put("memory/controlplane/a/memory.oom_control", "under_oom 0\noom_kill 0\n");
-        Assert.False(group.RanOutOfMemory());
+        Assert.False(group.WasOomKilled());
         Put("memory/controlplane/a/memory.oom_control", "under_oom 0\noom_kill 2\n");
-        Assert.True(group.RanOutOfMemory());
+        Assert.True(group.WasOomKilled());
     }
 
     [Fact]

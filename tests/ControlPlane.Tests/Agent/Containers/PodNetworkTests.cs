@@ -52,9 +52,13 @@ public sealed class PodNetworkTests : IAsyncLifetime
     {
         if (ImageSupport.Missing() is { } missing) Assert.Skip(missing);
         if (!File.Exists("/usr/bin/perl")) Assert.Skip("perl is missing, which serves and asks in the containers");
-        if (new PodNetworks().Missing is { } why) Assert.Skip($"this machine cannot give pods networks: {why}");
+        if (new PodNetworks().UnsupportedReason is { } why)
+        {
+            Assert.Skip($"this machine cannot give pods networks: {why}");
+        }
+
         _registry.Add("team/web:1", TestImage.Of(new() { ["Entrypoint"] = new JsonArray("perl", "-e") },
-            [TestImage.Programs("perl")], TestImage.Gzip));
+            [TestImage.Binaries("perl")], TestImage.Gzip));
         (_server, var address) = await _registry.ServeAsync();
         _image = $"{address}/team/web:1";
     }
@@ -67,7 +71,7 @@ public sealed class PodNetworkTests : IAsyncLifetime
 
     [Fact(Explicit = true)]
     [Trait("Speed", "Slow")]
-    public async Task Web_servers_on_one_port_reach_each_other_and_the_world()
+    public async Task Web_servers_on_the_same_port_reach_each_other_and_external_hosts()
     {
         await using var agent = await StartAsync();
         agent.Api.AddPod("a", PodOf(Server, WithProbe));
@@ -83,10 +87,10 @@ public sealed class PodNetworkTests : IAsyncLifetime
         Assert.True(range.Contains(IPAddress.Parse(a)) && range.Contains(IPAddress.Parse(b)) && a != b);
 
         // An external host, outside the cluster's ranges and with no route to pods.
-        var folder = Path.Combine(agent.Data, "beyond");
-        var beyond = new PodNetworks().Make(folder, IPNetwork.Parse("198.51.100.0/24"));
+        var directory = Path.Combine(agent.Data, "beyond");
+        var beyond = new PodNetworks().Create(directory, IPNetwork.Parse("198.51.100.0/24"));
         using var listener = NetworkThread.Run(() => ListenIn(beyond));
-        var asked = AnswerOnceAsync(listener);
+        var asked = RespondOnceAsync(listener);
         agent.Api.AddPod("client", PodOf(Client, null, null, $"{a}:80", $"{b}:80", $"{beyond.Address}:80"));
         await agent.UntilAsync("client", "Succeeded");
         var own = (string)agent.Pod("client")!["status"]!["podIP"]!;
@@ -99,22 +103,22 @@ public sealed class PodNetworkTests : IAsyncLifetime
         {
             await outside.ConnectAsync(await asked, 8_043);
             await outside.SendAsync("GET / HTTP/1.0\r\n\r\n"u8.ToArray());
-            using var answer = new StreamReader(new NetworkStream(outside));
-            Assert.EndsWith($"b {beyond.Address}", await answer.ReadToEndAsync());
+            using var response = new StreamReader(new NetworkStream(outside));
+            Assert.EndsWith($"b {beyond.Address}", await response.ReadToEndAsync());
         }
 
-        PodNetworks.Remove(folder);
+        PodNetworks.Remove(directory);
 
         // From the host: a pod's address, its host port, and that port on loopback.
-        Assert.StartsWith("b ", await AskAsync("127.0.0.1", 8_043));
+        Assert.StartsWith("b ", await RequestAsync("127.0.0.1", 8_043));
 
         // The source address is one that the host has even when offline.
-        Assert.Equal($"a {range.BaseAddress}", await AskAsync(a, 80));
+        Assert.Equal($"a {range.BaseAddress}", await RequestAsync(a, 80));
     }
 
     [Fact(Explicit = true)]
     [Trait("Speed", "Slow")]
-    public async Task A_pod_keeps_its_address_while_containers_and_agents_come_and_go()
+    public async Task A_pod_keeps_its_address_across_container_and_agent_restarts()
     {
         var data = Directory.CreateTempSubdirectory("agent-").FullName;
         var api = new InMemory.TestApi();
@@ -139,20 +143,20 @@ public sealed class PodNetworkTests : IAsyncLifetime
         await first.Host.DisposeAsync();
 
         await using var second = await StartAsync(api, data);
-        await AskAsync(address, 80, "EXIT");
+        await RequestAsync(address, 80, "EXIT");
         await second.UntilAsync("a", status => (int?)status["containerStatuses"]?[0]?["restartCount"] == 1
             && second.Api.Find<Pod>("default", "a")!.IsReady, "restarted");
         Assert.Equal(address, (string?)second.Pod("a")!["status"]!["podIP"]);
-        Assert.StartsWith("a ", await AskAsync(address, 80));
+        Assert.StartsWith("a ", await RequestAsync(address, 80));
         var link = PodNetworks.LinkOf($"{data}/pods/{second.Pod("a")!["metadata"]!["uid"]}/network");
-        Assert.NotEqual(0, NetworkCalls.FindLink(link));
+        Assert.NotEqual(0, NetworkSyscalls.FindLink(link));
         api.DeletePod("a", 0);
-        await UntilAsync(() => NetworkCalls.FindLink(link) == 0, () => $"{link} is left; {second.Dump("a")}");
+        await UntilAsync(() => NetworkSyscalls.FindLink(link) == 0, () => $"{link} is left; {second.Dump("a")}");
     }
 
     [Fact(Explicit = true)]
     [Trait("Speed", "Slow")]
-    public async Task A_service_leads_to_the_pods_that_are_ready()
+    public async Task A_service_routes_to_ready_pods()
     {
         const int nodePort = 30_743;
         await using var agent = await StartAsync();
@@ -180,7 +184,7 @@ public sealed class PodNetworkTests : IAsyncLifetime
             ["ports"] = new JsonArray(new JsonObject { ["name"] = "", ["port"] = 80 }),
             ["endpoints"] = new JsonArray(Endpoint(a, isReady: true), Endpoint(b, isReady: false)),
         });
-        await UntilAnswerAsync("a ", nodePort);
+        await UntilResponseAsync("a ", nodePort);
         var address = $"{service.Spec.ClusterIP}:8080";
         agent.Api.AddPod("client", PodOf(Client, null, null, address, address));
         await agent.UntilAsync("client", "Succeeded");
@@ -198,22 +202,22 @@ public sealed class PodNetworkTests : IAsyncLifetime
         {
             ["endpoints"] = new JsonArray(Endpoint(a, isReady: false), Endpoint(b, isReady: true)),
         });
-        await UntilAnswerAsync("b ", nodePort);
+        await UntilResponseAsync("b ", nodePort);
 
         // With session affinity, the client 127.0.0.1 sticks to one of the two pods.
-        var sticky = new Forward(null, Forward.Tcp, 80, [IPEndPoint.Parse($"{a}:80"), IPEndPoint.Parse($"{b}:80")]);
+        var sticky = new DnatRule(null, DnatRule.Tcp, 80, [IPEndPoint.Parse($"{a}:80"), IPEndPoint.Parse($"{b}:80")]);
         var isA = sticky.TargetFor(1).Address.ToString() == a;
         agent.Api.Patch(new(Service.Resource, "default", "web"),
             new() { ["spec"] = new JsonObject { ["sessionAffinity"] = "ClientIP" } });
         agent.Api.Patch(slice.Key, new() { ["endpoints"] = new JsonArray(Endpoint(a, true), Endpoint(b, true)) });
         await UntilAsync(() => RuleCount(agent, $"to-machine-6-{nodePort}") == 256, () => "no rule for each client");
-        for (var i = 0; i < 20; i++) Assert.StartsWith(isA ? "a " : "b ", await AskAsync("127.0.0.1", nodePort));
+        for (var i = 0; i < 20; i++) Assert.StartsWith(isA ? "a " : "b ", await RequestAsync("127.0.0.1", nodePort));
     }
 
     private static int RuleCount(TestAgent agent, string chain)
     {
-        using var socket = NetlinkSocket.ForRules();
-        return RuleQueries.Rules(socket, PacketRules.TableOf(agent.Data), chain).Count;
+        using var socket = NetlinkSocket.ForNetfilter();
+        return NftablesQueries.Rules(socket, NftablesRules.TableOf(agent.Data), chain).Count;
     }
 
     private static JsonObject Endpoint(string address, bool isReady) => new()
@@ -223,26 +227,26 @@ public sealed class PodNetworkTests : IAsyncLifetime
     };
 
     /// <summary>Polls a host port until the expected pod responds.</summary>
-    private static async Task UntilAnswerAsync(string answer, int port)
+    private static async Task UntilResponseAsync(string response, int port)
     {
         var said = "";
         var asking = Task.CompletedTask;
         await UntilAsync(() =>
         {
-            if (said.StartsWith(answer, StringComparison.Ordinal)) return true;
+            if (said.StartsWith(response, StringComparison.Ordinal)) return true;
             if (asking.IsCompleted) asking = AskAgainAsync();
             return false;
-        }, () => $"{answer}on port {port}, which said: {said}");
+        }, () => $"{response}on port {port}, which said: {said}");
 
         async Task AskAgainAsync()
         {
             try
             {
-                said = await AskAsync("127.0.0.1", port);
+                said = await RequestAsync("127.0.0.1", port);
             }
-            catch (Exception refusal) when (refusal is SocketException or IOException)
+            catch (Exception rejection) when (rejection is SocketException or IOException)
             {
-                said = refusal.Message;
+                said = rejection.Message;
             }
         }
     }
@@ -271,7 +275,7 @@ public sealed class PodNetworkTests : IAsyncLifetime
     }
 
     /// <returns>The client's address.</returns>
-    private static async Task<IPAddress> AnswerOnceAsync(Socket listener)
+    private static async Task<IPAddress> RespondOnceAsync(Socket listener)
     {
         using var client = await listener.AcceptAsync();
         await client.ReceiveAsync(new byte[4096]);
@@ -279,15 +283,15 @@ public sealed class PodNetworkTests : IAsyncLifetime
         return ((IPEndPoint)client.RemoteEndPoint!).Address;
     }
 
-    private static async Task<string> AskAsync(string address, int port, string verb = "GET")
+    private static async Task<string> RequestAsync(string address, int port, string verb = "GET")
     {
-        using var patience = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+        using var timeout = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         using var client = new TcpClient();
-        await client.ConnectAsync(address, port, patience.Token);
+        await client.ConnectAsync(address, port, timeout.Token);
         var stream = client.GetStream();
         await stream.WriteAsync(Encoding.ASCII.GetBytes($"{verb} / HTTP/1.0\r\n\r\n"));
         using var reader = new StreamReader(stream);
-        return (await reader.ReadToEndAsync(patience.Token)).Split("\r\n\r\n")[^1];
+        return (await reader.ReadToEndAsync(timeout.Token)).Split("\r\n\r\n")[^1];
     }
 
     private static async Task<TestAgent> StartAsync(InMemory.TestApi? api = null, string? data = null)

@@ -63,10 +63,10 @@ public sealed class ContainerEnvironmentTests
             # Entries added by HostAliases.
             10.1.2.3|a|b
 
-            """, NameFiles.HostsOf(pod, IPAddress.Parse("10.244.0.7")).Replace('\t', '|'));
+            """, EtcFiles.HostsOf(pod, IPAddress.Parse("10.244.0.7")).Replace('\t', '|'));
     }
 
-    private static ContainerVariables Make(Pod pod, EnvVar? variable = null) => ContainerEnvironment.Make(
+    private static ContainerVariables Make(Pod pod, EnvVar? variable = null) => ContainerEnvironment.Build(
         pod, new() { Env = variable is null ? [] : [variable] },
         new("n", "127.0.0.1", "10.96.0.1", 443, new Dictionary<string, Quantity>()),
         ImmutableDictionary<SourceName, SourceData?>.Empty, [], ["PATH=/old", "PATH=/image", "HOSTNAME=builder"]);

@@ -35,21 +35,25 @@ public sealed class OutageTests
         await first.UntilAsync("a", "Running");
         await first.Host.StopAsync(killPods: true, default);
 
-        api.IsAway = true;
+        api.IsUnavailable = true;
         await using var second = new TestAgent(api, first.Data);
         await second.Host.StartAsync(default);
         await UntilLogAsync(second, "a", 1, "red s3cret 10.96.0.7\n");
         var copies = Directory.GetFiles(Path.Combine(DirectoryOf(second, "a"), "sources"));
         Assert.Equal(4, copies.Length);
         Assert.All(copies, file => Assert.Equal((UnixFileMode)0x180, File.GetUnixFileMode(file)));
-        api.IsAway = false;
+        api.IsUnavailable = false;
     }
 
     [Fact(Explicit = true)]
     [Trait("Speed", "Slow")]
     public async Task After_a_reboot_pods_have_their_addresses_names_and_services_again()
     {
-        if ((RuntimeNode.Missing(AgentRuntime.Images) ?? new PodNetworks().Missing) is { } why) Assert.Skip(why);
+        if ((RuntimeNode.Missing(AgentRuntime.Images) ?? new PodNetworks().UnsupportedReason) is { } why)
+        {
+            Assert.Skip(why);
+        }
+
         using var registry = new FakeRegistry();
         registry.Add("box:1", RuntimeNode.Busybox([]));
         var (server, host) = await registry.ServeAsync();
@@ -82,21 +86,21 @@ public sealed class OutageTests
         await first.Host.DisposeAsync();
 
         foreach (var pod in (string[])["filler", "client", "server"]) await CutPowerAsync(DirectoryOf(first, pod));
-        using var socket = NetlinkSocket.ForRules();
-        RuleBatch.Replacing(socket, PacketRules.TableOf(first.Data)).Commit();
-        api.IsAway = true;
+        using var socket = NetlinkSocket.ForNetfilter();
+        NftablesBatch.Replacing(socket, NftablesRules.TableOf(first.Data)).Commit();
+        api.IsUnavailable = true;
         await using var second = new TestAgent(api, first.Data, WithImages);
         await second.Host.StartAsync(default);
         await UntilLogAsync(second, "client", 1, "server\n");
         Assert.Equal(address, $"{PodNetworks.Find(Path.Combine(DirectoryOf(second, "server"), "network"))?.Address}");
-        api.IsAway = false;
+        api.IsUnavailable = false;
     }
 
     /// <summary>Simulates a reboot, which leaves only a pod's files.</summary>
     private static async Task CutPowerAsync(string pod)
     {
         var stem = Path.Combine(pod, "logs", "main", "0");
-        Assert.Equal(0, Native.Kill(ContainerRun.ReadProgram(stem)!.Value, Native.SigKill));
+        Assert.Equal(0, Native.Kill(ContainerRun.ReadPid(stem)!.Value, Native.SigKill));
         await UntilAsync(() => ContainerRun.ReadExitCode(stem) is not null, () => $"{stem} ends");
         var network = Path.Combine(pod, "network");
         var address = File.ReadAllText(Path.Combine(network, "address"));

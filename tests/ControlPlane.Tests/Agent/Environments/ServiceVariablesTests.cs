@@ -7,7 +7,7 @@ namespace ControlPlane.Tests.Agent.Environments;
 public sealed class ServiceVariablesTests
 {
     [Fact]
-    public void A_service_is_told_in_kubernetes_spelling() => Assert.Equal(
+    public void Service_variables_match_those_of_kubernetes() => Assert.Equal(
         """
         MY_WEB_SERVICE_HOST=10.96.1.1
         MY_WEB_SERVICE_PORT=80

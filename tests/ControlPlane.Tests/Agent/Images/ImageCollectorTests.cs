@@ -14,10 +14,10 @@ public sealed class ImageCollectorTests : IDisposable
 
     public ImageCollectorTests() => _store = new(_data, _time);
 
-    public void Dispose() => FolderRemoval.Delete(_data);
+    public void Dispose() => RecursiveDelete.Delete(_data);
 
     [Fact]
-    public async Task The_longest_unused_images_go_until_there_is_room_and_those_in_use_or_loaded_stay()
+    public async Task Least_recently_used_images_are_removed_until_the_target_is_met_except_those_in_use_or_loaded()
     {
         foreach (var name in new[] { "loaded", "used", "old", "young" }) await AddAsync(name);
         var note = Path.Combine(_data, "note");

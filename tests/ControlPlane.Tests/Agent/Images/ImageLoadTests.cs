@@ -33,19 +33,19 @@ public sealed class ImageLoadTests : IDisposable
             {"User":"1","Env":["A=b"],"Entrypoint":["e"],"Cmd":"c","Volumes":{"/data":{}},"WorkingDir":"/w",
              "StopSignal":"9","Labels":{},"ExposedPorts":{}}
             """)!.AsObject();
-        static ImageProgram Read(JsonNode? config) =>
+        static ImageExecConfig Read(JsonNode? config) =>
             ImageConfig.Parse(Encoding.UTF8.GetBytes($$"""{"config":{{config?.ToJsonString() ?? "null"}}}""")).Program;
-        Assert.Equal(["e", "c", "/data"], Read(whole).Words([], []).AddRange(Read(whole).Volumes).ToList());
-        Assert.Empty(Read(null).Words([], []));
+        Assert.Equal(["e", "c", "/data"], Read(whole).BuildArgv([], []).AddRange(Read(whole).Volumes).ToList());
+        Assert.Empty(Read(null).BuildArgv([], []));
         foreach (var (name, _) in whole)
         {
             var (nulled, absent) = (whole.DeepClone().AsObject(), whole.DeepClone().AsObject());
             nulled[name] = null;
             absent.Remove(name);
-            foreach (var program in (ImageProgram[])[Read(nulled), Read(absent)])
+            foreach (var program in (ImageExecConfig[])[Read(nulled), Read(absent)])
             {
                 Assert.Equal(name is "Env" or "Entrypoint" or "Cmd" or "Volumes" ? 3 : 4,
-                    program.Variables.Length + program.Words([], []).Length + program.Volumes.Length);
+                    program.Variables.Length + program.BuildArgv([], []).Length + program.Volumes.Length);
             }
         }
 
@@ -68,11 +68,11 @@ public sealed class ImageLoadTests : IDisposable
             "zstd" => Zstd(Saved),
             _ => CompressWith(format),
         };
-        var shelf = new ImageShelf(_scratch["data"], TimeProvider.System);
-        var loaded = await shelf.LoadAsync(new MemoryStream(bytes), "-", ImageReference.Parse("web:2"), default);
+        var localImages = new LocalImages(_scratch["data"], TimeProvider.System);
+        var loaded = await localImages.LoadAsync(new MemoryStream(bytes), "-", ImageReference.Parse("web:2"), default);
         Assert.Equal("docker.io/library/web:2", Assert.Single(loaded).Name);
         Assert.Empty(Directory.EnumerateFileSystemEntries(Path.Combine(_scratch["data"], "images", "incoming")));
-        await Assert.ThrowsAsync<InvalidDataException>(() => shelf.LoadAsync(
+        await Assert.ThrowsAsync<InvalidDataException>(() => localImages.LoadAsync(
             new MemoryStream(bytes[..(bytes.Length / 3)]), "-", ImageReference.Parse("web:3"), default));
     }
 
@@ -90,14 +90,14 @@ public sealed class ImageLoadTests : IDisposable
             ["image", "load", _scratch["web.tar"], "--name", "web:1", "--data", _scratch[data]], terminal);
 
         Assert.Equal(0, await LoadAsync("dev"));
-        Assert.Single(new ImageShelf(agent, TimeProvider.System).List());
+        Assert.Single(new LocalImages(agent, TimeProvider.System).List());
         Assert.Equal(1, await LoadAsync("other"));
         Assert.Contains("is not the data directory of an agent", output.ToString(), StringComparison.Ordinal);
     }
 
     private byte[] CompressWith(string program)
     {
-        Assert.SkipWhen(FindProgram(program) is null, $"{program} is not installed");
+        Assert.SkipWhen(FindBinary(program) is null, $"{program} is not installed");
         File.WriteAllBytes(_scratch["plain"], Saved);
         using var process = Process.Start(
             new ProcessStartInfo(program, ["-c", _scratch["plain"]]) { RedirectStandardOutput = true })!;

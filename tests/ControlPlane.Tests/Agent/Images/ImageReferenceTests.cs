@@ -18,7 +18,7 @@ public sealed class ImageReferenceTests
     [InlineData("a.example:443/b/c_d/e--f:T.1", "a.example:443/b/c_d/e--f:T.1")]
     [InlineData("nginx@sha256:" + Hex, "docker.io/library/nginx@sha256:" + Hex)]
     [InlineData("nginx:1@sha256:" + Hex, "docker.io/library/nginx:1@sha256:" + Hex)]
-    public void A_short_name_stands_for_a_whole_one(string text, string whole)
+    public void A_short_name_expands_to_a_fully_qualified_one(string text, string whole)
     {
         Assert.Equal(whole, ImageReference.Parse(text).ToString());
         Assert.Equal(whole, ImageReference.Parse(whole).ToString());
@@ -37,12 +37,12 @@ public sealed class ImageReferenceTests
     [InlineData("nginx@sha256:12")]
     [InlineData("nginx@md5:12")]
     [InlineData("nginx\n")]
-    public void What_is_no_name_is_refused_with_the_reason(string text) =>
+    public void An_invalid_name_is_rejected_with_the_reason(string text) =>
         Assert.StartsWith($"invalid image name \"{text}\": ",
             Assert.Throws<FormatException>(() => ImageReference.Parse(text)).Message);
 
     [Fact]
-    public async Task The_image_of_this_machine_is_chosen_and_attestations_are_none()
+    public async Task The_image_for_the_host_platform_is_chosen_and_attestations_are_ignored()
     {
         var index = ImageManifest.Parse("""
             {"manifests":[{"digest":"a","platform":{"os":"unknown","architecture":"unknown"}},
@@ -66,6 +66,7 @@ public sealed class ImageReferenceTests
     {
         var program = ImageConfig.Parse("""{"config":{"Entrypoint":["/ep-1"],"Cmd":["foo","bar"]}}"""u8).Program;
         const StringSplitOptions noEmpty = StringSplitOptions.RemoveEmptyEntries;
-        Assert.Equal(words, string.Join(' ', program.Words([.. command.Split(' ', noEmpty)], [.. args.Split(' ', noEmpty)])));
+        Assert.Equal(words,
+            string.Join(' ', program.BuildArgv([.. command.Split(' ', noEmpty)], [.. args.Split(' ', noEmpty)])));
     }
 }

@@ -17,13 +17,13 @@ internal static class ImageSupport
     {
         if (Native.EffectiveUserId() != 0) return "containers need root";
         if (Shim.UnsharePath is not { } unshare) return "unshare (util-linux) is missing, which tries out the machine";
-        var folder = Directory.CreateTempSubdirectory("overlay-").FullName;
+        var directory = Directory.CreateTempSubdirectory("overlay-").FullName;
         try
         {
             const string script =
                 "cd \"$0\" && mkdir l u w m && mount -t overlay o -o lowerdir=l,upperdir=u,workdir=w m";
             using var trial = Process.Start(new ProcessStartInfo(
-                unshare, ["--mount", "--pid", "--fork", "--mount-proc", "sh", "-c", script, folder])
+                unshare, ["--mount", "--pid", "--fork", "--mount-proc", "sh", "-c", script, directory])
             {
                 RedirectStandardError = true,
             })!;
@@ -35,13 +35,13 @@ internal static class ImageSupport
             group.Remove();
             return null;
         }
-        catch (Exception refused) when (refused is IOException or UnauthorizedAccessException)
+        catch (Exception rejected) when (rejected is IOException or UnauthorizedAccessException)
         {
-            return $"this host does not allow memory limits: {refused.Message}";
+            return $"this host does not allow memory limits: {rejected.Message}";
         }
         finally
         {
-            FolderRemoval.Delete(folder);
+            RecursiveDelete.Delete(directory);
         }
     }
 }

@@ -67,8 +67,8 @@ internal sealed class TestImage
             http { access_log /dev/stdout; server { listen 80; root /www; } }
             """;
         var site = Layer(Text("etc/nginx/nginx.conf", Settings), Text("etc/passwd", "web:x:101:101::/:\n"),
-            Text("etc/group", "web:x:101:\n"), Folder("var/lib/nginx"), Text("www/index.html", page));
-        return Of(new() { ["Cmd"] = new JsonArray(FindProgram("nginx")) }, [Programs("nginx"), site], Gzip);
+            Text("etc/group", "web:x:101:\n"), DirectoryEntry("var/lib/nginx"), Text("www/index.html", page));
+        return Of(new() { ["Cmd"] = new JsonArray(FindBinary("nginx")) }, [Binaries("nginx"), site], Gzip);
     }
 
     public static JsonObject Descriptor(byte[] content) =>
@@ -95,7 +95,7 @@ internal sealed class TestImage
     public static TarEntry Link(TarEntryType type, string name, string target) =>
         new PaxTarEntry(type, name) { LinkName = target };
 
-    public static TarEntry Folder(string name, int mode = 0x1ed) =>
+    public static TarEntry DirectoryEntry(string name, int mode = 0x1ed) =>
         new PaxTarEntry(TarEntryType.Directory, name) { Mode = (UnixFileMode)mode };
 
     public static byte[] Gzip(byte[] plain)
@@ -108,18 +108,18 @@ internal sealed class TestImage
     public static byte[] Zstd(byte[] plain) => new ZstdSharp.Compressor().Wrap(plain).ToArray();
 
     /// <summary>Returns the path of a binary on this host, or null.</summary>
-    public static string? FindProgram(string name) => ((string[])["/usr/bin", "/bin", "/usr/sbin", "/sbin"])
-        .Select(folder => Path.Combine(folder, name)).FirstOrDefault(File.Exists);
+    public static string? FindBinary(string name) => ((string[])["/usr/bin", "/bin", "/usr/sbin", "/sbin"])
+        .Select(directory => Path.Combine(directory, name)).FirstOrDefault(File.Exists);
 
     /// <summary>
     /// Builds a layer from this host's binaries and their libraries, so that nothing has to be downloaded.
     /// </summary>
-    public static byte[] Programs(params ReadOnlySpan<string> names)
+    public static byte[] Binaries(params ReadOnlySpan<string> names)
     {
         var files = new SortedSet<string>(StringComparer.Ordinal);
         foreach (var name in names)
         {
-            var program = FindProgram(name) ?? throw new FileNotFoundException($"{name} is not installed");
+            var program = FindBinary(name) ?? throw new FileNotFoundException($"{name} is not installed");
             files.Add(program);
             var list = new ProcessStartInfo("ldd", [program]) { RedirectStandardOutput = true };
             using var libraries = Process.Start(list)!;

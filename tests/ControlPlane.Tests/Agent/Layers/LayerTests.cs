@@ -10,15 +10,15 @@ namespace ControlPlane.Tests.Agent.Layers;
 /// <summary>Tests archives written by .NET and malicious ones.</summary>
 public sealed class LayerTests : IDisposable
 {
-    private readonly string _folder = Directory.CreateTempSubdirectory("layer-").FullName;
+    private readonly string _directory = Directory.CreateTempSubdirectory("layer-").FullName;
 
-    public void Dispose() => FolderRemoval.Delete(_folder);
+    public void Dispose() => RecursiveDelete.Delete(_directory);
 
     [Theory]
     [InlineData(TarEntryFormat.Ustar)]
     [InlineData(TarEntryFormat.Pax)]
     [InlineData(TarEntryFormat.Gnu)]
-    public void Each_format_is_read_whole_and_in_any_pieces(TarEntryFormat format)
+    public void Each_format_is_read_regardless_of_chunk_size(TarEntryFormat format)
     {
         var longName = format == TarEntryFormat.Ustar ? "short" : $"{new string('a', 90)}/{new string('b', 150)}";
         var archive = new MemoryStream();
@@ -36,7 +36,7 @@ public sealed class LayerTests : IDisposable
             writer.WriteEntry(file);
         }
 
-        var reader = new LayerReader(new Dripping(archive.ToArray()));
+        var reader = new LayerReader(new TrickleStream(archive.ToArray()));
         var entry = reader.Next()!;
         Assert.Equal((LayerEntryKind.File, longName, 700L, 7L, 8L, 0x9ed, 1_700_000_000L),
             (entry.Kind, entry.Name, entry.SizeBytes, entry.User, entry.Group, entry.Mode, entry.Seconds));
@@ -44,7 +44,7 @@ public sealed class LayerTests : IDisposable
     }
 
     [Fact]
-    public void A_cut_or_changed_archive_is_refused_and_never_half_read_in_silence()
+    public void A_truncated_or_corrupt_archive_is_rejected_and_never_silently_half_read()
     {
         var whole = Layer(Text("a", new string('x', 600)), Link(TarEntryType.SymbolicLink, "b", "a"));
         var end = whole.AsSpan().LastIndexOfAnyExcept((byte)0);
@@ -64,9 +64,9 @@ public sealed class LayerTests : IDisposable
     }
 
     [Fact]
-    public void Nothing_in_an_archive_leads_outside_of_its_folder()
+    public void No_archive_entry_escapes_its_directory()
     {
-        var outside = Directory.CreateDirectory(Path.Combine(_folder, "outside")).FullName;
+        var outside = Directory.CreateDirectory(Path.Combine(_directory, "outside")).FullName;
         File.WriteAllText(Path.Combine(outside, "kept"), "as it was");
         File.SetUnixFileMode(outside, (UnixFileMode)0x1c0);
         var before = Directory.GetLastWriteTimeUtc(outside);
@@ -75,30 +75,30 @@ public sealed class LayerTests : IDisposable
             [Text("../../outside/up", "x"), Text("/absolute", "x"), Text("deep/undescribed/file", "x")],
             [Link(TarEntryType.SymbolicLink, "link", outside), Text("link/through", "x")],
             [Link(TarEntryType.SymbolicLink, "climb", "../../../../../../../../.." + outside), Text("climb/kept", "x")],
-            [Link(TarEntryType.SymbolicLink, "open", outside), Folder("open/sub", 0x1ff)],
-            [Link(TarEntryType.SymbolicLink, "late", outside), Folder("late", 0x1ff)],
-            [Folder("early", 0x1ff), Link(TarEntryType.SymbolicLink, "early", outside)],
+            [Link(TarEntryType.SymbolicLink, "open", outside), DirectoryEntry("open/sub", 0x1ff)],
+            [Link(TarEntryType.SymbolicLink, "late", outside), DirectoryEntry("late", 0x1ff)],
+            [DirectoryEntry("early", 0x1ff), Link(TarEntryType.SymbolicLink, "early", outside)],
             [Text("used/file", "x"), Link(TarEntryType.SymbolicLink, "used", outside)],
             [Link(TarEntryType.SymbolicLink, "file", $"{outside}/kept"), Text("file", "changed")],
         ];
         foreach (var attack in attacks)
         {
             // A dangling symlink is not a directory, so such an archive is rejected.
-            if (Record.Exception(() => Unpack(attack)) is { } refused) Assert.IsAssignableFrom<IOException>(refused);
+            if (Record.Exception(() => Unpack(attack)) is { } rejected) Assert.IsAssignableFrom<IOException>(rejected);
         }
 
         Assert.Equal(["kept"], Directory.EnumerateFileSystemEntries(outside).Select(Path.GetFileName));
         Assert.Equal("as it was", File.ReadAllText(Path.Combine(outside, "kept")));
         Assert.Equal((UnixFileMode)0x1c0, File.GetUnixFileMode(outside));
         Assert.Equal(before, Directory.GetLastWriteTimeUtc(outside));
-        Assert.Equal("x", File.ReadAllText(Path.Combine(_folder, "layer", "absolute")));
-        Assert.Equal("x", File.ReadAllText(Path.Combine(_folder, "layer", "outside", "up")));
+        Assert.Equal("x", File.ReadAllText(Path.Combine(_directory, "layer", "absolute")));
+        Assert.Equal("x", File.ReadAllText(Path.Combine(_directory, "layer", "outside", "up")));
     }
 
     [Fact]
-    public void A_hard_link_to_a_file_of_the_machine_is_refused()
+    public void A_hard_link_to_a_host_file_is_rejected()
     {
-        var secret = Path.Combine(_folder, "secret");
+        var secret = Path.Combine(_directory, "secret");
         File.WriteAllText(secret, "s3");
         Assert.Throws<IOException>(() => Unpack(Link(TarEntryType.HardLink, "mine", secret)));
         Assert.Throws<IOException>(() => Unpack(Link(TarEntryType.HardLink, "mine", "../secret")));
@@ -107,42 +107,43 @@ public sealed class LayerTests : IDisposable
     [Fact]
     public void The_last_entry_of_a_name_counts()
     {
-        Unpack(Text("a/b/c", "x"), Text("a", "file"), Folder("d"), Text("d/e", "1"), Folder("d"), Text("d/e", "2"));
-        Assert.Equal("file", File.ReadAllText(Path.Combine(_folder, "layer", "a")));
-        Assert.Equal("2", File.ReadAllText(Path.Combine(_folder, "layer", "d", "e")));
+        Unpack(Text("a/b/c", "x"), Text("a", "file"), DirectoryEntry("d"), Text("d/e", "1"),
+            DirectoryEntry("d"), Text("d/e", "2"));
+        Assert.Equal("file", File.ReadAllText(Path.Combine(_directory, "layer", "a")));
+        Assert.Equal("2", File.ReadAllText(Path.Combine(_directory, "layer", "d", "e")));
     }
 
     [Fact]
     public void Whiteouts_become_what_overlayfs_reads()
     {
         Assert.SkipUnless(Native.EffectiveUserId() == 0, "making devices and trusted attributes needs root");
-        Unpack(Text("etc/.wh.gone", ""), Text("var/.wh..wh..opq", ""), Folder("new"), Text(".wh.new", ""));
-        var layer = Path.Combine(_folder, "layer");
+        Unpack(Text("etc/.wh.gone", ""), Text("var/.wh..wh..opq", ""), DirectoryEntry("new"), Text(".wh.new", ""));
+        var layer = Path.Combine(_directory, "layer");
         Assert.Equal("character special file 0:0\n", Run("stat", "-c", "%F %t:%T", $"{layer}/etc/gone"));
         Assert.False(Path.Exists($"{layer}/var/.wh..wh..opq"));
         Assert.Throws<InvalidDataException>(() => Unpack(Text("a/.wh...", "")));
     }
 
     [Fact]
-    public void Folders_are_removed_however_deep_and_with_any_name()
+    public void Directories_are_removed_however_deep_and_with_any_name()
     {
         // Deeper than PATH_MAX allows, with a name that is not valid UTF-8.
-        var at = FileCalls.Open(_folder, FileCalls.IsFolder);
+        var at = FileSyscalls.Open(_directory, FileSyscalls.DirectoryOnly);
         var name = "victim";
         for (var depth = 0; depth < 60; depth++)
         {
-            Assert.Equal(0, FileCalls.MakeFolder(at, name, 0x1c0));
-            var inner = FileCalls.OpenAt(at, name, FileCalls.IsFolder);
+            Assert.Equal(0, FileSyscalls.MakeDirectory(at, name, 0x1c0));
+            var inner = FileSyscalls.OpenAt(at, name, FileSyscalls.DirectoryOnly);
             _ = Native.Close(at);
             (at, name) = (inner, new string('n', 100));
-            _ = Native.Close(FileCalls.OpenAt(at, "a\u00ffb", FileCalls.Create | Native.OpenWriteOnly, 0x180));
-            Assert.Equal(0, FileCalls.MakeLink("/", at, "machine"));
+            _ = Native.Close(FileSyscalls.OpenAt(at, "a\u00ffb", FileSyscalls.Create | Native.OpenWriteOnly, 0x180));
+            Assert.Equal(0, FileSyscalls.MakeSymlink("/", at, "machine"));
         }
 
         _ = Native.Close(at);
-        FolderRemoval.Delete(Path.Combine(_folder, "victim"));
-        Assert.Empty(Directory.EnumerateFileSystemEntries(_folder));
-        FolderRemoval.Delete(Path.Combine(_folder, "victim"));
+        RecursiveDelete.Delete(Path.Combine(_directory, "victim"));
+        Assert.Empty(Directory.EnumerateFileSystemEntries(_directory));
+        RecursiveDelete.Delete(Path.Combine(_directory, "victim"));
     }
 
     [Theory]
@@ -152,7 +153,7 @@ public sealed class LayerTests : IDisposable
     [InlineData("--sparse-version=1.0")]
     public void A_sparse_file_of_GNU_tar_is_unpacked(string format)
     {
-        var (source, archive) = (Path.Combine(_folder, "holes"), Path.Combine(_folder, "layer.tar"));
+        var (source, archive) = (Path.Combine(_directory, "holes"), Path.Combine(_directory, "layer.tar"));
         using (var file = File.OpenHandle(source, FileMode.Create, FileAccess.Write))
         {
             // More segments than one header holds, and a hole at the end.
@@ -160,16 +161,16 @@ public sealed class LayerTests : IDisposable
             RandomAccess.SetLength(file, 1 << 20);
         }
 
-        File.WriteAllText(Path.Combine(_folder, "after"), "next");
-        Run("tar", "-cSf", archive, "--hole-detection=raw", "--format=pax", format, "-C", _folder, "holes", "after");
+        File.WriteAllText(Path.Combine(_directory, "after"), "next");
+        Run("tar", "-cSf", archive, "--hole-detection=raw", "--format=pax", format, "-C", _directory, "holes", "after");
         Assert.InRange(new FileInfo(archive).Length, 1, 1 << 18);
-        using (var writer = new LayerWriter(Path.Combine(_folder, "layer")))
+        using (var writer = new LayerWriter(Path.Combine(_directory, "layer")))
         {
             writer.Write(new LayerReader(new MemoryStream(File.ReadAllBytes(archive))));
         }
 
-        Assert.Equal(File.ReadAllBytes(source), File.ReadAllBytes(Path.Combine(_folder, "layer", "holes")));
-        Assert.Equal("next", File.ReadAllText(Path.Combine(_folder, "layer", "after")));
+        Assert.Equal(File.ReadAllBytes(source), File.ReadAllBytes(Path.Combine(_directory, "layer", "holes")));
+        Assert.Equal("next", File.ReadAllText(Path.Combine(_directory, "layer", "after")));
     }
 
     [Fact]
@@ -190,27 +191,27 @@ public sealed class LayerTests : IDisposable
     public void A_file_of_root_does_not_inherit_the_group_of_a_setgid_directory()
     {
         Assert.SkipWhen(LayerPrivileges.IsRootless, "changing owners needs root");
-        var directory = Folder("staff", 0x5fd);
+        var directory = DirectoryEntry("staff", 0x5fd);
         directory.Gid = 50;
         Unpack(directory, Text("staff/file", ""), new PaxTarEntry(TarEntryType.SymbolicLink, "link",
             new Dictionary<string, string> { ["SCHILY.xattr.user.note"] = "not allowed on links" })
         { LinkName = "x" });
-        Assert.Equal("0:0\n", Run("stat", "-c", "%u:%g", $"{_folder}/layer/staff/file"));
+        Assert.Equal("0:0\n", Run("stat", "-c", "%u:%g", $"{_directory}/layer/staff/file"));
     }
 
     [Fact]
     public void Without_root_devices_become_files_and_directories_stay_writable()
     {
-        using var writer = new LayerWriter(Path.Combine(_folder, "layer"), isRootless: true);
-        writer.Write(new LayerReader(new MemoryStream(Layer(Folder("dev", 0x16d),
+        using var writer = new LayerWriter(Path.Combine(_directory, "layer"), isRootless: true);
+        writer.Write(new LayerReader(new MemoryStream(Layer(DirectoryEntry("dev", 0x16d),
             new PaxTarEntry(TarEntryType.CharacterDevice, "dev/null") { DeviceMajor = 1, DeviceMinor = 3, Uid = 7 }))));
-        Assert.Equal("755\n", Run("stat", "-c", "%a", $"{_folder}/layer/dev"));
-        Assert.Equal("regular empty file\n", Run("stat", "-c", "%F", $"{_folder}/layer/dev/null"));
+        Assert.Equal("755\n", Run("stat", "-c", "%a", $"{_directory}/layer/dev"));
+        Assert.Equal("regular empty file\n", Run("stat", "-c", "%F", $"{_directory}/layer/dev/null"));
     }
 
     private void Unpack(params ReadOnlySpan<TarEntry> entries)
     {
-        using var writer = new LayerWriter(Path.Combine(_folder, "layer"));
+        using var writer = new LayerWriter(Path.Combine(_directory, "layer"));
         writer.Write(new LayerReader(new MemoryStream(Layer(entries))));
     }
 
@@ -233,7 +234,7 @@ public sealed class LayerTests : IDisposable
     }
 
     /// <summary>Returns at most seven bytes per read, like a slow connection.</summary>
-    private sealed class Dripping(byte[] content) : MemoryStream(content)
+    private sealed class TrickleStream(byte[] content) : MemoryStream(content)
     {
         public override int Read(Span<byte> buffer) => base.Read(buffer[..Math.Min(buffer.Length, 7)]);
     }

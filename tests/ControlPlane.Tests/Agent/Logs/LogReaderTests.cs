@@ -59,7 +59,7 @@ public sealed class LogReaderTests
     }
 
     [Fact]
-    public void What_was_dropped_at_the_head_is_not_read_and_no_line_is_cut()
+    public void Dropped_output_is_not_read_and_no_partial_line_is_returned()
     {
         var source = new MemoryLog { DroppedTo = 6 };
         source.Append("first\nsecond\nthird\n", Start);
@@ -68,7 +68,7 @@ public sealed class LogReaderTests
     }
 
     [Fact]
-    public void A_time_is_found_by_its_offset_and_a_cut_record_is_left_out()
+    public void A_timestamp_is_found_by_offset_and_a_truncated_record_is_ignored()
     {
         var records = new byte[(2 * LogTimeline.RecordSizeBytes) + 5];
         LogTimeline.Write(records, Start, 3);
@@ -85,20 +85,20 @@ public sealed class LogReaderTests
     [Fact]
     public void A_log_that_grows_past_its_bound_drops_its_head_and_keeps_its_offsets()
     {
-        var folder = Directory.CreateTempSubdirectory("log-").FullName;
-        var stem = Path.Combine(folder, "0");
+        var directory = Directory.CreateTempSubdirectory("log-").FullName;
+        var stem = Path.Combine(directory, "0");
         var line = new string('x', 1023) + "\n";
         const int lineCount = 4096;
         File.WriteAllText(
             stem + ".log",
             string.Concat(Enumerable.Range(0, lineCount)
                 .Select(number => string.Create(CultureInfo.InvariantCulture, $"{number:d6}{line[6..]}"))));
-        var keeper = new LogKeeper(TimeProvider.System, sizeMaxBytes: 2 * LogKeeper.DropSizeBytes);
-        keeper.Add(stem);
-        keeper.LookAtAll();
+        var shim = new LogRotator(TimeProvider.System, sizeMaxBytes: 2 * LogRotator.DropSizeBytes);
+        shim.Add(stem);
+        shim.PollAll();
         using (var source = FileLogSource.Open(stem)!)
         {
-            Assert.Equal(2 * LogKeeper.DropSizeBytes, source.Floor);
+            Assert.Equal(2 * LogRotator.DropSizeBytes, source.Floor);
             Assert.Equal(lineCount * line.Length, source.Length);
             var kept = Read(source, LineSelection.Everything);
             Assert.StartsWith("002049", kept, StringComparison.Ordinal);
@@ -106,7 +106,7 @@ public sealed class LogReaderTests
             Assert.Equal(lineCount - 2049, kept.Count(character => character == '\n'));
         }
 
-        Directory.Delete(folder, recursive: true);
+        Directory.Delete(directory, recursive: true);
     }
 
     private static string Read(LogSource source, LineSelection query, Func<bool>? hasEnded = null,

@@ -7,7 +7,7 @@ namespace ControlPlane.Tests.Agent.Networks;
 public sealed class NodeTunnelTests
 {
     [Fact]
-    public void A_node_cannot_draw_the_packets_of_others()
+    public void A_node_cannot_hijack_the_traffic_of_others()
     {
         string[] ranges = ["10.244.1.0/24", "10.244.1.0/24", "10.244.1.0/25", "192.168.0.0/24", "10.244.9.0/24"];
         var nodes = ranges.Select((range, age) => new Node

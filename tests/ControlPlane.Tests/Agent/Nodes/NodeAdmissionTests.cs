@@ -79,7 +79,7 @@ public sealed class NodeAdmissionTests
             ("OutOfcpu", "Pod was rejected: Node didn't have enough resource: cpu, requested: 100, used: 1500, "
                 + "capacity: 1000"), ((string?)status["reason"], (string?)status["message"]));
         Assert.Null(status["containerStatuses"]);
-        await UntilAsync(() => api.All<Event>().Any(told => told.Reason == "OutOfcpu"), api.Dump);
+        await UntilAsync(() => api.All<Event>().Any(reported => reported.Reason == "OutOfcpu"), api.Dump);
         Assert.Equal("Running", api.Find<Pod>("default", "kept")!.Status.Phase);
 
         api.DeletePod("kept", 0);

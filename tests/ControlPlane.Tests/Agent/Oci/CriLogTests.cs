@@ -6,7 +6,7 @@ namespace ControlPlane.Tests.Agent.Oci;
 public sealed class CriLogTests
 {
     [Fact]
-    public void Each_line_is_copied_once_wherever_the_file_ends_at_a_look()
+    public void Each_line_is_copied_once_wherever_the_file_ends_at_a_poll()
     {
         const string Written = "T1 stdout F one two\nT2 stderr P a lo\nT3 stderr F ng one\nT4 stdout F \n";
         using var scratch = new Scratch();

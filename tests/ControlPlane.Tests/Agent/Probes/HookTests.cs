@@ -15,7 +15,7 @@ namespace ControlPlane.Tests.Agent.Probes;
 public sealed class HookTests
 {
     [Fact]
-    public async Task PostStart_runs_before_a_container_is_ready_and_preStop_before_it_is_asked_to_end()
+    public async Task PostStart_runs_before_a_container_is_ready_and_preStop_before_SIGTERM()
     {
         await using var agent = new TestAgent();
         await agent.Host.StartAsync(default);
@@ -35,7 +35,7 @@ public sealed class HookTests
         await UntilAsync(() => agent.Pod("a") is null, () => agent.Dump("a"));
         Assert.Equal("postStart\npreStop\nterm\n", File.ReadAllText(diary));
         await agent.UntilAsync("b", "Failed");
-        await UntilToldAsync(agent, "PostStartHook failed: no licence");
+        await UntilEventAsync(agent, "PostStartHook failed: no licence");
     }
 
     [Fact]
@@ -58,7 +58,7 @@ public sealed class HookTests
     }
 
     [Fact]
-    public async Task A_container_is_ready_when_its_gRPC_health_check_says_that_it_serves()
+    public async Task A_container_is_ready_when_its_gRPC_health_check_returns_SERVING()
     {
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
@@ -81,12 +81,12 @@ public sealed class HookTests
         }
 
         await UntilAsync(() => agent.Api.Find<Pod>("default", "up")!.IsReady, () => agent.Dump("up"));
-        await UntilToldAsync(agent, "did not return SERVING");
+        await UntilEventAsync(agent, "did not return SERVING");
     }
 
-    private static Task UntilToldAsync(TestAgent agent, string text) => UntilAsync(
-        () => agent.Api.All<Event>().Any(news => news.Message!.Contains(text)),
-        () => string.Join('\n', agent.Api.All<Event>().Select(news => news.Message)));
+    private static Task UntilEventAsync(TestAgent agent, string text) => UntilAsync(
+        () => agent.Api.All<Event>().Any(podEvent => podEvent.Message!.Contains(text)),
+        () => string.Join('\n', agent.Api.All<Event>().Select(podEvent => podEvent.Message)));
 
     private static JsonObject Hook(string script) =>
         new() { ["exec"] = new JsonObject { ["command"] = new JsonArray("sh", "-c", script) } };

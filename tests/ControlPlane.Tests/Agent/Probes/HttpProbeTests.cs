@@ -82,7 +82,7 @@ public sealed class HttpProbeTests : IAsyncDisposable
 
     private HttpGetAction ActionOf(string path) => new() { Host = "127.0.0.1", Port = Port, Path = path };
 
-    private Task<string?> ProbeAsync(string path, params HttpHeader[] headers) => _prober.AskAsync(Pod, 0, 0,
+    private Task<string?> ProbeAsync(string path, params HttpHeader[] headers) => _prober.ProbeOnceAsync(Pod, 0, 0,
         new() { HttpGet = ActionOf(path) with { HttpHeaders = [.. headers] }, TimeoutSeconds = 60 }, default);
 
     // The path gives the status code, and the query gives the redirect target.

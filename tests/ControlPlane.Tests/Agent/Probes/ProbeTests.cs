@@ -12,7 +12,8 @@ public sealed class ProbeTests
     [InlineData("---", 1, 3, "..-")]
     [InlineData("--+--", 1, 3, "..+..")]
     [InlineData("+-++", 2, 1, ".-.+")]
-    public void A_verdict_needs_so_many_results_in_a_row(string results, int successes, int failures, string verdicts)
+    public void A_verdict_needs_a_threshold_of_consecutive_results(
+        string results, int successes, int failures, string verdicts)
     {
         var counter = new ProbeCounter(new() { SuccessThreshold = successes, FailureThreshold = failures });
         Assert.Equal(
@@ -22,7 +23,7 @@ public sealed class ProbeTests
     }
 
     [Fact]
-    public async Task A_container_is_ready_when_its_command_says_so_and_restarted_when_it_is_not_alive()
+    public async Task Exec_probes_determine_readiness_and_restart_an_unhealthy_container()
     {
         await using var agent = new TestAgent();
         await agent.Host.StartAsync(default);
@@ -45,7 +46,8 @@ public sealed class ProbeTests
             "a", status => (int)status["containerStatuses"]![0]!["restartCount"]! >= 1
                 && status["containerStatuses"]![0]!["lastState"]?["terminated"] is not null, "restarted");
         Assert.Equal(143, (int)restarted["containerStatuses"]![0]!["lastState"]!["terminated"]!["exitCode"]!);
-        Assert.Contains(agent.Api.Asked, write => write.StartsWith("create events/default/a.", StringComparison.Ordinal));
+        Assert.Contains(
+            agent.Api.AttemptedWrites, write => write.StartsWith("create events/default/a.", StringComparison.Ordinal));
     }
 
     private static JsonObject Command(string script, int failureThreshold) => new()

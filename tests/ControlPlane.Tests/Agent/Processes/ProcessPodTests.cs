@@ -38,7 +38,7 @@ public sealed class ProcessPodTests
     [InlineData("exit 3", 3)]
     [InlineData("kill -9 $$$$", 137)]
     [InlineData("kill -15 $$$$", 143)]
-    public async Task Exit_codes_and_signals_are_told(string script, int exitCode)
+    public async Task Exit_codes_and_signals_are_reported(string script, int exitCode)
     {
         await using var agent = new TestAgent();
         await agent.Host.StartAsync(default);
@@ -90,7 +90,7 @@ public sealed class ProcessPodTests
     }
 
     [Fact]
-    public async Task A_program_that_is_not_there_is_named_in_the_status()
+    public async Task A_missing_executable_is_named_in_the_status()
     {
         await using var agent = new TestAgent();
         await agent.Host.StartAsync(default);
@@ -102,7 +102,7 @@ public sealed class ProcessPodTests
     }
 
     [Fact]
-    public async Task A_container_without_a_command_is_refused_with_the_remedy()
+    public async Task A_container_without_a_command_is_rejected_with_the_remedy()
     {
         await using var agent = new TestAgent();
         await agent.Host.StartAsync(default);
@@ -112,7 +112,7 @@ public sealed class ProcessPodTests
     }
 
     [Fact]
-    public async Task Deletion_asks_first_and_kills_after_the_grace()
+    public async Task Deletion_sends_SIGTERM_and_then_SIGKILL_after_the_grace_period()
     {
         await using var agent = new TestAgent();
         await agent.Host.StartAsync(default);
@@ -125,7 +125,7 @@ public sealed class ProcessPodTests
         agent.Api.DeletePod("stubborn", 1);
         await UntilAsync(() => agent.Pod("stubborn") is null, () => agent.Dump("stubborn"));
         await UntilAsync(() => !Directory.Exists(Path.Combine(agent.Data, "pods", (string)stubbornUid!)), () => "the pod's folder is left");
-        Assert.Contains("delete pods/default/polite", agent.Api.Asked);
+        Assert.Contains("delete pods/default/polite", agent.Api.AttemptedWrites);
         Assert.False(File.Exists(politeLog));
     }
 
@@ -153,18 +153,18 @@ public sealed class ProcessPodTests
     }
 
     [Fact]
-    public async Task Work_goes_on_while_the_api_is_away_and_is_told_when_it_is_back()
+    public async Task Pods_keep_running_during_an_api_outage_and_are_reported_afterward()
     {
         await using var agent = new TestAgent();
         await agent.Host.StartAsync(default);
         var gate = Path.Combine(agent.Shared, "gate");
         agent.Api.AddPod("a", Sh($"echo up; while [ ! -e {gate} ]; do sleep 0.02; done; echo done"));
         await agent.UntilAsync("a", "Running");
-        agent.Api.IsAway = true;
+        agent.Api.IsUnavailable = true;
         File.WriteAllText(gate, "");
         await UntilAsync(() => agent.Log("a").EndsWith("done\n", StringComparison.Ordinal), () => agent.Log("a"));
         Assert.Equal("Running", (string?)agent.Pod("a")!["status"]!["phase"]);
-        agent.Api.IsAway = false;
+        agent.Api.IsUnavailable = false;
         await agent.UntilAsync("a", "Succeeded");
     }
 
@@ -250,22 +250,22 @@ public sealed class ProcessPodTests
     }
 
     [Fact]
-    public async Task An_end_that_nobody_asked_for_is_told_with_the_last_line_of_the_log_and_repeats_are_counted()
+    public async Task An_unexpected_exit_is_reported_with_the_last_log_line_and_repeats_are_counted()
     {
         await using var agent = new TestAgent();
         await agent.Host.StartAsync(default);
         agent.Api.AddPod("a", Sh("echo fine; printf 'bad \\tthing\\n\\n'; exit 3", restartPolicy: "OnFailure"));
         await UntilAsync(() => Failures().Any(happened => happened.Count == 2), () => string.Join('\n', Failures()));
-        var told = Assert.Single(Failures());
-        Assert.Equal(("Warning", "Container main exited with code 3: bad  thing"), (told.Type, told.Message));
-        Assert.Equal("spec.containers{main}", told.InvolvedObject.FieldPath);
+        var reported = Assert.Single(Failures());
+        Assert.Equal(("Warning", "Container main exited with code 3: bad  thing"), (reported.Type, reported.Message));
+        Assert.Equal("spec.containers{main}", reported.InvolvedObject.FieldPath);
 
         List<Event> Failures() =>
             [.. agent.Api.All(Event.Resource).Select(item => item.As<Event>()).Where(happened => happened.Reason == "Failed")];
     }
 
     [Fact]
-    public async Task Volumes_are_where_the_manifest_says_and_only_there()
+    public async Task Volumes_are_mounted_only_at_their_mount_paths()
     {
         Assert.SkipUnless(Native.EffectiveUserId() == 0 && Shim.UnsharePath is not null, "mounting needs root and unshare");
         await using var agent = new TestAgent();
@@ -288,7 +288,7 @@ public sealed class ProcessPodTests
     }
 
     [Fact]
-    public async Task The_folder_of_a_claim_outlives_its_pods_and_goes_with_its_volume()
+    public async Task The_directory_of_a_claim_outlives_its_pods_and_goes_with_its_volume()
     {
         Assert.SkipUnless(Sandbox.IsPossible, "mounting needs root and unshare");
         await using var agent = new TestAgent();
@@ -345,17 +345,17 @@ public sealed class ProcessPodTests
         await agent.UntilAsync("b", "Succeeded");
         Assert.Equal("kept\n", agent.Log("b"));
 
-        var folder = Path.Combine(agent.Data, "volumes", "pv");
-        Assert.True(Directory.Exists(folder));
+        var directory = Path.Combine(agent.Data, "volumes", "pv");
+        Assert.True(Directory.Exists(directory));
         agent.Api.Delete(volume);
         agent.Api.Patch(volume, new() { ["status"] = new JsonObject { ["phase"] = "Released" } }, "status");
         await UntilAsync(() => (string?)agent.Api.Find(PersistentVolume.Resource, null, "pv")!["status"]!["reason"]
             == "FolderRemoved", () => agent.Dump("b"));
-        Assert.False(Directory.Exists(folder));
+        Assert.False(Directory.Exists(directory));
     }
 
     [Fact]
-    public async Task A_program_that_opens_its_output_by_name_keeps_its_log()
+    public async Task A_process_that_opens_stdout_by_path_keeps_its_log()
     {
         await using var agent = new TestAgent();
         await agent.Host.StartAsync(default);
@@ -368,10 +368,10 @@ public sealed class ProcessPodTests
     public async Task A_container_has_a_tmp_of_its_own_and_sees_no_data_of_agent_and_server()
     {
         Assert.SkipUnless(Sandbox.IsPossible, "mounting needs root and unshare");
-        var server = NewFolder();
+        var server = NewDirectory();
         File.WriteAllText(Path.Combine(server, "ca.key"), "secret");
         await using var agent = new TestAgent(data: Path.Combine(server, "agent"),
-            change: options => options with { HiddenFolders = [server] });
+            change: options => options with { HiddenDirectories = [server] });
         await agent.Host.StartAsync(default);
         var mark = $"mark-{Guid.NewGuid():n}";
         agent.Api.AddPod("a",
@@ -387,7 +387,7 @@ public sealed class ProcessPodTests
     }
 
     [Fact]
-    public async Task Folders_made_to_mount_something_there_are_removed_with_the_last_container_that_uses_them()
+    public async Task Created_mount_points_are_removed_with_the_last_container_that_uses_them()
     {
         Assert.SkipUnless(Sandbox.IsPossible, "mounting needs root and unshare");
         await using var agent = new TestAgent();
@@ -429,7 +429,7 @@ public sealed class ProcessPodTests
     [Theory]
     [InlineData(null, "container has runAsNonRoot and image will run as root")]
     [InlineData(0, "container's runAsUser breaks non-root policy")]
-    public async Task What_must_not_run_as_root_is_not_started_as_root(int? user, string message)
+    public async Task A_runAsNonRoot_container_is_not_started_as_root(int? user, string message)
     {
         Assert.SkipUnless(Native.EffectiveUserId() == 0, "the agent is not root");
         await using var agent = new TestAgent();

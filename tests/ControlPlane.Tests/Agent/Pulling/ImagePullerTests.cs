@@ -16,7 +16,7 @@ public sealed class ImagePullerTests : IDisposable
 {
     private static readonly ImageReference Name = ImageReference.Parse("registry.example/team/web:1");
 
-    private static readonly byte[] Base = Layer(Folder("tmp", 0x3ff), Text("etc/os", "base"));
+    private static readonly byte[] Base = Layer(DirectoryEntry("tmp", 0x3ff), Text("etc/os", "base"));
 
     private readonly string _data = Directory.CreateTempSubdirectory("images-").FullName;
     private readonly FakeRegistry _registry = new();
@@ -26,12 +26,12 @@ public sealed class ImagePullerTests : IDisposable
     public ImagePullerTests()
     {
         _store = new(_data, TimeProvider.System);
-        _puller = new(_store, new(new HttpMessageInvoker(_registry), RegistryAddresses.Usual, TimeProvider.System));
+        _puller = new(_store, new(new HttpMessageInvoker(_registry), RegistryAddresses.Default, TimeProvider.System));
     }
 
     public void Dispose()
     {
-        FolderRemoval.Delete(_data);
+        RecursiveDelete.Delete(_data);
         _registry.Dispose();
     }
 
@@ -62,7 +62,7 @@ public sealed class ImagePullerTests : IDisposable
     }
 
     [Fact]
-    public async Task Layers_that_are_here_are_not_fetched_again_and_go_with_their_last_image()
+    public async Task Stored_layers_are_not_fetched_again_and_are_removed_with_their_last_image()
     {
         _registry.Add("team/web:1", Of([], [Base], Gzip));
         _registry.Add("team/api:1", Of([], [Base, Layer(Text("api", ""))], Gzip));
@@ -81,7 +81,7 @@ public sealed class ImagePullerTests : IDisposable
     }
 
     [Fact]
-    public async Task A_download_goes_on_where_its_connection_broke()
+    public async Task A_download_resumes_after_a_broken_connection()
     {
         _registry.Add("team/web:1", Of([], [Layer(Text("a", new string('x', 20_000)))]));
         _registry.BreaksAfter = 9_000;
@@ -90,15 +90,15 @@ public sealed class ImagePullerTests : IDisposable
     }
 
     [Fact]
-    public async Task Damaged_content_is_refused_and_leaves_nothing()
+    public async Task Damaged_content_is_rejected_and_leaves_nothing()
     {
         var image = Of([], [Base]);
         _registry.Add("team/web:1", image);
         var damaged = (byte[])image.Layers[0].Clone();
         damaged[600] ^= 1;
         _registry.Add($"team/web/blobs/{ContentDigest.Of(image.Layers[0])}", damaged);
-        var refused = await Assert.ThrowsAsync<RegistryException>(() => _puller.PullAsync(Name, null, default));
-        Assert.Contains("is corrupt: got", refused.Message);
+        var rejected = await Assert.ThrowsAsync<RegistryException>(() => _puller.PullAsync(Name, null, default));
+        Assert.Contains("is corrupt: got", rejected.Message);
         Assert.Empty(_store.All());
         Assert.Empty(Directory.EnumerateFileSystemEntries(_store.Incoming));
 
@@ -118,10 +118,10 @@ public sealed class ImagePullerTests : IDisposable
     }
 
     [Fact]
-    public async Task A_token_is_bought_with_the_login_of_a_pull_secret()
+    public async Task A_token_is_obtained_with_the_credentials_of_a_pull_secret()
     {
         _registry.Add("team/web:1", Of([], [Base]));
-        _registry.WantsToken = true;
+        _registry.RequiresToken = true;
         var anonymous = await Assert.ThrowsAsync<RegistryException>(() => _puller.PullAsync(Name, null, default));
         Assert.Contains("add a Secret to imagePullSecrets", anonymous.Message);
         var wrong = await Assert.ThrowsAsync<RegistryException>(
@@ -136,15 +136,15 @@ public sealed class ImagePullerTests : IDisposable
     [Fact]
     public async Task A_missing_tag_is_named()
     {
-        var refused = await Assert.ThrowsAsync<RegistryException>(() => _puller.PullAsync(Name, null, default));
-        Assert.Equal("registry.example/team/web:1: 404 manifest unknown: not found", refused.Message);
+        var rejected = await Assert.ThrowsAsync<RegistryException>(() => _puller.PullAsync(Name, null, default));
+        Assert.Equal("registry.example/team/web:1: 404 manifest unknown: not found", rejected.Message);
     }
 
     [Fact]
     public async Task Saved_archives_and_layouts_are_loaded()
     {
         var image = Of(new() { ["Cmd"] = new JsonArray("x") }, [Base]);
-        var shelf = new ImageShelf(_data, TimeProvider.System);
+        var localImages = new LocalImages(_data, TimeProvider.System);
         var saved = Path.Combine(_data, "saved.tar");
         File.WriteAllBytes(saved, Layer(
             new PaxTarEntry(TarEntryType.RegularFile, "abc/layer.tar") { DataStream = new MemoryStream(Base) },
@@ -152,7 +152,7 @@ public sealed class ImagePullerTests : IDisposable
             new PaxTarEntry(TarEntryType.RegularFile, "c.json") { DataStream = new MemoryStream(image.Config) },
             Text("manifest.json",
                 """[{"Config":"c.json","RepoTags":["web:1","web:2"],"Layers":["def/layer.tar"]}]""")));
-        var loaded = await shelf.LoadAsync(saved, null, default);
+        var loaded = await localImages.LoadAsync(saved, null, default);
         Assert.Equal(["docker.io/library/web:1", "docker.io/library/web:2"], loaded.Select(one => one.Name));
 
         var layout = Path.Combine(_data, "layout");
@@ -165,10 +165,10 @@ public sealed class ImagePullerTests : IDisposable
         File.WriteAllText(Path.Combine(layout, "index.json"),
             new JsonObject { ["manifests"] = new JsonArray(Descriptor(image.Manifest)) }.ToJsonString());
         Assert.Contains("--name", (await Assert.ThrowsAsync<InvalidDataException>(
-            () => shelf.LoadAsync(layout, null, default))).Message);
-        Assert.Equal(image.Digest, (await shelf.LoadAsync(layout, Name, default)).Single().Digest);
-        Assert.Equal(3, shelf.Prune().Count);
-        Assert.Empty(shelf.List());
+            () => localImages.LoadAsync(layout, null, default))).Message);
+        Assert.Equal(image.Digest, (await localImages.LoadAsync(layout, Name, default)).Single().Digest);
+        Assert.Equal(3, localImages.Prune().Count);
+        Assert.Empty(localImages.List());
     }
 
     [Theory]
@@ -178,7 +178,7 @@ public sealed class ImagePullerTests : IDisposable
     [InlineData("127.0.0.1:5000", "http://127.0.0.1:5000/v2/")]
     [InlineData("a.example", "http://near:81/v2/")]
     [InlineData("b.example", "http://near/api/docker/v2/ https://b.example/v2/")]
-    public void A_registry_is_asked_at_its_own_name_unless_a_setting_says_otherwise(string registry, string urls) =>
+    public void A_registry_is_reached_at_its_own_name_unless_configured_otherwise(string registry, string urls) =>
         Assert.Equal(urls, string.Join(' ', RegistryAddresses
             .Parse("a.example=http://near:81,b.example=http://near/api/docker,b.example=upstream")
             .Of(registry).Select(endpoint => endpoint.ApiRoot)));

@@ -26,7 +26,7 @@ public sealed class PodImagesTests : IAsyncDisposable
     public PodImagesTests()
     {
         var store = new ImageStore(_data, _time);
-        var client = new RegistryClient(new HttpMessageInvoker(_registry), RegistryAddresses.Usual, _time);
+        var client = new RegistryClient(new HttpMessageInvoker(_registry), RegistryAddresses.Default, _time);
         _images = new(new ImagePuller(store, client), null!, _journal, _time);
     }
 
@@ -34,24 +34,24 @@ public sealed class PodImagesTests : IAsyncDisposable
     {
         await _images.DisposeAsync();
         _registry.Dispose();
-        FolderRemoval.Delete(_data);
+        RecursiveDelete.Delete(_data);
     }
 
     [Fact]
-    public async Task A_failed_pull_is_tried_again_after_ever_longer_pauses()
+    public async Task A_failed_pull_is_retried_with_exponential_backoff()
     {
         var pod = Pod("IfNotPresent");
-        Assert.Equal("ErrImagePull", (await RefusalAsync(pod)).Reason);
+        Assert.Equal("ErrImagePull", (await RejectionAsync(pod)).Reason);
         for (var pause = PodImages.BackoffBase; pause < PodImages.BackoffMax; pause *= 2)
         {
-            var waiting = await RefusalAsync(pod);
+            var waiting = await RejectionAsync(pod);
             Assert.Equal(("ImagePullBackOff", pause), (waiting.Reason, waiting.RetryAfter));
             Assert.StartsWith($"Back-off pulling image \"{Image}\": ", waiting.Message);
             _time.Advance(pause);
-            Assert.Equal("ErrImagePull", (await RefusalAsync(pod)).Reason);
+            Assert.Equal("ErrImagePull", (await RejectionAsync(pod)).Reason);
         }
 
-        Assert.Equal(PodImages.BackoffMax, (await RefusalAsync(pod)).RetryAfter);
+        Assert.Equal(PodImages.BackoffMax, (await RejectionAsync(pod)).RetryAfter);
         Assert.Equal(["Pulling", "Failed", "Failed", "BackOff", "Failed", "Pulling"], _journal.Reasons.Take(6));
 
         _registry.Add("web:1", TestImage.Of([], [TestImage.Layer(TestImage.Text("a", ""))]));
@@ -61,9 +61,9 @@ public sealed class PodImagesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_pull_policy_says_when_the_registry_is_asked()
+    public async Task The_pull_policy_determines_when_the_registry_is_contacted()
     {
-        Assert.Equal("ErrImageNeverPull", (await RefusalAsync(Pod("Never"))).Reason);
+        Assert.Equal("ErrImageNeverPull", (await RejectionAsync(Pod("Never"))).Reason);
         Assert.Empty(_registry.Requests);
         _registry.Add("web:1", TestImage.Of([], [TestImage.Layer(TestImage.Text("a", "old"))]));
         var old = await _images.FindAsync(Pod("IfNotPresent"), 0);
@@ -74,8 +74,8 @@ public sealed class PodImagesTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_wrong_name_is_told_as_such() =>
-        Assert.Equal("InvalidImageName", (await RefusalAsync(Pod("Always", "Not A Name"))).Reason);
+    public async Task An_invalid_image_name_is_reported() =>
+        Assert.Equal("InvalidImageName", (await RejectionAsync(Pod("Always", "Not A Name"))).Reason);
 
     private static Pod Pod(string policy, string image = Image) => new()
     {
@@ -83,16 +83,17 @@ public sealed class PodImagesTests : IAsyncDisposable
         Spec = new() { Containers = [new() { Name = "main", Image = image, ImagePullPolicy = policy }] },
     };
 
-    private Task<ImageMissingException> RefusalAsync(Pod pod) =>
+    private Task<ImageMissingException> RejectionAsync(Pod pod) =>
         Assert.ThrowsAsync<ImageMissingException>(() => _images.FindAsync(pod, 0));
 
-    private sealed class Journal : IPodJournal
+    private sealed class Journal : IPodEventRecorder
     {
         public List<string> Reasons { get; } = [];
 
-        public void Tell(Pod pod, int container, string type, string reason, string message) => Reasons.Add(reason);
+        public void RecordEvent(Pod pod, int container, string type, string reason, string message) =>
+            Reasons.Add(reason);
 
-        public void Note(Pod pod, PodInput input) => Assert.Fail("pulls are no news of a container");
+        public void RecordInput(Pod pod, PodInput input) => Assert.Fail("pulls are no news of a container");
 
         public void Failed(Pod pod, int container, int exitCode, string lastLine) => Assert.Fail("nothing runs");
 

@@ -56,8 +56,9 @@ public sealed class PullFaultTests
         if (isHarmless) return;
         var cause =
             fault switch { "stall" => "timed out", "redirect" => "redirects", "429" or "503" => fault, _ => "" };
-        Assert.Contains(rig.Events, told => told.StartsWith("Failed: Failed to pull image", StringComparison.Ordinal)
-            && told.Contains(cause, StringComparison.Ordinal));
+        Assert.Contains(
+            rig.Events, reported => reported.StartsWith("Failed: Failed to pull image", StringComparison.Ordinal)
+            && reported.Contains(cause, StringComparison.Ordinal));
         injector.Remaining = 0;
         rig.Time.Advance(PodImages.BackoffBase);
         Assert.NotNull(await rig.PullAsync(pod));
@@ -125,7 +126,7 @@ public sealed class PullFaultTests
         registry.Push("bad", Of([], [Layer(Text("a", "1"))], _ => [0x28, 0xb5, 0x2f, 0xfd, 0xff, 0xff, 0xff, 0xff, 1]));
         registry.Push("web", Image);
         Assert.Null(await rig.PullAsync(PullRig.PodOf($"{registry.Authority}/bad:1")));
-        Assert.Contains(rig.Events, told => told.Contains(": zstd: ", StringComparison.Ordinal));
+        Assert.Contains(rig.Events, reported => reported.Contains(": zstd: ", StringComparison.Ordinal));
         Assert.NotNull(await rig.PullAsync(PullRig.PodOf($"{registry.Authority}/web:1")));
     }
 

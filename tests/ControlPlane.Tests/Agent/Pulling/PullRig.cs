@@ -87,7 +87,7 @@ internal sealed class PullRig : IAsyncDisposable
     {
         await Images.DisposeAsync();
         _http.Dispose();
-        FolderRemoval.Delete(_data);
+        RecursiveDelete.Delete(_data);
     }
 
     internal sealed class PauselessTime : FakeTimeProvider
@@ -118,12 +118,12 @@ internal sealed class PullRig : IAsyncDisposable
             throw new NotSupportedException();
     }
 
-    private sealed class Journal(ConcurrentQueue<string> events) : IPodJournal
+    private sealed class Journal(ConcurrentQueue<string> events) : IPodEventRecorder
     {
-        public void Tell(Pod pod, int container, string type, string reason, string message) =>
+        public void RecordEvent(Pod pod, int container, string type, string reason, string message) =>
             events.Enqueue($"{reason}: {message}");
 
-        public void Note(Pod pod, PodInput input) => throw new NotSupportedException();
+        public void RecordInput(Pod pod, PodInput input) => throw new NotSupportedException();
 
         public void Failed(Pod pod, int container, int exitCode, string lastLine) => throw new NotSupportedException();
 

@@ -78,9 +78,9 @@ public sealed class RegistryProtocolTests
         var name = $"{registry.Authority}/web:1";
 
         Assert.Null(await rig.PullAsync(PullRig.PodOf(name, "u1", "old")));
-        Assert.Contains(rig.Events, told => told.Contains("rejects user user", StringComparison.Ordinal));
+        Assert.Contains(rig.Events, reported => reported.Contains("rejects user user", StringComparison.Ordinal));
         Assert.NotNull(await rig.PullAsync(PullRig.PodOf(name, "u2", "absent", "broken", "old", "new")));
-        Assert.Contains(rig.Events, told => told.Contains("(absent, broken: ", StringComparison.Ordinal));
+        Assert.Contains(rig.Events, reported => reported.Contains("(absent, broken: ", StringComparison.Ordinal));
     }
 
     [Theory]
@@ -105,7 +105,7 @@ public sealed class RegistryProtocolTests
     }
 
     [Fact]
-    public async Task A_mirror_keeps_its_path_is_told_the_registry_and_is_followed_by_the_next_endpoint()
+    public async Task A_mirror_keeps_its_path_gets_the_ns_parameter_and_falls_back_to_the_next_endpoint()
     {
         await using var mirror = await ScriptedRegistry.StartAsync();
         await using var upstream = await ScriptedRegistry.StartAsync();

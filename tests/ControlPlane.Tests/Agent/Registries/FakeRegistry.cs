@@ -19,7 +19,7 @@ internal sealed class FakeRegistry : HttpMessageHandler
     public ConcurrentQueue<string> Requests { get; } = new();
 
     /// <summary>Whether to require <c>Bearer good</c>, which <c>/token</c> issues to <c>user:secret</c>.</summary>
-    public bool WantsToken { get; set; }
+    public bool RequiresToken { get; set; }
 
     /// <summary>The number of bytes after which each response is cut off.</summary>
     public int? BreaksAfter { get; set; }
@@ -54,15 +54,15 @@ internal sealed class FakeRegistry : HttpMessageHandler
         app.Run(async context =>
         {
             using var request = new HttpRequestMessage(HttpMethod.Get, $"http://registry{context.Request.Path}");
-            using var answer = await SendAsync(request, context.RequestAborted);
-            context.Response.StatusCode = (int)answer.StatusCode;
-            context.Response.ContentLength = answer.Content.Headers.ContentLength;
+            using var response = await SendAsync(request, context.RequestAborted);
+            context.Response.StatusCode = (int)response.StatusCode;
+            context.Response.ContentLength = response.Content.Headers.ContentLength;
             if (context.Request.Path.Value!.Contains("/manifests/"))
             {
                 context.Response.ContentType = "application/vnd.oci.image.manifest.v1+json";
             }
 
-            await answer.Content.CopyToAsync(context.Response.Body);
+            await response.Content.CopyToAsync(context.Response.Body);
         });
         await app.StartAsync();
         return (app, new Uri(app.Urls.First()).Authority);
@@ -73,41 +73,42 @@ internal sealed class FakeRegistry : HttpMessageHandler
     {
         var path = request.RequestUri!.AbsolutePath;
         Requests.Enqueue($"{path} {request.Headers.Authorization}".TrimEnd());
-        return Task.FromResult(Answer(request, path));
+        return Task.FromResult(Respond(request, path));
     }
 
-    private HttpResponseMessage Answer(HttpRequestMessage request, string path)
+    private HttpResponseMessage Respond(HttpRequestMessage request, string path)
     {
         if (path == "/token")
         {
             var login = Convert.ToBase64String("user:secret"u8);
             return request.Headers.Authorization?.Parameter == login
-                ? Said(HttpStatusCode.OK, """{"token":"good","expires_in":300}""")
-                : Said(HttpStatusCode.Unauthorized, """{"errors":[{"message":"wrong login"}]}""");
+                ? JsonResponse(HttpStatusCode.OK, """{"token":"good","expires_in":300}""")
+                : JsonResponse(HttpStatusCode.Unauthorized, """{"errors":[{"message":"wrong login"}]}""");
         }
 
-        if (WantsToken && request.Headers.Authorization?.Parameter != "good")
+        if (RequiresToken && request.Headers.Authorization?.Parameter != "good")
         {
-            var refusal = Said(HttpStatusCode.Unauthorized, """{"errors":[{"message":"authentication required"}]}""");
-            refusal.Headers.WwwAuthenticate.Add(
+            var rejection = JsonResponse(
+                HttpStatusCode.Unauthorized, """{"errors":[{"message":"authentication required"}]}""");
+            rejection.Headers.WwwAuthenticate.Add(
                 new("Bearer", "realm=\"https://auth.example/token\",service=\"fake\",scope=\"repository:x:pull\""));
-            return refusal;
+            return rejection;
         }
 
         if (!_content.TryGetValue(path, out var content))
         {
-            return Said(HttpStatusCode.NotFound, """{"errors":[{"message":"manifest unknown"}]}""");
+            return JsonResponse(HttpStatusCode.NotFound, """{"errors":[{"message":"manifest unknown"}]}""");
         }
 
         var from = (int)(request.Headers.Range?.Ranges.First().From ?? 0);
-        var answer = new HttpResponseMessage(from > 0 ? HttpStatusCode.PartialContent : HttpStatusCode.OK);
+        var response = new HttpResponseMessage(from > 0 ? HttpStatusCode.PartialContent : HttpStatusCode.OK);
         var part = content.AsSpan(from);
-        answer.Content = BreaksAfter is { } most && part.Length > most
+        response.Content = BreaksAfter is { } most && part.Length > most
             ? new StreamContent(new MemoryStream(part[..most].ToArray())) : new ByteArrayContent(part.ToArray());
-        return answer;
+        return response;
     }
 
-    private static HttpResponseMessage Said(HttpStatusCode status, string json) => new(status)
+    private static HttpResponseMessage JsonResponse(HttpStatusCode status, string json) => new(status)
     {
         Content = new ByteArrayContent(Encoding.UTF8.GetBytes(json)),
     };

@@ -6,7 +6,7 @@ namespace ControlPlane.Tests.Agent.Running;
 public sealed class PodRunnerTests
 {
     [Fact]
-    public async Task The_end_of_a_container_is_not_lost_when_the_disk_refuses_to_note_it()
+    public async Task A_container_exit_is_not_lost_when_persisting_it_fails()
     {
         await using var agent = new TestAgent();
         await agent.Host.StartAsync(default);

@@ -122,7 +122,7 @@ public abstract class ContainerTests(AgentRuntime runtime) : RuntimeTests(runtim
     [Fact(Explicit = true)]
     public async Task The_volumes_of_an_image_are_writable_in_a_read_only_root()
     {
-        var data = TestImage.Folder("data");
+        var data = TestImage.DirectoryEntry("data");
         (data.Uid, data.Gid) = (101, 102);
         Node.AddImage("database", RuntimeNode.Busybox(RuntimeNode.Parse("{User: web, Volumes: {/data: {}, /new: {}}}"),
             TestImage.Layer(data, TestImage.Text("data/seed", "x"))));

@@ -23,8 +23,8 @@ public abstract class DebianProgramTests(AgentRuntime runtime) : RuntimeTests(ru
     [Fact(Explicit = true)]
     public async Task Nginx_listens_on_port_80_and_serves_a_changed_ConfigMap_without_a_restart()
     {
-        Assert.SkipWhen(TestImage.FindProgram("nginx") is null, "nginx is not installed");
-        Node.AddImage("nginx", RuntimeNode.Busybox([], TestImage.Programs("nginx")));
+        Assert.SkipWhen(TestImage.FindBinary("nginx") is null, "nginx is not installed");
+        Node.AddImage("nginx", RuntimeNode.Busybox([], TestImage.Binaries("nginx")));
         Node.Create(ConfigMap.Resource, "site", """
             data:
               index.html: first page
@@ -52,9 +52,9 @@ public abstract class DebianProgramTests(AgentRuntime runtime) : RuntimeTests(ru
     [Fact(Explicit = true)]
     public async Task Redis_saves_into_the_volume_of_its_image()
     {
-        Assert.SkipWhen(TestImage.FindProgram("redis-server") is null, "redis-server is not installed");
+        Assert.SkipWhen(TestImage.FindBinary("redis-server") is null, "redis-server is not installed");
         Node.AddImage("redis", RuntimeNode.Busybox(RuntimeNode.Parse("{WorkingDir: /data, Volumes: {/data: {}}}"),
-            TestImage.Programs("redis-server", "redis-cli"), TestImage.Layer(DataDirectory())));
+            TestImage.Binaries("redis-server", "redis-cli"), TestImage.Layer(DataDirectory())));
         Assert.Equal("OK OK v dump.rdb\n", await Node.RunAsync("p", $$$"""
             containers:
             - image: redis
@@ -67,12 +67,12 @@ public abstract class DebianProgramTests(AgentRuntime runtime) : RuntimeTests(ru
     }
 
     [Fact(Explicit = true)]
-    public async Task PostgreSQL_initializes_a_database_and_answers_another_container()
+    public async Task PostgreSQL_initializes_a_database_and_serves_another_container()
     {
         var home = Newest("/usr/lib/postgresql", "*");
         Assert.SkipUnless(File.Exists($"{home}/bin/initdb"), "postgresql is not installed");
         Node.AddImage("postgres", RuntimeNode.Busybox(RuntimeNode.Parse("Volumes: {/data: {}}"),
-            TestImage.Programs($"{home}/bin/postgres", $"{home}/bin/initdb", $"{home}/bin/psql"),
+            TestImage.Binaries($"{home}/bin/postgres", $"{home}/bin/initdb", $"{home}/bin/psql"),
             Tree($"{home}/lib/plpgsql.so", $"{home}/lib/dict_snowball.so", home.Replace("/lib/", "/share/"),
                 "/usr/share/zoneinfo/UTC"),
             TestImage.Layer(DataDirectory(), TestImage.Link(TarEntryType.SymbolicLink, "bin/sh", "/sbin/sh"))));
@@ -96,7 +96,7 @@ public abstract class DebianProgramTests(AgentRuntime runtime) : RuntimeTests(ru
         var home = Newest("/usr/lib/jvm", "java-??-openjdk-*");
         Assert.SkipUnless(File.Exists($"{home}/bin/java"), "default-jre-headless is not installed");
         Node.AddImage("java", RuntimeNode.Busybox([],
-            TestImage.Programs($"{home}/bin/java", $"{home}/lib/server/libjvm.so"),
+            TestImage.Binaries($"{home}/bin/java", $"{home}/lib/server/libjvm.so"),
             Tree([$"{home}/lib/modules", $"{home}/lib/jvm.cfg", .. Directory.GetFiles($"{home}/lib", "*.so")])));
         var log = await Node.RunAsync("p", $$$"""
             containers:
@@ -114,7 +114,7 @@ public abstract class DebianProgramTests(AgentRuntime runtime) : RuntimeTests(ru
 
     private static TarEntry DataDirectory()
     {
-        var data = TestImage.Folder("data");
+        var data = TestImage.DirectoryEntry("data");
         (data.Uid, data.Gid) = (101, 102);
         return data;
     }

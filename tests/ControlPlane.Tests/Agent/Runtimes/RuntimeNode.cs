@@ -20,15 +20,15 @@ internal sealed class RuntimeNode : IAsyncDisposable
 {
     private static readonly Lazy<byte[][]> BusyboxLayers = new(() =>
     {
-        var path = TestImage.FindProgram("busybox")!;
+        var path = TestImage.FindBinary("busybox")!;
         using var list = Process.Start(new ProcessStartInfo(path, "--list") { RedirectStandardOutput = true })!;
         var applets = list.StandardOutput.ReadToEnd().Split('\n', StringSplitOptions.RemoveEmptyEntries);
         return
         [
-            TestImage.Programs("busybox"),
+            TestImage.Binaries("busybox"),
             TestImage.Layer(
             [
-                TestImage.Folder("tmp", 0x3ff), TestImage.Folder("sbin"),
+                TestImage.DirectoryEntry("tmp", 0x3ff), TestImage.DirectoryEntry("sbin"),
                 TestImage.Text("etc/passwd", "root:x:0:0::/root:/bin/sh\nweb:x:101:102::/srv:/bin/sh\n"),
                 TestImage.Text("etc/group", "root:x:0:\nweb:x:102:\nlogs:x:9:web\n"),
                 .. applets.Select(name => TestImage.Link(TarEntryType.SymbolicLink, $"sbin/{name}", path)),
@@ -51,7 +51,7 @@ internal sealed class RuntimeNode : IAsyncDisposable
 
     /// <summary>Returns why this host cannot run such a node, or null.</summary>
     public static string? Missing(AgentRuntime runtime) => ImageSupport.Missing()
-        ?? (TestImage.FindProgram("busybox") is null ? "busybox is not installed" : null)
+        ?? (TestImage.FindBinary("busybox") is null ? "busybox is not installed" : null)
         ?? (runtime == AgentRuntime.Oci ? TestContainerd.Missing : null);
 
     public static async Task<RuntimeNode> StartAsync(AgentRuntime runtime)

@@ -219,7 +219,7 @@ public abstract class SpecFieldTests(AgentRuntime runtime) : RuntimeTests(runtim
 
         using var stream = await Node.Streams.NextAsync();
         await FakeStreams.ReceiveAsync(stream);
-        var (session, refusal) = await Node.Streams.OpenSessionAsync(stream, new()
+        var (session, rejection) = await Node.Streams.OpenSessionAsync(stream, new()
         {
             Namespace = "default",
             Pod = "p",
@@ -227,7 +227,7 @@ public abstract class SpecFieldTests(AgentRuntime runtime) : RuntimeTests(runtim
             Container = "main",
             HasInput = true,
         });
-        Assert.Null(refusal);
+        Assert.Null(rejection);
         using (session)
         {
             await FakeStreams.SendAsync(session, PodSession.Input, "typed\n");

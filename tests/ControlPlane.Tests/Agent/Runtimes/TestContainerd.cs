@@ -8,7 +8,7 @@ namespace ControlPlane.Tests.Agent.Runtimes;
 /// <summary>A containerd with its own socket and directories.</summary>
 internal sealed class TestContainerd(BinaryProcess process, string directory) : IAsyncDisposable
 {
-    public static string? Missing => TestImage.FindProgram("containerd") is not null && File.Exists("/usr/lib/cni/ptp")
+    public static string? Missing => TestImage.FindBinary("containerd") is not null && File.Exists("/usr/lib/cni/ptp")
         ? null : "containerd or containernetworking-plugins is not installed";
 
     public string Socket => $"{directory}/socket";
@@ -50,6 +50,6 @@ internal sealed class TestContainerd(BinaryProcess process, string directory) : 
     {
         await process.DisposeAsync();
         MountTable.UnmountBelow(directory);
-        FolderRemoval.Delete(directory);
+        RecursiveDelete.Delete(directory);
     }
 }

@@ -83,7 +83,7 @@ public abstract class VolumeTests(AgentRuntime runtime) : RuntimeTests(runtime)
         Node.Patch(ConfigMap.Resource, "settings", "data: {k: two}");
         foreach (var pod in pods) await Node.UntilLogAsync(pod, "two");
 
-        Agent.Api.IsAway = true;
+        Agent.Api.IsUnavailable = true;
         try
         {
             foreach (var pod in pods) await File.WriteAllTextAsync($"{Node.DirectoryOf(pod)}/volumes/v/stop", "");
@@ -92,7 +92,7 @@ public abstract class VolumeTests(AgentRuntime runtime) : RuntimeTests(runtime)
         }
         finally
         {
-            Agent.Api.IsAway = false;
+            Agent.Api.IsUnavailable = false;
         }
     }
 

@@ -32,7 +32,7 @@ public sealed class SessionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_program_has_the_variables_of_its_container_and_tells_how_it_ended()
+    public async Task An_exec_has_the_environment_of_its_container_and_reports_its_exit_code()
     {
         using var session = await OpenAsync(Run("sh", "-c", "cat; echo $COLOUR; echo wrong >&2; exit 3"));
         await FakeStreams.SendAsync(session, PodSession.Input, "typed\n");
@@ -45,7 +45,7 @@ public sealed class SessionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_program_with_a_terminal_knows_its_size_and_ends_by_its_keys()
+    public async Task An_exec_with_a_terminal_gets_its_size_and_can_be_ended_from_the_keyboard()
     {
         using var session = await OpenAsync(Run("sh") with { HasTerminal = true });
         await FakeStreams.SendAsync(session, PodSession.Resize, """{"Width":101,"Height":32}""");
@@ -56,7 +56,7 @@ public sealed class SessionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_program_that_is_not_there_is_named()
+    public async Task A_missing_executable_is_named()
     {
         using var session = await OpenAsync(Run("no-such-program"));
         Assert.Contains("exec: \\u0022no-such-program\\u0022: executable file not found in $PATH",
@@ -64,19 +64,19 @@ public sealed class SessionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_container_that_does_not_run_is_refused()
+    public async Task A_container_that_does_not_run_is_rejected()
     {
         _agent.Api.AddPod("b", Sh("exit 0"));
         await _agent.UntilAsync("b", "Succeeded");
-        var (session, refusal) = await _streams.OpenSessionAsync(_stream, Run("ls") with { PodUid = UidOf("b") });
+        var (session, rejection) = await _streams.OpenSessionAsync(_stream, Run("ls") with { PodUid = UidOf("b") });
         session.Dispose();
-        Assert.Equal("unable to upgrade connection: container not found (\"main\")", refusal!.Message);
+        Assert.Equal("unable to upgrade connection: container not found (\"main\")", rejection!.Message);
     }
 
     private async Task<WebSocket> OpenAsync(SessionRequest request)
     {
-        var (session, refusal) = await _streams.OpenSessionAsync(_stream, request);
-        Assert.Null(refusal);
+        var (session, rejection) = await _streams.OpenSessionAsync(_stream, request);
+        Assert.Null(rejection);
         return session;
     }
 

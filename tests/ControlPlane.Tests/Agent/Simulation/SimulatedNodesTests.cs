@@ -18,7 +18,7 @@ public sealed class SimulatedNodesTests
     private const int PodCount = 1000;
 
     [Fact]
-    public async Task One_agent_plays_two_hundred_nodes_and_a_thousand_pods()
+    public async Task One_agent_simulates_two_hundred_nodes_and_a_thousand_pods()
     {
         await using var agent = new TestAgent(change: Simulate);
         await agent.Host.StartAsync(default);
@@ -47,7 +47,7 @@ public sealed class SimulatedNodesTests
     }
 
     [Fact]
-    public async Task A_service_runs_until_it_is_deleted_and_pods_of_strangers_are_left_alone()
+    public async Task A_service_runs_until_it_is_deleted_and_pods_on_other_nodes_are_ignored()
     {
         await using var agent = new TestAgent(change: Simulate);
         await agent.Host.StartAsync(default);
@@ -60,7 +60,7 @@ public sealed class SimulatedNodesTests
     }
 
     [Fact]
-    public async Task A_pod_created_with_its_node_says_that_it_is_scheduled()
+    public async Task A_pod_created_with_a_nodeName_is_reported_as_scheduled()
     {
         await using var agent = new TestAgent(change: Simulate);
         await agent.Host.StartAsync(default);
@@ -76,23 +76,23 @@ public sealed class SimulatedNodesTests
     }
 
     [Fact]
-    public async Task A_deleted_pod_goes_although_other_writers_were_faster()
+    public async Task A_deleted_pod_is_removed_despite_write_conflicts()
     {
         await using var agent = new TestAgent(change: Simulate);
         await agent.Host.StartAsync(default);
         agent.Api.AddPod("web", Spec("Always"), node: "sim-00001");
         await agent.UntilAsync("web", "Running");
-        var refusals = 2;
-        agent.Api.Refuse = (verb, key) => verb == "delete" && Interlocked.Decrement(ref refusals) >= 0
+        var rejections = 2;
+        agent.Api.Reject = (verb, key) => verb == "delete" && Interlocked.Decrement(ref rejections) >= 0
             ? ApiErrors.StaleConflict(key.Resource, key.Name)
             : null;
         agent.Api.DeletePod("web", 30);
         await TestAgent.UntilAsync(() => agent.Pod("web") is null, () => agent.Dump("web"));
-        Assert.True(refusals < 0);
+        Assert.True(rejections < 0);
     }
 
     [Fact]
-    public async Task A_pod_that_a_server_called_unready_is_ready_again()
+    public async Task A_pod_marked_not_ready_by_a_server_becomes_ready_again()
     {
         await using var agent = new TestAgent(change: Simulate);
         await agent.Host.StartAsync(default);
@@ -106,7 +106,7 @@ public sealed class SimulatedNodesTests
     }
 
     [Fact]
-    public async Task A_new_agent_plays_on_from_what_the_api_shows()
+    public async Task A_new_agent_resumes_from_the_status_in_the_api()
     {
         var api = new TestApi();
         var first = new TestAgent(api, change: Simulate);
@@ -131,7 +131,7 @@ public sealed class SimulatedNodesTests
     [Theory]
     [InlineData("cpu")]
     [InlineData("cpu=many")]
-    public void A_capacity_that_is_none_says_what_would_be(string text) =>
+    public void An_invalid_capacity_error_shows_the_expected_form(string text) =>
         Assert.Contains("such as", Assert.Throws<FormatException>(() => NodeCapacity.Parse(text)).Message);
 
     private static AgentOptions Simulate(AgentOptions options) => options with

@@ -11,7 +11,7 @@ namespace ControlPlane.Tests.Agent.Streams;
 /// <summary>The server's end of an agent's streams: WebSockets over loopback, without the HTTP upgrade.</summary>
 internal sealed class FakeStreams : IDisposable
 {
-    private static readonly TimeSpan Patience = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(20);
 
     private readonly TcpListener _listener = new(IPAddress.Loopback, 0);
     private readonly SemaphoreSlim _accepted = new(0);
@@ -30,19 +30,19 @@ internal sealed class FakeStreams : IDisposable
     /// <summary>Returns the next stream that the agent opens.</summary>
     public async Task<WebSocket> NextAsync()
     {
-        Assert.True(await _accepted.WaitAsync(Patience), "the agent opened no stream");
+        Assert.True(await _accepted.WaitAsync(WaitTimeout), "the agent opened no stream");
         lock (_gate) return _sockets.Dequeue();
     }
 
     /// <summary>Reads one complete message: JSON, or the log bytes that follow a request ID.</summary>
     public static async Task<(AgentStreamMessage? Message, byte[] Bytes)> ReceiveAsync(WebSocket socket)
     {
-        using var patience = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(WaitTimeout);
         using var whole = new MemoryStream();
         var part = new byte[1 << 16];
         while (true)
         {
-            var received = await socket.ReceiveAsync(part.AsMemory(), patience.Token);
+            var received = await socket.ReceiveAsync(part.AsMemory(), timeout.Token);
             whole.Write(part, 0, received.Count);
             if (!received.EndOfMessage) continue;
             var bytes = whole.ToArray();
@@ -53,7 +53,7 @@ internal sealed class FakeStreams : IDisposable
     }
 
     /// <summary>Requests a log and reads it to the end.</summary>
-    public static async Task<(string Text, AgentRefusal? Refusal)> ReadLogAsync(WebSocket socket, LogRequest request)
+    public static async Task<(string Text, AgentRefusal? Rejection)> ReadLogAsync(WebSocket socket, LogRequest request)
     {
         await SendAsync(socket, new() { OpenLog = request });
         var text = new StringBuilder();
@@ -68,15 +68,15 @@ internal sealed class FakeStreams : IDisposable
     /// <summary>Requests a session as a server does.</summary>
     /// <param name="stream">The agent's stream, after its hello.</param>
     /// <returns>The session's socket, and the rejection or null.</returns>
-    public async Task<(WebSocket Session, AgentRefusal? Refusal)> OpenSessionAsync(
+    public async Task<(WebSocket Session, AgentRefusal? Rejection)> OpenSessionAsync(
         WebSocket stream, SessionRequest request)
     {
         await SendAsync(stream, new() { DialSession = "k" });
         var session = await NextAsync();
         await session.SendAsync(JsonSerializer.SerializeToUtf8Bytes(request, PodSessionJson.Default.SessionRequest),
             WebSocketMessageType.Text, endOfMessage: true, CancellationToken.None);
-        var (_, answer) = await ReceiveMessageAsync(session);
-        return (session, JsonSerializer.Deserialize(answer, PodSessionJson.Default.SessionAnswer)!.Refusal);
+        var (_, response) = await ReceiveMessageAsync(session);
+        return (session, JsonSerializer.Deserialize(response, PodSessionJson.Default.SessionAnswer)!.Refusal);
     }
 
     /// <summary>Sends a message on an agent's stream.</summary>
@@ -107,12 +107,12 @@ internal sealed class FakeStreams : IDisposable
 
     private static async Task<(bool IsClosed, byte[] Bytes)> ReceiveMessageAsync(WebSocket socket)
     {
-        using var patience = new CancellationTokenSource(Patience);
+        using var timeout = new CancellationTokenSource(WaitTimeout);
         using var whole = new MemoryStream();
         var part = new byte[1 << 16];
         while (true)
         {
-            var received = await socket.ReceiveAsync(part.AsMemory(), patience.Token);
+            var received = await socket.ReceiveAsync(part.AsMemory(), timeout.Token);
             whole.Write(part, 0, received.Count);
             if (received.EndOfMessage) return (received.MessageType == WebSocketMessageType.Close, whole.ToArray());
         }

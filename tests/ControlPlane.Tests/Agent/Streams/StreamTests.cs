@@ -19,14 +19,14 @@ public sealed class StreamTests
         await agent.UntilAsync("a", "Succeeded");
         using var stream = await streams.NextAsync();
         Assert.Equal(["n1"], (await FakeStreams.ReceiveAsync(stream)).Message!.Hello!.Nodes);
-        var (text, refusal) = await FakeStreams.ReadLogAsync(stream,
+        var (text, rejection) = await FakeStreams.ReadLogAsync(stream,
             Request(agent, "a") with { SinceSeconds = 100_000_000_000 });
-        Assert.Null(refusal);
+        Assert.Null(rejection);
         Assert.Equal("first\n", text);
     }
 
     [Fact]
-    public async Task An_agent_whose_nodes_fill_several_messages_names_them_in_messages_that_a_server_takes()
+    public async Task A_long_node_list_is_split_into_messages_within_the_server_limit()
     {
         const int NodeCount = 10_000;
         using var streams = new FakeStreams();
@@ -50,13 +50,13 @@ public sealed class StreamTests
     }
 
     [Fact]
-    public async Task An_agent_beats_at_once_when_its_last_node_is_registered()
+    public async Task An_agent_sends_a_heartbeat_as_soon_as_its_last_node_is_registered()
     {
         using var streams = new FakeStreams();
         await using var agent = new TestAgent(
             change: options => streams.Attach(options) with { Runtime = AgentRuntime.Simulated, SimulatedNodes = 2 });
         var late = agent.Host.NodeNames.First();
-        agent.Api.Refuse = (_, key) => key.Name == late ? ApiErrors.Forbidden(key.Resource, key.Name, "not yet") : null;
+        agent.Api.Reject = (_, key) => key.Name == late ? ApiErrors.Forbidden(key.Resource, key.Name, "not yet") : null;
         await agent.Host.StartAsync(default);
         using var stream = await streams.NextAsync();
         Assert.NotNull((await FakeStreams.ReceiveAsync(stream)).Message!.Hello);
@@ -64,14 +64,14 @@ public sealed class StreamTests
         await FakeStreams.SendAsync(stream, new() { Settings = new(NodeGraceSeconds: 100_000) });
         Assert.NotNull((await FakeStreams.ReceiveAsync(stream)).Message!.Beat);
 
-        agent.Api.Refuse = (_, _) => null;
+        agent.Api.Reject = (_, _) => null;
 
         Assert.Contains(late, (await FakeStreams.ReceiveAsync(stream)).Message!.Beat!.Nodes);
         Assert.True(agent.Host.WhenRegistered.IsCompletedSuccessfully);
     }
 
     [Fact]
-    public async Task A_stream_that_the_server_closes_at_once_is_opened_again_more_and_more_seldom()
+    public async Task A_stream_that_the_server_closes_immediately_reconnects_with_backoff()
     {
         var time = new FakeTimeProvider();
         using var streams = new FakeStreams();

@@ -19,15 +19,15 @@ public sealed class UsageTests
     {
         const string Line = "4711 (a) R 1 (b) S 1 4700 4699 0 -1 4194304 100 0 0 0 150 50 20 10 20 0 1 0 3000"
             + " 8192000 0 18446744073709551615 1 1 0 0 0 0 0 0 0 0 0 0 17 1 0 0 0 0 0";
-        var (session, used) = MachineSample.Parse(Line, "2000 256 200 30 0 90 0", pageBytes: 4096);
+        var (session, used) = HostSample.Parse(Line, "2000 256 200 30 0 90 0", pageBytes: 4096);
         Assert.Equal(4699, session);
         Assert.Equal(new(TimeSpan.FromSeconds(2.3), 1024 * 1024, TimeSpan.FromSeconds(30)), used);
     }
 
     [Fact]
-    public void Waiting_for_disks_is_no_work()
+    public void Iowait_does_not_count_as_busy()
     {
-        Assert.Equal(TimeSpan.FromSeconds(1.5), MachineSample.BusyIn("cpu  100 10 20 9999 500 5 15 0 0 0"));
+        Assert.Equal(TimeSpan.FromSeconds(1.5), HostSample.BusyIn("cpu  100 10 20 9999 500 5 15 0 0 0"));
     }
 
     [Fact]
@@ -45,7 +45,7 @@ public sealed class UsageTests
     }
 
     [Fact]
-    public async Task A_server_is_told_what_a_running_pod_uses()
+    public async Task The_usage_of_a_running_pod_is_reported_to_a_server()
     {
         using var streams = new FakeStreams();
         await using var agent = new TestAgent(change: streams.Attach);
@@ -56,13 +56,13 @@ public sealed class UsageTests
         await UntilAsync(() => agent.Log("a").Contains("up", StringComparison.Ordinal), () => agent.Dump("a"));
         using var stream = await streams.NextAsync();
         _ = await FakeStreams.ReceiveAsync(stream);
-        var report = await AskAsync(stream, null);
+        var report = await RequestUsageAsync(stream, null);
         Assert.NotEqual("0", Assert.Single(report.Nodes).Usage.Memory);
         var pod = Assert.Single(report.Pods);
         Assert.Equal((string)agent.Pod("a")!["metadata"]!["uid"]!, pod.Uid);
         Assert.Equal("main", Assert.Single(pod.Containers).Name);
         Assert.NotEqual("0", pod.Containers[0].Usage.Memory);
-        Assert.Empty((await AskAsync(stream, "another")).Nodes);
+        Assert.Empty((await RequestUsageAsync(stream, "another")).Nodes);
     }
 
     [Fact]
@@ -81,31 +81,31 @@ public sealed class UsageTests
         await agent.UntilAsync("a", "Running");
         using var stream = await streams.NextAsync();
         _ = await FakeStreams.ReceiveAsync(stream);
-        var report = await AskAsync(stream, null);
+        var report = await RequestUsageAsync(stream, null);
         Assert.Equal(["0", "1500m"], report.Nodes.OrderBy(node => node.Name).Select(node => node.Usage.Cpu));
         Assert.Equal("1Gi", Assert.Single(report.Pods).Containers[0].Usage.Memory);
     }
 
-    private static MachineSample Sample(TimeSpan at, SessionSample session) =>
+    private static HostSample Sample(TimeSpan at, SessionSample session) =>
         new(at, TimeSpan.Zero, 0, new Dictionary<int, SessionSample> { [7] = session });
 
-    private static async Task<UsageReport> AskAsync(WebSocket stream, string? node)
+    private static async Task<UsageReport> RequestUsageAsync(WebSocket stream, string? node)
     {
         var question = JsonSerializer.SerializeToUtf8Bytes(
             new() { ReadUsage = new(5, node) }, AgentStreamJson.Default.AgentStreamMessage);
         await stream.SendAsync(question, WebSocketMessageType.Text, endOfMessage: true, CancellationToken.None);
-        var answer = new List<byte>();
+        var response = new List<byte>();
         while (true)
         {
             var (message, bytes) = await FakeStreams.ReceiveAsync(stream);
             if (message?.End is not { } end)
             {
-                answer.AddRange(bytes);
+                response.AddRange(bytes);
                 continue;
             }
 
             Assert.Null(end.Status);
-            return JsonSerializer.Deserialize([.. answer], UsageReportJson.Default.UsageReport)!;
+            return JsonSerializer.Deserialize([.. response], UsageReportJson.Default.UsageReport)!;
         }
     }
 }

@@ -8,7 +8,7 @@ public sealed class AtomicWriterTests : IDisposable
 {
     private readonly string _volume = Directory.CreateTempSubdirectory("volume-").FullName;
 
-    public void Dispose() => FolderRemoval.Delete(_volume);
+    public void Dispose() => RecursiveDelete.Delete(_volume);
 
     [Fact]
     public void An_update_swaps_the_data_link_and_removes_dropped_keys()

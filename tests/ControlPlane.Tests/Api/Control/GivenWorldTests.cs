@@ -13,7 +13,7 @@ public sealed class GivenWorldTests
     private static readonly Pod Owner = new() { Metadata = new() { Name = "hello", Namespace = "ns", Uid = "u1" } };
 
     [Fact]
-    public void A_plan_that_was_carried_out_wants_nothing_more()
+    public void An_applied_plan_produces_no_further_writes()
     {
         var world = World.Of(Owner);
         var plan = new Plan().Own(Owner, Page("one"), Other);
@@ -24,7 +24,7 @@ public sealed class GivenWorldTests
     }
 
     [Fact]
-    public void A_child_is_corrected_by_its_difference_and_forgotten_ones_are_deleted()
+    public void A_drifted_child_is_patched_and_undeclared_children_are_deleted()
     {
         var world = World.Of(Owner).After(new Plan().Own(Owner, Page("one"), Other));
         var plan = new Plan().Own(Owner, Page("two")).Settle(world);
@@ -36,7 +36,7 @@ public sealed class GivenWorldTests
     }
 
     [Fact]
-    public void A_status_is_in_the_next_world()
+    public void A_status_update_is_visible_in_the_next_world()
     {
         var running = Owner with { Status = Owner.Status with { Phase = "Running" } };
         var world = World.Of(Owner).After(new Plan().SetStatus(Owner, running));
@@ -51,22 +51,23 @@ public sealed class GivenWorldTests
     }
 
     [Fact]
-    public void Mistakes_of_a_plan_are_named()
+    public void An_invalid_plan_fails_with_a_specific_error()
     {
         Assert.Equal(
             "configmaps/hello: two objects of kind ConfigMap are named \"hello\": give each a distinct metadata.name",
-            Refusal(Page("one"), Page("two")));
+            Rejection(Page("one"), Page("two")));
         Assert.Equal(
             "configmaps/a: ConfigMap \"a\" is in namespace \"far\", but its owner is in \"ns\": they must be in"
                 + " the same namespace",
-            Refusal(new ConfigMap { Metadata = new() { Name = "a", Namespace = "far" } }));
+            Rejection(new ConfigMap { Metadata = new() { Name = "a", Namespace = "far" } }));
         Assert.Equal(
             "priorityclasses.scheduling.k8s.io/p: PriorityClass \"p\" is cluster-scoped, so an object in \"ns\""
                 + " cannot own it",
-            Refusal(new Manifest(PriorityClass.Resource, new() { ["metadata"] = new JsonObject { ["name"] = "p" } })));
+            Rejection(
+                new Manifest(PriorityClass.Resource, new() { ["metadata"] = new JsonObject { ["name"] = "p" } })));
     }
 
-    private static string Refusal(params IResource[] children) =>
+    private static string Rejection(params IResource[] children) =>
         Assert.Throws<InvalidOperationException>(() => World.Of(Owner).After(new Plan().Own(Owner, children))).Message;
 
     private static ConfigMap Other => new() { Metadata = new() { Name = "other" } };

@@ -44,7 +44,7 @@ public sealed class RuleTests
     }
 
     [Fact]
-    public void All_broken_rules_are_told_at_once_in_Kubernetes_words()
+    public void All_failed_rules_are_reported_at_once_with_Kubernetes_messages()
     {
         var schema = With(
             "self.replicas > 0", """{"rule":"self.replicas < 0","message":"must be below zero"}""",
@@ -61,7 +61,7 @@ public sealed class RuleTests
     }
 
     [Fact]
-    public void A_rule_stands_anywhere_in_the_schema()
+    public void A_rule_may_appear_anywhere_in_the_schema()
     {
         var schema = (JsonObject)JsonNode.Parse(Schema)!;
         Add(schema["properties"]!["stateCounts"]!["additionalProperties"]!, "self > 0");
@@ -73,7 +73,7 @@ public sealed class RuleTests
     }
 
     [Fact]
-    public void A_rule_with_oldSelf_is_about_changes()
+    public void A_rule_with_oldSelf_is_a_transition_rule()
     {
         var schema = (JsonObject)JsonNode.Parse(Schema)!;
         Add(schema["properties"]!["replicas"]!, "self >= oldSelf");
@@ -99,7 +99,7 @@ public sealed class RuleTests
     }
 
     [Fact]
-    public void What_broke_a_new_rule_before_may_stay_as_it_is()
+    public void An_unchanged_value_may_violate_a_new_rule()
     {
         var schema = (JsonObject)JsonNode.Parse(Schema)!;
         Add(schema["properties"]!["health"]!, "self == 'ok'");
@@ -124,7 +124,7 @@ public sealed class RuleTests
     [InlineData("""{"rule":"true","messageExpression":"1"}""", "must evaluate to a string")]
     [InlineData("""{"rule":"true","reason":"Wrong"}""", "Unsupported value: \"Wrong\"")]
     [InlineData("""{"rule":"true","fieldPath":".nope"}""", "fieldPath must be a valid path")]
-    public void A_wrong_rule_is_refused_with_its_place_and_a_remedy(string entry, string problem)
+    public void An_invalid_rule_is_rejected_with_its_path_and_a_fix(string entry, string problem)
     {
         var errors = new FieldErrors();
         new RuleReader(errors).Read(With(entry), "schema");
@@ -132,7 +132,7 @@ public sealed class RuleTests
     }
 
     [Fact]
-    public void Elements_that_cannot_be_told_apart_have_no_old_selves()
+    public void Uncorrelatable_items_cannot_use_oldSelf()
     {
         var schema = (JsonObject)JsonNode.Parse(Schema)!;
         Add(schema["properties"]!["list1"]!["items"]!, "self == oldSelf");
@@ -142,7 +142,7 @@ public sealed class RuleTests
     }
 
     [Fact]
-    public void Rules_that_take_long_are_given_up()
+    public void Expensive_rules_exhaust_the_cost_budget()
     {
         var names = string.Join(',', Enumerable.Range(0, 2_000).Select(number => $"\"{number}\""));
         var schema = With("self.names.all(a, self.names.all(b, a + b != ''))");

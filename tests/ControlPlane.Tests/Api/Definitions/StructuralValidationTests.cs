@@ -29,7 +29,8 @@ public sealed class StructuralValidationTests
         "Invalid value: \"boolean\": x in body must be of type integer,string: \"boolean\"")]
     [InlineData("""{"type":"string","oneOf":[{"minLength":1},{"minLength":2}]}""", "\"ab\"",
         "Invalid value: \"ab\": \"x\" must validate one and only one schema (oneOf). Found 2 valid alternatives")]
-    public void A_value_is_refused_in_a_real_servers_words(string schema, string value, string message) =>
+    public void An_invalid_value_is_rejected_with_the_kube_apiserver_message(
+        string schema, string value, string message) =>
         Assert.Equal([message], ErrorsOf(schema, value).Select(error => error.Message));
 
     [Theory]
@@ -39,10 +40,10 @@ public sealed class StructuralValidationTests
     [InlineData("""{"type":"string","format":"cidr"}""", "\"10.0.0.0/8\"")]
     [InlineData("""{"type":"string","format":"duration"}""", "\"1h30m\"")]
     [InlineData("""{"type":"string","anyOf":[{"minLength":5},{"maxLength":2}]}""", "\"ab\"")]
-    public void A_value_that_fits_is_taken(string schema, string value) => Assert.Empty(ErrorsOf(schema, value));
+    public void A_valid_value_is_accepted(string schema, string value) => Assert.Empty(ErrorsOf(schema, value));
 
     [Fact]
-    public void Elements_of_a_map_list_differ_in_their_keys()
+    public void Items_of_a_map_list_must_have_unique_keys()
     {
         var errors = ErrorsOf("""
             {"type":"array","x-kubernetes-list-type":"map","x-kubernetes-list-map-keys":["name"],

@@ -17,18 +17,18 @@ public sealed class DocumentReaderTests
     private static readonly ResourceDescriptor Secrets = KindTable.Served.Get(new("", "v1", "Secret"));
 
     [Fact]
-    public void Unknown_fields_are_refused_when_strict_by_path_and_with_the_nearest_known_name()
+    public void Unknown_fields_are_rejected_when_strict_by_path_and_with_the_nearest_known_name()
     {
-        var refusal = Refused(
+        var rejection = Rejected(
             """{"spec":{"parallelsm":3,"template":{"spec":{"containers":[{"name":"c","imagee":"b"}]}}}}""", Jobs);
         Assert.Equal(
             "Job in version \"v1\" cannot be handled as a Job: strict decoding error: unknown field \"spec.parallelsm\" (did you mean \"parallelism\"?), "
             + "unknown field \"spec.template.spec.containers[0].imagee\" (did you mean \"image\"?)",
-            refusal.Message);
+            rejection.Message);
     }
 
     [Fact]
-    public void Unknown_fields_are_warned_about_in_a_real_servers_words_and_pruned()
+    public void Unknown_fields_are_pruned_with_the_kube_apiserver_warning()
     {
         var (document, warnings) = Clean("""{"spec":{"parallelsm":3,"parallelism":2}}""", Jobs, FieldValidation.Warn);
         Assert.Equal(["unknown field \"spec.parallelsm\""], warnings);
@@ -36,7 +36,7 @@ public sealed class DocumentReaderTests
     }
 
     [Fact]
-    public void Unknown_fields_are_pruned_without_a_word_when_asked_to_ignore()
+    public void Unknown_fields_are_pruned_silently_with_Ignore()
     {
         var (document, warnings) = Clean("""{"spec":{"parallelsm":3},"nonsense":{}}""", Jobs, FieldValidation.Ignore);
         Assert.Empty(warnings);
@@ -44,13 +44,13 @@ public sealed class DocumentReaderTests
     }
 
     [Fact]
-    public void Duplicate_fields_are_seen_and_the_last_one_wins()
+    public void Duplicate_fields_are_detected_and_the_last_one_wins()
     {
         var (document, warnings) = Clean("""{"spec":{"parallelism":1,"parallelism":2}}""", Jobs, FieldValidation.Warn);
         Assert.Equal(["duplicate field \"spec.parallelism\""], warnings);
         Assert.Equal(2, (int)document["spec"]!["parallelism"]!);
         Assert.Contains("strict decoding error: duplicate field \"spec.parallelism\"",
-            Refused("""{"spec":{"parallelism":1,"parallelism":2}}""", Jobs).Message, StringComparison.Ordinal);
+            Rejected("""{"spec":{"parallelism":1,"parallelism":2}}""", Jobs).Message, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -68,35 +68,36 @@ public sealed class DocumentReaderTests
     [InlineData("""{"metadata":{"labels":{"a":true}}}""",
         "json: cannot unmarshal bool into field metadata.labels[a] of type string")]
     [InlineData("""{"metadata":{"creationTimestamp":"soon"}}""", "parsing time \"soon\" as \"2006-01-02T15:04:05Z\" in field metadata.creationTimestamp: write it in that form (RFC 3339)")]
-    public void A_wrong_type_is_refused_with_the_field_and_the_remedy(string text, string problem)
+    public void A_wrong_type_is_rejected_with_the_field_and_the_remedy(string text, string problem)
     {
-        var refusal = Refused(text, Jobs);
-        Assert.Equal((400, "BadRequest"), (refusal.Status.Code, refusal.Status.Reason));
-        Assert.Equal($"Job in version \"v1\" cannot be handled as a Job: {problem}", refusal.Message);
+        var rejection = Rejected(text, Jobs);
+        Assert.Equal((400, "BadRequest"), (rejection.Status.Code, rejection.Status.Reason));
+        Assert.Equal($"Job in version \"v1\" cannot be handled as a Job: {problem}", rejection.Message);
     }
 
     [Fact]
-    public void A_wrong_quantity_is_refused_with_the_field()
+    public void A_wrong_quantity_is_rejected_with_the_field()
     {
-        var refusal = Refused("""{"spec":{"containers":[{"name":"c","resources":{"requests":{"cpu":"1x"}}}]}}""", Pods);
+        var rejection = Rejected(
+            """{"spec":{"containers":[{"name":"c","resources":{"requests":{"cpu":"1x"}}}]}}""", Pods);
         Assert.StartsWith(
             "Pod in version \"v1\" cannot be handled as a Pod: quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$': "
             + "spec.containers[0].resources.requests[cpu] is \"1x\"",
-            refusal.Message,
+            rejection.Message,
             StringComparison.Ordinal);
     }
 
     [Fact]
-    public void Another_kind_than_the_paths_is_refused_with_both_names()
+    public void A_kind_that_does_not_match_the_path_is_rejected_with_both_names()
     {
-        var refusal = Refused("""{"apiVersion":"v1","kind":"Pod"}""", Jobs);
+        var rejection = Rejected("""{"apiVersion":"v1","kind":"Pod"}""", Jobs);
         Assert.StartsWith(
             "Pod in version \"v1\" cannot be handled as a Job: this path takes apiVersion \"batch/v1\", kind \"Job\"",
-            refusal.Message, StringComparison.Ordinal);
+            rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]
-    public void Values_get_their_canonical_spelling_and_nulls_leave()
+    public void Values_are_canonicalized_and_nulls_are_dropped()
     {
         var (pod, _) = Clean("""
             {"metadata":{"creationTimestamp":null,"annotations":{"a":null}},"spec":{"nodeName":null,"containers":[{"name":"c","args":["a",null],
@@ -121,7 +122,7 @@ public sealed class DocumentReaderTests
     public void Secret_data_must_be_base64()
     {
         Assert.Contains("illegal base64 data in field data[k]",
-            Refused("""{"data":{"k":"plain text"}}""", Secrets).Message, StringComparison.Ordinal);
+            Rejected("""{"data":{"k":"plain text"}}""", Secrets).Message, StringComparison.Ordinal);
         Assert.Equal("""{"k":"YWJj"}""",
             Clean("""{"data":{"k":"YW\nJj"}}""", Secrets, FieldValidation.Strict).Document["data"]!.ToJsonString());
     }
@@ -155,12 +156,13 @@ public sealed class DocumentReaderTests
     [InlineData("", "unexpected end of JSON input")]
     [InlineData("   ", "unexpected end of JSON input")]
     [InlineData("{\"a\":\"\\ud800\"}", "not valid UTF-8 or has an unpaired surrogate")]
-    public void What_is_not_a_json_object_is_refused_with_the_place(string text, string problem)
+    public void Input_that_is_not_a_json_object_is_rejected_with_its_position(string text, string problem)
     {
-        var refusal = Assert.Throws<ApiException>(() => DocumentReader.Parse(Encoding.UTF8.GetBytes(text), [], "Job"));
+        var rejection = Assert.Throws<ApiException>(
+            () => DocumentReader.Parse(Encoding.UTF8.GetBytes(text), [], "Job"));
         Assert.StartsWith("the object provided is unrecognized (must be of type Job): couldn't get version/kind; ",
-            refusal.Message, StringComparison.Ordinal);
-        Assert.Contains(problem, refusal.Message, StringComparison.Ordinal);
+            rejection.Message, StringComparison.Ordinal);
+        Assert.Contains(problem, rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -174,7 +176,7 @@ public sealed class DocumentReaderTests
     }
 
     [Fact]
-    public void A_key_repeated_under_a_long_one_is_told_once_and_takes_memory_in_proportion_to_the_body()
+    public void A_duplicate_under_a_long_key_is_reported_once_and_uses_linear_memory()
     {
         // Each duplicate's path contains the long key. Without truncation, a 60 KB body would allocate a gigabyte.
         var body = Encoding.UTF8.GetBytes($"{{\"{new string('k', 30_000)}\":{{{string.Join(',', Enumerable.Repeat("\"a\":1", 5_000))}}}}}");
@@ -186,7 +188,7 @@ public sealed class DocumentReaderTests
     }
 
     [Fact]
-    public void A_hundred_mistakes_of_a_kind_are_told()
+    public void At_most_100_errors_of_one_type_are_reported()
     {
         var fields = string.Join(',', Enumerable.Range(0, 300).Select(i => $"\"x{i}\":0,\"x{i}\":1"));
         var (_, warnings) = Clean($"{{{fields}}}", Jobs, FieldValidation.Warn);
@@ -195,7 +197,7 @@ public sealed class DocumentReaderTests
     }
 
     [Fact]
-    public void A_body_of_too_many_values_is_refused()
+    public void A_body_of_too_many_values_is_rejected()
     {
         var body = Encoding.UTF8.GetBytes(
             $"{{\"a\":[{string.Join(',', Enumerable.Repeat("[]", DocumentReader.ValueCountMax))}]}}");
@@ -203,7 +205,7 @@ public sealed class DocumentReaderTests
     }
 
     [Fact]
-    public void Cut_and_flipped_bytes_give_a_document_or_a_refusal_and_cleaning_twice_changes_nothing()
+    public void Corrupted_input_is_parsed_or_rejected_and_cleaning_is_idempotent()
     {
         var bytes = """{"apiVersion":"batch/v1","kind":"Job","metadata":{"name":"a","labels":{"x":"y"}},"spec":{"parallelism":3,"template":{"spec":{"containers":[{"name":"c","resources":{"limits":{"cpu":"1"}},"ports":[{"containerPort":80}]}]}}}}"""u8.ToArray();
         Gen.Select(Gen.Int[0, bytes.Length], Gen.Int[0, bytes.Length - 1], Gen.Byte).Sample((length, at, flip) =>
@@ -218,9 +220,9 @@ public sealed class DocumentReaderTests
                 DocumentReader.Clean(document, Jobs, FieldValidation.Strict, [], []);
                 Assert.Equal(once, document.ToJsonString());
             }
-            catch (ApiException refusal)
+            catch (ApiException rejection)
             {
-                Assert.Equal(400, refusal.Status.Code);
+                Assert.Equal(400, rejection.Status.Code);
             }
         });
     }
@@ -235,6 +237,6 @@ public sealed class DocumentReaderTests
         return (document, warnings);
     }
 
-    private static ApiException Refused(string text, ResourceDescriptor resource) =>
+    private static ApiException Rejected(string text, ResourceDescriptor resource) =>
         Assert.Throws<ApiException>(() => Clean(text, resource, FieldValidation.Strict));
 }

@@ -13,7 +13,7 @@ public sealed class JsonSearchTests
     [InlineData(true)]
     public void A_search_finds_what_a_parser_finds(bool isIndented)
     {
-        var chance = new Random(1);
+        var random = new Random(1);
         var options = new JsonSerializerOptions
         {
             WriteIndented = isIndented,
@@ -30,23 +30,23 @@ public sealed class JsonSearchTests
                 Assert.Equal(member.Value.GetRawText(), Encoding.UTF8.GetString(found));
                 Assert.Equal(member.Value.ValueKind == JsonValueKind.String ? member.Value.GetString() : "",
                     JsonSearch.TextOf(found));
-                var other = JsonSearch.Find(json, Encoding.UTF8.GetBytes(members[chance.Next(members.Count)].Name));
+                var other = JsonSearch.Find(json, Encoding.UTF8.GetBytes(members[random.Next(members.Count)].Name));
                 Assert.True(found == JsonSearch.FindBehind(json, other, Encoding.UTF8.GetBytes(member.Name)));
             }
 
-            var some = members.Where(_ => chance.Next(2) == 0).Select(member => member.Name);
+            var some = members.Where(_ => random.Next(2) == 0).Select(member => member.Name);
             CheckCopyWithout(json, [.. some, "absent"]);
         }
 
-        string Text() => chance.GetString("\"\\\\{}[]|,: aé\n", chance.Next(12));
+        string Text() => random.GetString("\"\\\\{}[]|,: aé\n", random.Next(12));
 
         JsonObject Members(int depth) =>
-            new(Enumerable.Range(0, chance.Next(6)).ToDictionary(index => Text() + index, _ => Value(depth - 1)));
+            new(Enumerable.Range(0, random.Next(6)).ToDictionary(index => Text() + index, _ => Value(depth - 1)));
 
-        JsonNode? Value(int depth) => chance.Next(depth > 0 ? 6 : 4) switch
+        JsonNode? Value(int depth) => random.Next(depth > 0 ? 6 : 4) switch
         {
             0 => null,
-            1 => chance.Next() - 0.5,
+            1 => random.Next() - 0.5,
             2 or 3 => Text(),
             4 => new JsonArray(Value(depth - 1), Value(depth - 1)),
             _ => Members(depth),
@@ -54,7 +54,7 @@ public sealed class JsonSearchTests
     }
 
     [Fact]
-    public void Backslashes_and_brackets_count_rightly_at_every_place_of_a_block()
+    public void Backslashes_and_brackets_are_handled_at_every_offset_of_a_block()
     {
         for (var lead = 0; lead < 70; lead++)
         {

@@ -12,9 +12,9 @@ public sealed partial class ApiErrorsTests
 {
     private static readonly ResourceDescriptor Jobs = KindTable.Served.Get(new("batch", "v1", "Job"));
 
-    public static TheoryData<string> Factories => [.. Makers.Select(maker => maker.Name)];
+    public static TheoryData<string> Factories => [.. FactoryMethods.Select(maker => maker.Name)];
 
-    private static IEnumerable<MethodInfo> Makers =>
+    private static IEnumerable<MethodInfo> FactoryMethods =>
         typeof(ApiErrors).GetMethods(BindingFlags.Public | BindingFlags.Static);
 
     [Theory]
@@ -27,7 +27,7 @@ public sealed partial class ApiErrorsTests
 
     [Fact]
     public void Every_documented_error_exists() =>
-        Assert.Equal(Makers.Select(maker => $"`{maker.Name}`").Order(StringComparer.Ordinal),
+        Assert.Equal(FactoryMethods.Select(maker => $"`{maker.Name}`").Order(StringComparer.Ordinal),
             Rows().Select(row => row[0]).Order(StringComparer.Ordinal));
 
     [Theory]
@@ -40,7 +40,7 @@ public sealed partial class ApiErrorsTests
     }
 
     [Fact]
-    public void No_refusal_is_made_outside_the_table()
+    public void No_error_is_created_outside_ApiErrors()
     {
         // ApiErrors itself, and code that forwards an error from a server or agent.
         string[] exempt =
@@ -54,7 +54,7 @@ public sealed partial class ApiErrorsTests
     }
 
     [Fact]
-    public void A_refusal_looks_as_a_real_servers()
+    public void An_error_body_matches_kube_apiserver()
     {
         var errors = new FieldErrors();
         errors.Invalid("spec.parallelism", "-1", "must be greater than or equal to 0");
@@ -79,19 +79,19 @@ public sealed partial class ApiErrorsTests
     }
 
     [Fact]
-    public void A_hundred_errors_are_told_and_the_rest_is_counted()
+    public void The_first_100_errors_are_listed_and_the_rest_are_counted()
     {
         var errors = new FieldErrors();
         for (var i = 0; i < 250; i++) errors.Invalid($"spec.a[{i}]", new string('x', 100_000), "no");
-        var refusal = ApiErrors.Invalid(Jobs.Kind, new string('n', 100_000), errors);
-        Assert.Equal(100, refusal.Status.Details!.Causes.Length);
-        Assert.EndsWith(", and 150 more]", refusal.Message);
-        Assert.InRange(refusal.Message.Length, 1, 100_000);
+        var rejection = ApiErrors.Invalid(Jobs.Kind, new string('n', 100_000), errors);
+        Assert.Equal(100, rejection.Status.Details!.Causes.Length);
+        Assert.EndsWith(", and 150 more]", rejection.Message);
+        Assert.InRange(rejection.Message.Length, 1, 100_000);
     }
 
     private static ApiException Make(string factory)
     {
-        var maker = Makers.Single(candidate => candidate.Name == factory);
+        var maker = FactoryMethods.Single(candidate => candidate.Name == factory);
         return (ApiException)maker.Invoke(null, [.. maker.GetParameters().Select(Argument)])!;
     }
 

@@ -13,7 +13,7 @@ public sealed class LanguageTests
         var lines = File.ReadAllLines(Path.Combine(AppContext.BaseDirectory, "Api/Expressions/language.txt"))
             .Where(line => line.Length > 0 && line[0] != '#').ToList();
         Assert.True(lines.Count > 200);
-        Assert.Equal("", string.Join('\n', lines.Select(WrongIn).Where(wrong => wrong is not null)));
+        Assert.Equal("", string.Join('\n', lines.Select(MismatchIn).Where(wrong => wrong is not null)));
     }
 
     [Theory]
@@ -25,7 +25,8 @@ public sealed class LanguageTests
     [InlineData("", " + 1", "1", 4_000)]
     [InlineData("", ".a", "a", 5_000)]
     [InlineData("[1].map(x, ", ")", "x", 1_000)]
-    public void A_huge_expression_is_refused_and_ends_no_server(string before, string after, string middle, int count)
+    public void A_huge_expression_is_rejected_without_a_stack_overflow(
+        string before, string after, string middle, int count)
     {
         var text = string.Concat(Enumerable.Repeat(before, count)) + middle
             + string.Concat(Enumerable.Repeat(after, count));
@@ -51,19 +52,19 @@ public sealed class LanguageTests
         var numbers = ListValue.Of([.. Enumerable.Range(0, 1_000).Select(number => (object?)(long)number)]);
         var expression = Expression.Compile(text, [("L", CelType.List(CelType.Int))], out var fault);
         Assert.Null(fault);
-        Assert.Same(Problem.TooCostly, expression!.Run(new(1_000_000), numbers));
+        Assert.Same(CelError.CostLimitExceeded, expression!.Run(new(1_000_000), numbers));
     }
 
     [Fact]
-    public void A_text_does_not_grow_without_bound()
+    public void A_string_does_not_grow_without_bound()
     {
         var text = new string('a', 100_000);
         var expression = Expression.Compile("T.replace('a', T) == ''", [("T", CelType.String)], out _);
-        Assert.Contains("longer than", Assert.IsType<Problem>(expression!.Run(new(1_000_000), text)).Text);
+        Assert.Contains("longer than", Assert.IsType<CelError>(expression!.Run(new(1_000_000), text)).Text);
     }
 
     [Fact]
-    public void A_mistake_is_told_with_its_line_and_column()
+    public void A_compile_error_has_a_line_and_column()
     {
         const string Text = "1 < 2\n  && self.prot > 0";
         var type = CelType.Object([new("port", CelType.Int)]);
@@ -71,7 +72,7 @@ public sealed class LanguageTests
         Assert.Equal("2:10: undefined field 'prot': did you mean 'port'?", fault!.Locate(Text));
     }
 
-    private static string? WrongIn(string line)
+    private static string? MismatchIn(string line)
     {
         var mark = Marks.First(line.Contains);
         var at = line.LastIndexOf(mark, StringComparison.Ordinal);
@@ -81,12 +82,12 @@ public sealed class LanguageTests
             : fault;
         var isRight = (mark, found) switch
         {
-            (" =>", not (Problem or Fault)) => Display(found) == wanted,
-            (" !! ", Problem problem) => problem.Text.Contains(wanted),
-            (" ?? ", Fault mistake) => mistake.Text.Contains(wanted),
+            (" =>", not (CelError or CelCompileError)) => Display(found) == wanted,
+            (" !! ", CelError problem) => problem.Text.Contains(wanted),
+            (" ?? ", CelCompileError mistake) => mistake.Text.Contains(wanted),
             _ => false,
         };
-        return isRight ? null : $"{line}   found: {(found is Problem or Fault ? found : Display(found))}";
+        return isRight ? null : $"{line}   found: {(found is CelError or CelCompileError ? found : Display(found))}";
     }
 
     private static string Display(object? value) => value switch
@@ -94,6 +95,6 @@ public sealed class LanguageTests
         ListValue list => $"[{string.Join(", ", list.Items().Select(Display))}]",
         MapValue map => "{" + string.Join(", ", map.Keys.Select(key =>
             $"{Display(key)}: {Display(map.TryGet(key, out var member) ? member : null)}").Order()) + "}",
-        _ => (string)TextTemplate.Show(value),
+        _ => (string)CelFormatter.Show(value),
     };
 }

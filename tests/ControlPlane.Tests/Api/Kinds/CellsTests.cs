@@ -26,7 +26,8 @@ public class CellsTests
     [InlineData(691_200, "8d")]
     [InlineData(63_072_000, "2y")]
     [InlineData(64_000_000, "2y10d")]
-    public void Durations_show_what_matters(long seconds, string text) => Assert.Equal(text, HumanDuration.Format(TimeSpan.FromSeconds(seconds)));
+    public void Durations_are_formatted_as_kubectl_does(long seconds, string text) =>
+        Assert.Equal(text, HumanDuration.Format(TimeSpan.FromSeconds(seconds)));
 
     [Theory]
     [InlineData("""{"phase":"Pending"}""", "0/1|Pending|0")]
@@ -38,7 +39,7 @@ public class CellsTests
     [InlineData("""{"phase":"Failed","containerStatuses":[{"name":"c","state":{"terminated":{"exitCode":137}}}]}""", "0/1|ExitCode:137|0")]
     [InlineData("""{"phase":"Pending","conditions":[{"type":"PodScheduled","status":"False","reason":"SchedulingGated"}]}""", "0/1|SchedulingGated|0")]
     [InlineData("""{"phase":"Failed","reason":"Evicted"}""", "0/1|Evicted|0")]
-    public void A_pod_shows_the_word_that_explains_most(string status, string cells)
+    public void A_pod_shows_its_most_specific_status_reason(string status, string cells)
     {
         var pod = new JsonObject { ["metadata"] = Metadata("p"), ["spec"] = JsonNode.Parse("""{"containers":[{"name":"c"}]}"""), ["status"] = JsonNode.Parse(status) };
         Assert.Equal($"p|{cells}|2m30s|<none>|<none>|<none>|<none>", Shown("pods", pod));

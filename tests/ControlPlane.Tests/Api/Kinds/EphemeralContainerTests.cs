@@ -16,17 +16,18 @@ public sealed class EphemeralContainerTests
     [InlineData(Own, First + ",{'name':'d','image':'i','targetContainerName':'x'}", "supported values: \"c\"")]
     [InlineData(Own, First + ",{'name':'d','image':'i','ports':[{'containerPort':1}]}", "[1].ports: Forbidden")]
     [InlineData(null, First + ",{'name':'second','image':'i'}", "pod updates may not change")]
-    public void They_are_only_added_and_only_by_their_own_path(string? subresource, string containers, string outcome)
+    public void Ephemeral_containers_can_only_be_added_and_only_through_their_subresource(
+        string? subresource, string containers, string outcome)
     {
         var api = new TestApi();
         var key = api.Create(Pod.Resource,
             Given.Parse("{'metadata':{'name':'p'},'spec':{'containers':[{'name':'c','image':'i'}]}}")).Key;
         api.Patch(key, Given.Parse($"{{'spec':{{'ephemeralContainers':[{First}]}} }}"), Own);
         var more = subresource is null ? "" : "'hostname':'h',";
-        var refusal = Record.Exception(() => api.Patch(
+        var rejection = Record.Exception(() => api.Patch(
             key, Given.Parse($"{{'spec':{{ {more} 'ephemeralContainers':[{containers}]}} }}"), subresource));
         var spec = api.Find(key)!.As<Pod>().Spec;
-        Assert.Contains(outcome, (refusal as ApiException)?.Message
+        Assert.Contains(outcome, (rejection as ApiException)?.Message
             ?? $"{string.Join(' ', spec.EphemeralContainers.Select(one => one.Name))}, {spec.Hostname ?? "no more"}");
     }
 }

@@ -16,7 +16,7 @@ public class ExamplesTests
 
     [Theory]
     [MemberData(nameof(Examples))]
-    public void An_example_is_accepted_as_it_stands(string path)
+    public void An_example_is_accepted_unchanged(string path)
     {
         foreach (var manifest in YamlDocuments.Read(Repository.Read(path), path))
         {

@@ -21,11 +21,11 @@ public class KindRulesTests
 
     public static TheoryData<string> Stored => [.. Facts("defaulting").Select(fact => fact["case"]!.ToString())];
 
-    public static TheoryData<string> Refused => [.. Facts("refusals").Select(fact => fact["case"]!.ToString())];
+    public static TheoryData<string> Rejected => [.. Facts("refusals").Select(fact => fact["case"]!.ToString())];
 
     [Theory]
     [MemberData(nameof(Stored))]
-    public void A_created_object_is_stored_as_a_real_server_stores_it(string name)
+    public void A_created_object_is_stored_as_kube_apiserver_stores_it(string name)
     {
         var fact = Facts("defaulting").Single(fact => fact["case"]!.ToString() == name);
         var (rules, document) = Created(fact);
@@ -33,7 +33,7 @@ public class KindRulesTests
         rules.Validate(document, errors);
         Assert.Empty(errors.All);
         var expected = (JsonObject)fact["stored"]!.DeepClone();
-        LeaveOutAdmission(expected);
+        RemoveAdmittedFields(expected);
         foreach (var field in new[] { "creationTimestamp" }) expected["metadata"]!.AsObject().Remove(field);
         DropNulls(expected);
         DropNulls(document);
@@ -42,7 +42,7 @@ public class KindRulesTests
 
     [Theory]
     [MemberData(nameof(Stored))]
-    public void Defaulting_twice_is_defaulting_once(string name)
+    public void Defaulting_is_idempotent(string name)
     {
         var fact = Facts("defaulting").Single(fact => fact["case"]!.ToString() == name);
         var (rules, document) = Created(fact);
@@ -52,8 +52,8 @@ public class KindRulesTests
     }
 
     [Theory]
-    [MemberData(nameof(Refused))]
-    public void A_wrong_object_is_refused_with_the_causes_of_a_real_server(string name)
+    [MemberData(nameof(Rejected))]
+    public void An_invalid_object_is_rejected_with_the_same_causes_as_in_kube_apiserver(string name)
     {
         var fact = Facts("refusals").Single(fact => fact["case"]!.ToString() == name);
         var (rules, document) = Created(fact);
@@ -101,15 +101,15 @@ public class KindRulesTests
     [InlineData("queue", "spec.managedBy: Invalid value: \"queue\": must be a domain-prefixed path (such as \"acme.io/foo\")")]
     [InlineData("Example.com/queue", "spec.managedBy: Invalid value: \"Example.com/queue\": a lowercase RFC 1123 subdomain")]
     [InlineData("example.com/012345678901234567890123456789012345678901234567890123456789", "spec.managedBy: Too long: may not be more than 63 bytes")]
-    public void A_job_names_its_manager_with_a_domain(string manager, string? refusal)
+    public void A_job_names_its_manager_with_a_domain(string manager, string? rejection)
     {
         var job = Example("""{"metadata":{"name":"j"},"spec":{"template":{"spec":{}}}}""");
         job["spec"]!["managedBy"] = manager;
         var errors = new FieldErrors();
         KindTable.RulesOf(Job.Resource).Validate(job, errors);
         var found = errors.All.Where(error => error.Field == "spec.managedBy").ToList();
-        if (refusal is null) Assert.Empty(found);
-        else Assert.StartsWith(refusal, Assert.Single(found) is { } error ? $"{error.Field}: {error.Message}" : "");
+        if (rejection is null) Assert.Empty(found);
+        else Assert.StartsWith(rejection, Assert.Single(found) is { } error ? $"{error.Field}: {error.Message}" : "");
     }
 
     [Theory]
@@ -118,11 +118,12 @@ public class KindRulesTests
     [InlineData("""{"completionMode":"Indexed","template":{"spec":{}}}""", "spec.completionMode: Invalid value: \"Indexed\": field is immutable")]
     [InlineData("""{"selector":{"matchLabels":{"a":"b"}},"template":{"spec":{}}}""", "spec.selector: Invalid value: {\"matchLabels\":{\"a\":\"b\"}}: field is immutable")]
     [InlineData("""{"parallelism":9,"suspend":true,"backoffLimit":2,"activeDeadlineSeconds":5,"template":{"spec":{}}}""", null)]
-    public void What_a_job_may_change_while_it_runs(string spec, string? refusal)
+    public void Only_mutable_fields_of_a_job_can_be_updated(string spec, string? rejection)
     {
         var existing = Example("""{"metadata":{"name":"j"},"spec":{"template":{"spec":{}}},"status":{"startTime":"2026-01-02T03:04:05Z"}}""");
         var updated = new JsonObject { ["metadata"] = new JsonObject { ["name"] = "j" }, ["spec"] = JsonNode.Parse(spec) };
-        Assert.Equal(refusal, Refusal(errors => KindTable.RulesOf(Job.Resource).ValidateUpdate(updated, existing, null, errors)));
+        Assert.Equal(rejection,
+            Rejection(errors => KindTable.RulesOf(Job.Resource).ValidateUpdate(updated, existing, null, errors)));
     }
 
     [Theory]
@@ -130,13 +131,13 @@ public class KindRulesTests
     [InlineData("""{"containers":[{"name":"c","image":"newer"}],"nodeName":"n","tolerations":[{"operator":"Exists"}]}""", null)]
     [InlineData("""{"containers":[{"name":"c","image":"b","command":["x"]}],"nodeName":"n"}""", "spec: Forbidden: pod updates may not change fields other than `spec.containers[*].image`,")]
     [InlineData("""{"containers":[{"name":"c","image":"b"}],"nodeName":"other"}""", "spec: Forbidden: pod updates may not change fields other than `spec.containers[*].image`,")]
-    public void What_a_pod_may_change(string spec, string? refusal)
+    public void Only_mutable_fields_of_a_pod_can_be_updated(string spec, string? rejection)
     {
         var existing = Example("""{"metadata":{"name":"p"},"spec":{"containers":[{"name":"c","image":"b"}],"nodeName":"n"}}""");
         var updated = new JsonObject { ["metadata"] = new JsonObject { ["name"] = "p" }, ["spec"] = JsonNode.Parse(spec) };
-        var seen = Refusal(errors => KindTable.RulesOf(Pod.Resource).ValidateUpdate(updated, existing, null, errors));
-        if (refusal is null) Assert.Null(seen);
-        else Assert.StartsWith(refusal, seen);
+        var seen = Rejection(errors => KindTable.RulesOf(Pod.Resource).ValidateUpdate(updated, existing, null, errors));
+        if (rejection is null) Assert.Null(seen);
+        else Assert.StartsWith(rejection, seen);
     }
 
     [Theory]
@@ -172,18 +173,18 @@ public class KindRulesTests
         "volumeHandle":"v","volumeAttributes":{"path":"/x"}}}
         """,
         "spec.csi.volumeAttributes.node: Required value: the node that stores the volume's directory")]
-    public void A_refusal_names_the_field_and_the_rule(string plural, string spec, string refusal)
+    public void A_rejection_names_the_field_and_the_rule(string plural, string spec, string rejection)
     {
         Assert.True(KindTable.Served.TryFindByUserInput(plural, out var resource));
         var document = new JsonObject { ["metadata"] = new JsonObject { ["name"] = "x", ["uid"] = "u" }, ["spec"] = JsonNode.Parse(spec) };
         var rules = KindTable.RulesOf(resource);
         rules.Default(document);
         rules.PrepareForCreate(document, new WriteContext(Now, "u", "me"));
-        Assert.Equal(refusal, Refusal(errors => rules.Validate(document, errors)));
+        Assert.Equal(rejection, Rejection(errors => rules.Validate(document, errors)));
     }
 
     [Fact]
-    public void Text_of_a_secret_is_stored_as_data()
+    public void StringData_of_a_secret_is_stored_as_data()
     {
         var secret = Example("""{"metadata":{"name":"s"},"data":{"a":"eA=="},"stringData":{"a":"new","b":"ü"}}""");
         KindTable.RulesOf(Secret.Resource).Default(secret);
@@ -195,7 +196,8 @@ public class KindRulesTests
     {
         var existing = Example("""{"metadata":{"name":"c"},"immutable":true,"data":{"a":"1"}}""");
         var updated = Example("""{"metadata":{"name":"c"},"immutable":true,"data":{"a":"2"}}""");
-        Assert.Equal("data: Forbidden: field is immutable when `immutable` is set", Refusal(errors => KindTable.RulesOf(ConfigMap.Resource).ValidateUpdate(updated, existing, null, errors)));
+        Assert.Equal("data: Forbidden: field is immutable when `immutable` is set",
+            Rejection(errors => KindTable.RulesOf(ConfigMap.Resource).ValidateUpdate(updated, existing, null, errors)));
     }
 
     [Theory]
@@ -215,7 +217,7 @@ public class KindRulesTests
     [Theory]
     [InlineData("""{"volumes":[{"name":"v","nfs":{}}],"containers":[{"name":"c","image":"b","command":["x"]}]}""", "spec.volumes[0].nfs: this kind of volume is not supported here")]
     [InlineData("""{"containers":[{"name":"c","image":"b","command":["x"],"env":[{"name":"A","value":"1"},{"name":"A","value":"2"}]}]}""", "spec.containers[0].env[1]: hides previous definition of \"A\", which may be dropped when using apply")]
-    public void What_is_kept_without_effect_is_said_once(string spec, string warning)
+    public void A_field_without_effect_gets_one_warning(string spec, string warning)
     {
         var warnings = new List<string>();
         KindTable.RulesOf(Pod.Resource).Warn(new JsonObject { ["spec"] = JsonNode.Parse(spec) }, warnings);
@@ -226,7 +228,7 @@ public class KindRulesTests
     [InlineData("""{"conditions":[{"type":"Ready","status":"True"}]}""", false)]
     [InlineData("""{"conditions":[{"type":"Ready","status":"Unknown"}]}""", true)]
     [InlineData("{}", true)]
-    public void A_node_that_does_not_say_that_it_is_ready_is_tainted(string status, bool isTainted)
+    public void A_node_that_does_not_register_as_ready_is_tainted(string status, bool isTainted)
     {
         var node = new JsonObject { ["metadata"] = new JsonObject { ["name"] = "n" }, ["status"] = JsonNode.Parse(status) };
         KindTable.RulesOf(Node.Resource).PrepareForCreate(node, new WriteContext(Now, "u", "me"));
@@ -234,7 +236,7 @@ public class KindRulesTests
     }
 
     [Fact]
-    public void A_gated_pod_says_that_it_waits_for_its_gates()
+    public void A_gated_pod_has_the_SchedulingGated_condition()
     {
         var pod = Example("""{"metadata":{"name":"p"},"spec":{"schedulingGates":[{"name":"x/y"}]}}""");
         KindTable.RulesOf(Pod.Resource).PrepareForCreate(pod, new WriteContext(Now, "u", "me"));
@@ -242,7 +244,7 @@ public class KindRulesTests
     }
 
     [Fact]
-    public void A_generated_namespace_is_labelled_with_the_name_it_got()
+    public void A_namespace_is_labeled_with_its_generated_name()
     {
         var rules = KindTable.RulesOf(Namespace.Resource);
         var document = Example("""{"metadata":{"generateName":"n-"}}""");
@@ -267,7 +269,7 @@ public class KindRulesTests
 
     // Removes what admission adds: the service account and its token, the default tolerations, the priority, and a
     // service's allocated IP.
-    private static void LeaveOutAdmission(JsonObject stored)
+    private static void RemoveAdmittedFields(JsonObject stored)
     {
         if (stored["spec"] is not JsonObject spec) return;
         foreach (var field in new[] { "clusterIP", "clusterIPs" }) spec.Remove(field);
@@ -295,7 +297,7 @@ public class KindRulesTests
         }
     }
 
-    private static string? Refusal(Action<FieldErrors> check)
+    private static string? Rejection(Action<FieldErrors> check)
     {
         var errors = new FieldErrors();
         check(errors);

@@ -37,7 +37,7 @@ public sealed class KindTableTests
     }
 
     [Fact]
-    public void Every_row_fits_together()
+    public void Every_row_is_consistent()
     {
         foreach (var row in KindTable.Rows) CheckRow(row);
     }

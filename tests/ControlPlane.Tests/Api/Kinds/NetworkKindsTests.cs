@@ -25,8 +25,8 @@ public sealed class NetworkKindsTests
     [InlineData("""{"rules":[{"http":{"paths":[{"path":"a","pathType":"Prefix","backend":{"resource":{}}}]}}]}""", "spec.rules[0].http.paths[0].path: Invalid value: \"a\": must be an absolute path")]
     [InlineData("""{"rules":[{"http":{"paths":[{"path":"/a/../b","pathType":"Exact","backend":{"resource":{}}}]}}]}""", "spec.rules[0].http.paths[0].path: Invalid value: \"/a/../b\": must not contain '/../'")]
     [InlineData("""{"rules":[{"http":{"paths":[{"pathType":"ImplementationSpecific","backend":{"resource":{}}}]}}]}""", null)]
-    public void An_ingress_is_refused_as_a_real_server_refuses_it(string spec, string? refusal) =>
-        Assert.Equal(refusal, RefusalOf("ingresses", spec));
+    public void An_ingress_is_rejected_as_a_real_server_rejects_it(string spec, string? rejection) =>
+        Assert.Equal(rejection, RejectionOf("ingresses", spec));
 
     [Theory]
     [InlineData("{}", null)]
@@ -38,15 +38,15 @@ public sealed class NetworkKindsTests
     [InlineData("""{"ingress":[{"ports":[{"port":"http","endPort":79}]}]}""", "spec.ingress[0].ports[0].endPort: Invalid value: 79: may not be specified when `port` is non-numeric")]
     [InlineData("""{"ingress":[{"from":[{"ipBlock":{"cidr":"10.0.0.0/33"}}]}]}""", "spec.ingress[0].from[0].ipBlock.cidr: Invalid value: \"10.0.0.0/33\": must be a valid CIDR value, (e.g. 10.9.8.0/24 or 2001:db8::/64)")]
     [InlineData("""{"ingress":[{"from":[{"ipBlock":{"cidr":"10.0.0.0/8","except":["10.1.0.0/16","11.0.0.0/16"]}}]}]}""", "spec.ingress[0].from[0].ipBlock.except[1]: Invalid value: \"11.0.0.0/16\": must be a strict subset of `cidr`")]
-    public void A_network_policy_is_refused_as_a_real_server_refuses_it(string spec, string? refusal) =>
-        Assert.Equal(refusal, RefusalOf("networkpolicies", spec));
+    public void A_network_policy_is_rejected_as_a_real_server_rejects_it(string spec, string? rejection) =>
+        Assert.Equal(rejection, RejectionOf("networkpolicies", spec));
 
     [Theory]
     [InlineData("""{"controller":"a.io/b"}""", null)]
     [InlineData("""{"controller":"nginx"}""", "spec.controller: Invalid value: \"nginx\": must be a domain-prefixed path (such as \"acme.io/foo\")")]
     [InlineData("""{"controller":"a.io/b","parameters":{"kind":"K","name":"n","scope":"Namespace"}}""", "spec.parameters.namespace: Required value: `parameters.scope` is set to 'Namespace'")]
-    public void An_ingress_class_is_refused_as_a_real_server_refuses_it(string spec, string? refusal) =>
-        Assert.Equal(refusal, RefusalOf("ingressclasses", spec));
+    public void An_ingress_class_is_rejected_as_a_real_server_rejects_it(string spec, string? rejection) =>
+        Assert.Equal(rejection, RejectionOf("ingressclasses", spec));
 
     [Theory]
     [InlineData("0.0.0.0/0", "10.0.0.0/8", true)]
@@ -56,11 +56,11 @@ public sealed class NetworkKindsTests
     [InlineData("2001:db8::/32", "2001:db8:0:1::/64", true)]
     [InlineData("2001:db8::/32", "2001:db9::/64", false)]
     [InlineData("::ffff:0:0/96", "::ffff:10.1.2.3/128", true)]
-    public void A_range_of_addresses_knows_its_parts(string range, string part, bool expected)
+    public void A_cidr_contains_its_strict_subsets(string range, string part, bool expected)
     {
         Assert.True(NetworkRange.TryParse(range, out var whole));
         Assert.True(NetworkRange.TryParse(part, out var other));
-        Assert.Equal(expected, whole.HasPart(other));
+        Assert.Equal(expected, whole.StrictlyContains(other));
     }
 
     [Theory]
@@ -76,9 +76,9 @@ public sealed class NetworkKindsTests
     [InlineData("::/129")]
     [InlineData(":/8")]
     [InlineData("/8")]
-    public void What_is_no_range_is_not_read(string text) => Assert.False(NetworkRange.TryParse(text, out _));
+    public void An_invalid_cidr_is_not_parsed(string text) => Assert.False(NetworkRange.TryParse(text, out _));
 
-    private static string? RefusalOf(string plural, string spec)
+    private static string? RejectionOf(string plural, string spec)
     {
         Assert.True(KindTable.Served.TryFind("networking.k8s.io", "v1", plural, out var resource));
         var rules = KindTable.RulesOf(resource);

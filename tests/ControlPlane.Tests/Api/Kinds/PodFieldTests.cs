@@ -12,13 +12,13 @@ public sealed class PodFieldTests
 {
     private const string Tests = "tests/ControlPlane.Tests";
 
-    private static readonly List<(string Test, string Field)> Honoured = ReadTable();
+    private static readonly List<(string Test, string Field)> Supported = ReadTable();
 
     [Fact]
-    public void Each_field_of_a_pod_is_honoured_or_draws_a_documented_warning()
+    public void Each_pod_field_is_supported_or_produces_a_documented_warning()
     {
         var manual = Repository.Read("docs/pod-fields.md");
-        var unseen = Honoured.Select(row => row.Field).ToHashSet();
+        var unseen = Supported.Select(row => row.Field).ToHashSet();
         List<string> failures = [];
         Walk(SchemaCatalog.BuiltIn.Get("io.k8s.api.core.v1.PodSpec"), "spec", spec => spec);
         Assert.True(failures.Count == 0, string.Join('\n', failures));
@@ -32,7 +32,7 @@ public sealed class PodFieldTests
                 var at = $"{path}.{field.Name}";
                 JsonObject SpecWith(JsonNode value) => toSpec(new() { [field.Name] = value });
                 unseen.Remove(name);
-                if (Honoured.Exists(row => row.Field == name))
+                if (Supported.Exists(row => row.Field == name))
                 {
                     // A claim template holds another kind's spec.
                     if (field.Name == "volumeClaimTemplate") continue;
@@ -53,7 +53,7 @@ public sealed class PodFieldTests
     public void The_test_that_is_named_for_a_field_exists_and_its_file_uses_the_field()
     {
         var files = Repository.Files(Tests, ".cs").ToLookup(Path.GetFileNameWithoutExtension);
-        Assert.All(Honoured, row => Assert.Contains(files[row.Test.Split('.')[0]].Select(Repository.Read), source =>
+        Assert.All(Supported, row => Assert.Contains(files[row.Test.Split('.')[0]].Select(Repository.Read), source =>
             source.Contains($" {row.Test.Split('.')[1]}(")
                 && source.Contains(row.Field.Split('.')[1], StringComparison.OrdinalIgnoreCase)));
     }

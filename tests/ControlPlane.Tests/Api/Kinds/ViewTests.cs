@@ -14,7 +14,7 @@ namespace ControlPlane.Tests.Api.Kinds;
 public class ViewTests
 {
     [Fact]
-    public void A_job_template_carries_fields_no_view_names_into_the_pod()
+    public void A_job_template_passes_unmodeled_fields_to_the_pod()
     {
         var job = Read<Job>("""
             {"metadata":{"name":"j","uid":"u1"},"spec":{"template":{"metadata":{"creationTimestamp":null,"labels":{"a":"b"},"finalizers":["f/x"]},
@@ -59,7 +59,7 @@ public class ViewTests
     }
 
     [Fact]
-    public void What_a_document_leaves_out_reads_as_empty_and_never_as_null()
+    public void Omitted_fields_are_read_as_empty_instead_of_null()
     {
         var pod = Read<Pod>("""{"metadata":{}}""");
         Assert.Equal(("", "", false), (pod.Metadata.Name, pod.Metadata.Uid, pod.IsFinished));
@@ -71,7 +71,7 @@ public class ViewTests
     }
 
     [Fact]
-    public void What_is_written_reads_back_the_same()
+    public void A_view_round_trips()
     {
         const string Json = """
             {"metadata":{"name":"p","uid":"u"},"spec":{"volumes":[{"name":"v","configMap":{"name":"cm","items":[{"key":"k","path":"p","mode":420}]}}],
@@ -84,7 +84,7 @@ public class ViewTests
     }
 
     [Fact]
-    public void Numbers_where_quantities_are_meant_are_read_as_written() =>
+    public void Numeric_quantities_are_read_as_written() =>
         Assert.Equal("2", Read<Node>("""{"status":{"capacity":{"cpu":2}}}""").Status.Capacity!["cpu"]);
 
     [Theory]

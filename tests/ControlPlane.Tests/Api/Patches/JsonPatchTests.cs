@@ -30,7 +30,7 @@ public sealed class JsonPatchTests
     [InlineData("""{"a":1}""", """[{"op":"test","path":"/a","value":1.0}]""", """{"a":1}""")]
     [InlineData("""{"":1}""", """[{"op":"remove","path":"/"}]""", """{}""")]
     [InlineData("""{"a":null}""", """[{"op":"test","path":"/a","value":null}]""", """{"a":null}""")]
-    public void Operations_do_what_the_standard_says(string document, string patch, string expected) =>
+    public void Operations_follow_RFC_6902(string document, string patch, string expected) =>
         Assert.Equal(expected, Apply(document, patch).ToJsonString());
 
     [Theory]
@@ -52,17 +52,17 @@ public sealed class JsonPatchTests
     [InlineData("""[{"op":"replace","path":"","value":[]}]""", "the result is not an object")]
     [InlineData("""[{"op":"remove","path":""}]""", "the whole document cannot be removed")]
     [InlineData("""[1]""", "an operation must be an object")]
-    public void A_patch_that_does_not_apply_is_refused_as_a_whole(string patch, string problem)
+    public void A_patch_that_does_not_apply_is_rejected_as_a_whole(string patch, string problem)
     {
-        var refusal = Assert.Throws<ApiException>(() => Apply("""{"a":1,"l":[1,2],"o":{}}""", patch));
-        Assert.Equal((422, "Invalid"), (refusal.Status.Code, refusal.Status.Reason));
-        Assert.StartsWith("the server rejected our request due to an error in our request", refusal.Message,
+        var rejection = Assert.Throws<ApiException>(() => Apply("""{"a":1,"l":[1,2],"o":{}}""", patch));
+        Assert.Equal((422, "Invalid"), (rejection.Status.Code, rejection.Status.Reason));
+        Assert.StartsWith("the server rejected our request due to an error in our request", rejection.Message,
             StringComparison.Ordinal);
-        Assert.Contains(problem, refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(problem, rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]
-    public void A_patch_leaves_its_arguments_alone_even_when_a_later_operation_fails()
+    public void A_patch_does_not_modify_its_arguments_even_if_an_operation_fails()
     {
         var document = Parse("""{"a":{"b":1}}""");
         var patch = JsonNode.Parse("""[{"op":"add","path":"/c","value":{"d":1}},{"op":"move","from":"/c/d","path":"/a/d"},{"op":"test","path":"/a/d","value":2}]""")!;
@@ -73,7 +73,7 @@ public sealed class JsonPatchTests
     }
 
     [Fact]
-    public void Too_many_operations_endless_copies_and_endless_depth_are_refused()
+    public void Too_many_operations_endless_copies_and_endless_depth_are_rejected()
     {
         var many = new JsonArray(
             [.. Enumerable.Range(0, 10_001).Select(_ => JsonNode.Parse("""{"op":"test","path":"/a","value":1}"""))]);
@@ -92,7 +92,7 @@ public sealed class JsonPatchTests
     }
 
     [Fact]
-    public void What_is_no_list_is_no_patch() =>
+    public void A_patch_that_is_not_a_list_is_rejected() =>
         Assert.Equal(400, Assert.Throws<ApiException>(() => Apply("{}", "{}")).Status.Code);
 
     [Fact]
@@ -112,7 +112,7 @@ public sealed class JsonPatchTests
     }
 
     [Fact]
-    public void Any_operations_apply_or_are_refused()
+    public void Any_operations_apply_or_are_rejected()
     {
         var operation = Gen.Select(
             Gen.OneOf("add", "remove", "replace", "move", "copy", "test", "x"),
@@ -125,9 +125,9 @@ public sealed class JsonPatchTests
             {
                 Apply(text, $"[{string.Join(",", operations)}]");
             }
-            catch (ApiException refusal)
+            catch (ApiException rejection)
             {
-                Assert.Equal(422, refusal.Status.Code);
+                Assert.Equal(422, rejection.Status.Code);
             }
         });
     }

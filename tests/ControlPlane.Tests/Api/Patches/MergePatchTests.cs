@@ -27,11 +27,11 @@ public sealed class MergePatchTests
         Assert.Equal(expected, Apply(document, patch).ToJsonString());
 
     [Fact]
-    public void What_is_no_object_is_no_patch() =>
+    public void A_patch_that_is_not_an_object_is_rejected() =>
         Assert.Equal(400, Assert.Throws<ApiException>(() => Apply("{}", "[]")).Status.Code);
 
     [Fact]
-    public void Merging_agrees_with_the_standards_own_program()
+    public void Merging_agrees_with_the_RFC_pseudocode()
     {
         Gen.Select(JsonGen.Object, JsonGen.Object).Sample((document, patch) =>
         {

@@ -23,10 +23,10 @@ public sealed class PlainStatusMergeTests
         """{"unknown":null}""", """[{"type":1},{"ip":null}]""",
     ];
 
-    private readonly Random _chance = new(1);
+    private readonly Random _random = new(1);
 
     [Fact]
-    public void The_merge_gives_up_or_gives_the_bytes_that_a_patched_document_has()
+    public void The_fast_path_falls_back_or_matches_the_general_path()
     {
         const int rounds = 20_000;
         var mergedCount = 0;
@@ -48,7 +48,7 @@ public sealed class PlainStatusMergeTests
     }
 
     [Fact]
-    public void The_first_report_on_a_bound_pod_needs_no_document()
+    public void The_first_report_on_a_bound_pod_takes_the_fast_path()
     {
         var stored = Head + """
             {"phase":"Pending","conditions":[{"type":"PodScheduled","status":"True","lastProbeTime":null}]}}
@@ -66,8 +66,8 @@ public sealed class PlainStatusMergeTests
     private string Status(double oddShare)
     {
         return Members(
-            ("phase", Text), ("startTime", Time), ("observedGeneration", () => $"{_chance.Next(3)}"),
-            ("message", () => _chance.Next(2) == 0 ? "\"\"" : Text()), ("conditions", () => List(Condition)),
+            ("phase", Text), ("startTime", Time), ("observedGeneration", () => $"{_random.Next(3)}"),
+            ("message", () => _random.Next(2) == 0 ? "\"\"" : Text()), ("conditions", () => List(Condition)),
             ("podIPs", () => List(() => $$"""{"ip":{{Text()}}}""")), ("containerStatuses", () => List(Container)));
 
         string Condition()
@@ -77,22 +77,22 @@ public sealed class PlainStatusMergeTests
         }
 
         string Container() => Members(
-            ("name", Text), ("ready", () => "false"), ("restartCount", () => $"{_chance.Next(-1, 12)}"),
+            ("name", Text), ("ready", () => "false"), ("restartCount", () => $"{_random.Next(-1, 12)}"),
             ("state", () => Members(("running", () => Members(("startedAt", Time))), ("waiting", () => "{}"))));
 
-        string Text() => $"\"{_chance.GetString("abc", 1)}\"";
+        string Text() => $"\"{_random.GetString("abc", 1)}\"";
 
-        string Time() => $"\"2026-01-02T03:04:0{_chance.Next(3)}Z\"";
+        string Time() => $"\"2026-01-02T03:04:0{_random.Next(3)}Z\"";
 
         string List(Func<string> element) =>
-            $"[{string.Join(", ", Enumerable.Range(0, _chance.Next(4)).Select(_ => element()))}]";
+            $"[{string.Join(", ", Enumerable.Range(0, _random.Next(4)).Select(_ => element()))}]";
 
-        string? OddOrNull() => _chance.NextDouble() < oddShare ? Odd[_chance.Next(Odd.Length)] : null;
+        string? OddOrNull() => _random.NextDouble() < oddShare ? Odd[_random.Next(Odd.Length)] : null;
 
         string Members(params (string Name, Func<string> Value)[] members)
         {
-            _chance.Shuffle(members);
-            var chosen = members.Where(_ => _chance.Next(4) > 0)
+            _random.Shuffle(members);
+            var chosen = members.Where(_ => _random.Next(4) > 0)
                 .Select(member => $"\"{member.Name}\":{OddOrNull() ?? member.Value()}");
             return $"{{{string.Join(',', chosen)}}}";
         }

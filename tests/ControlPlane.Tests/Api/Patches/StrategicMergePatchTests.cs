@@ -55,7 +55,7 @@ public sealed class StrategicMergePatchTests
     [InlineData("""{"containers":[{"name":"a"},{"name":"b"}]}""",
         """{"$setElementOrder/containers":[{"name":"a"},{"name":"z"},{"name":"b"}],"containers":[{"name":"z"}]}""",
         """{"containers":[{"name":"a"},{"name":"z"},{"name":"b"}]}""")]
-    public void Specs_merge_by_the_marks_of_the_schema(string spec, string patch, string expected) =>
+    public void Specs_merge_by_the_patch_strategy_of_the_schema(string spec, string patch, string expected) =>
         Assert.Equal(expected, Apply($$"""{"spec":{{spec}}}""", $$"""{"spec":{{patch}}}""")["spec"]!.ToJsonString());
 
     [Theory]
@@ -83,16 +83,16 @@ public sealed class StrategicMergePatchTests
         "the order in patch list doesn't match $setElementOrder/containers list")]
     [InlineData("""{"$setElementOrder/containers":"x"}""", "invalid patch format of $setElementOrder/containers")]
     [InlineData("""{"$deleteFromPrimitiveList/x":"x"}""", "invalid patch format of $deleteFromPrimitiveList/x")]
-    public void A_malformed_patch_is_refused_with_the_remedy(string patch, string problem)
+    public void A_malformed_patch_is_rejected_with_the_remedy(string patch, string problem)
     {
-        var refusal = Assert.Throws<ApiException>(() =>
+        var rejection = Assert.Throws<ApiException>(() =>
             Apply("""{"spec":{"containers":[{"name":"x"}]}}""", $$"""{"spec":{{patch}}}"""));
-        Assert.Equal((400, "BadRequest"), (refusal.Status.Code, refusal.Status.Reason));
-        Assert.Contains(problem, refusal.Message, StringComparison.Ordinal);
+        Assert.Equal((400, "BadRequest"), (rejection.Status.Code, rejection.Status.Reason));
+        Assert.Contains(problem, rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]
-    public void The_arguments_are_left_alone()
+    public void The_arguments_are_not_modified()
     {
         var document = (JsonObject)JsonNode.Parse("""{"spec":{"containers":[{"name":"x"},{"name":"y"}]}}""")!;
         var patch = JsonNode.Parse("""{"spec":{"$setElementOrder/containers":[{"name":"y"},{"name":"x"}],"containers":[{"name":"y","image":"1"}]}}""")!;

@@ -42,7 +42,8 @@ public sealed class ThreeWayMergeTests
         """{"spec":{"containers":[{"name":"a","resources":{"limits":{"cpu":0.5,"memory":"1024Mi"}}}]}}""",
         """{"spec":{"containers":[{"name":"a","resources":{"limits":{"cpu":"500m","memory":"1Gi"}}}]}}""",
         """{"spec":{"containers":[{"name":"a","resources":{"limits":{"cpu":"500m","memory":"1Gi"}}}]}}""")]
-    public void The_file_wins_where_it_speaks(string? original, string modified, string current, string expected)
+    public void Fields_set_in_the_file_take_precedence(
+        string? original, string modified, string current, string expected)
     {
         var merged =
             ThreeWayMerge.Merge(original is null ? null : Parse(original), Parse(modified), Parse(current), Pods);

@@ -32,7 +32,7 @@ public sealed class QuantityTests
     [InlineData("1e2147483647", "9223372036854775807")]
     [InlineData("1e-2147483647", "1e-9")]
     [InlineData("-99999999999999999999999999999999999999", "-9223372036854775807")]
-    public void The_spelling_is_canonical(string text, string canonical) =>
+    public void The_format_is_canonical(string text, string canonical) =>
         Assert.Equal(canonical, Quantity.Parse(text).ToString());
 
     [Theory]
@@ -47,7 +47,7 @@ public sealed class QuantityTests
     [InlineData("1 Gi")]
     [InlineData("Gi")]
     [InlineData("1e99999999999")]
-    public void What_is_no_quantity_is_refused_with_a_sentence(string text)
+    public void An_invalid_quantity_is_rejected_with_a_message(string text)
     {
         Assert.False(Quantity.TryParse(text, out _));
         Assert.Contains("quantit", Assert.Throws<FormatException>(() => Quantity.Parse(text)).Message,
@@ -67,7 +67,7 @@ public sealed class QuantityTests
     }
 
     [Fact]
-    public void A_sum_is_spelled_like_its_left_side()
+    public void A_sum_has_the_format_of_its_left_operand()
     {
         Assert.Equal(
             "1536Mi", (Quantity.Parse("1Gi") + Quantity.Parse("512M") + Quantity.Parse("24870912")).ToString());
@@ -76,7 +76,7 @@ public sealed class QuantityTests
     }
 
     [Fact]
-    public void Equal_amounts_are_equal_however_they_are_spelled()
+    public void Equality_ignores_the_format()
     {
         Assert.Equal(Quantity.Parse("1024Mi"), Quantity.Parse("1Gi"));
         Assert.Equal(Quantity.Parse("1024Mi").GetHashCode(), Quantity.Parse("1Gi").GetHashCode());
@@ -98,7 +98,7 @@ public sealed class QuantityTests
                 + (rest.IsZero ? 0 : rest.Sign);
             var max = (BigInteger)long.MaxValue * 1_000_000_000;
             var expected = BigInteger.Min(BigInteger.Max(nano, -max), max);
-            Assert.Equal(expected, (BigInteger)Quantity.Parse(Spell(parts)).Nano);
+            Assert.Equal(expected, (BigInteger)Quantity.Parse(Format(parts)).Nano);
         });
     }
 
@@ -107,7 +107,7 @@ public sealed class QuantityTests
     {
         Parts.Sample(parts =>
         {
-            var quantity = Quantity.Parse(Spell(parts));
+            var quantity = Quantity.Parse(Format(parts));
             var again = Quantity.Parse(quantity.ToString());
             Assert.Equal(quantity, again);
             Assert.Equal(quantity.ToString(), again.ToString());
@@ -115,7 +115,7 @@ public sealed class QuantityTests
     }
 
     [Fact]
-    public void Any_text_is_read_or_refused_without_failing()
+    public void Any_text_is_read_or_rejected_without_failing()
     {
         Gen.Char["0123456789.+-eEinumkKMGTPx "].Array[0, 12].Select(letters => new string(letters)).Sample(text =>
         {
@@ -123,7 +123,7 @@ public sealed class QuantityTests
         });
     }
 
-    private static string Spell((long Mantissa, int Decimals, string Suffix) parts)
+    private static string Format((long Mantissa, int Decimals, string Suffix) parts)
     {
         var digits = Math.Abs(parts.Mantissa).ToString().PadLeft(parts.Decimals + 1, '0');
         var number = parts.Decimals == 0 ? digits : $"{digits[..^parts.Decimals]}.{digits[^parts.Decimals..]}";

@@ -36,7 +36,7 @@ public sealed class RecordDefinitionTests
     }
 
     [Fact]
-    public void The_server_takes_the_definition_and_its_objects_read_back_as_the_record()
+    public void The_server_accepts_the_definition_and_its_objects_round_trip()
     {
         var api = new TestApi();
         var definition = api.Create(CustomResourceDefinition.Resource, Shop.Definition().Document);
@@ -52,7 +52,7 @@ public sealed class RecordDefinitionTests
     }
 
     [Fact]
-    public void A_record_that_cannot_be_a_kind_says_why()
+    public void An_invalid_record_fails_with_a_specific_error()
     {
         Assert.Equal(
             "Nameless has no [Resource] attribute: write [Resource(\"example.dev/v1\", \"namelesss\")] above it",

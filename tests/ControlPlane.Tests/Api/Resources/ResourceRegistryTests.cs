@@ -37,7 +37,7 @@ public sealed class ResourceRegistryTests
     [InlineData("events", "events")]
     [InlineData("events.events.k8s.io", "events.events.k8s.io")]
     [InlineData("pc", "priorityclasses.scheduling.k8s.io")]
-    public void What_a_user_types_finds_the_resource(string typed, string expected)
+    public void A_resource_is_found_by_user_input(string typed, string expected)
     {
         Assert.True(Registry.TryFindByUserInput(typed, out var resource));
         Assert.Equal(expected, resource.QualifiedName);
@@ -47,7 +47,7 @@ public sealed class ResourceRegistryTests
     [InlineData("jobz")]
     [InlineData("")]
     [InlineData("job.apps")]
-    public void What_is_no_resource_is_not_found(string typed) =>
+    public void An_unknown_resource_is_not_found(string typed) =>
         Assert.False(Registry.TryFindByUserInput(typed, out _));
 
     [Fact]

@@ -54,14 +54,14 @@ public class CronScheduleTests
     [InlineData("@every soon", "failed to parse duration @every soon: \"soon\" is not a duration such as 90m or 1h30m")]
     [InlineData("TZ=UTC */5 * * * *", "cannot use TZ or CRON_TZ in schedule, use timeZone field instead")]
     [InlineData("CRON_TZ=UTC */5 * * * *", "cannot use TZ or CRON_TZ in schedule, use timeZone field instead")]
-    public void A_refusal_names_the_part_and_the_reason(string schedule, string message)
+    public void A_rejection_names_the_part_and_the_reason(string schedule, string message)
     {
         Assert.False(CronSchedule.TryParse(schedule, out _, out var error));
         Assert.Equal(message, error);
     }
 
     [Fact]
-    public void A_time_that_spring_skips_is_skipped_that_day()
+    public void A_time_that_dst_skips_does_not_run_that_day()
     {
         // New York, March 8, 2026: 02:00 becomes 03:00.
         var next = CronSchedule.Parse("30 2 * * *").Next(Utc("2026-03-08T05:00:00Z"), Zone("America/New_York"));
@@ -69,7 +69,7 @@ public class CronScheduleTests
     }
 
     [Fact]
-    public void A_time_that_autumn_repeats_comes_twice()
+    public void A_time_that_dst_repeats_runs_twice()
     {
         // New York, November 1, 2026: 02:00 becomes 01:00.
         var schedule = CronSchedule.Parse("30 1 * * *");
@@ -81,7 +81,7 @@ public class CronScheduleTests
     }
 
     [Fact]
-    public void A_day_without_midnight_starts_when_the_clock_says_one()
+    public void A_day_without_midnight_starts_at_one()
     {
         // Santiago, September 6, 2026: 00:00 becomes 01:00.
         var zone = Zone("America/Santiago");
@@ -95,7 +95,8 @@ public class CronScheduleTests
     public void Hours_step_through_a_repeated_hour_as_the_clock_does()
     {
         var times =
-            Take(CronSchedule.Parse("0 * * * *"), Utc("2026-10-25T00:00:00Z").AddMinutes(-1), Zone("Europe/Berlin"), 3);
+            NextRuns(CronSchedule.Parse("0 * * * *"), Utc("2026-10-25T00:00:00Z").AddMinutes(-1),
+                Zone("Europe/Berlin"), 3);
         Assert.Equal([Utc("2026-10-25T00:00:00Z"), Utc("2026-10-25T01:00:00Z"), Utc("2026-10-25T02:00:00Z")], times);
     }
 
@@ -145,7 +146,8 @@ public class CronScheduleTests
         Gen.Int[1, max - min].Select(step => $"*/{step}"),
         Gen.Int[min, max].Array[1, 4].Select(numbers => string.Join(',', numbers)));
 
-    private static List<DateTimeOffset> Take(CronSchedule schedule, DateTimeOffset after, TimeZoneInfo zone, int count)
+    private static List<DateTimeOffset> NextRuns(
+        CronSchedule schedule, DateTimeOffset after, TimeZoneInfo zone, int count)
     {
         var times = new List<DateTimeOffset>();
         while (times.Count < count) times.Add(schedule.Next(times.Count == 0 ? after : times[^1], zone)!.Value);

@@ -105,7 +105,7 @@ public sealed class OpenApiDocumentsTests
     }
 
     [Fact]
-    public void Marks_beside_a_reference_survive_in_v3()
+    public void Extensions_next_to_a_reference_are_preserved_in_v3()
     {
         var template = Batch["components"]!["schemas"]!["io.k8s.api.core.v1.PodSpec"]!["properties"]!["containers"]!;
         Assert.Equal("name", (string?)template["x-kubernetes-patch-merge-key"]);

@@ -38,7 +38,7 @@ public sealed class SchemaValidationTests
     [InlineData("Pod", """{"namespace":"a","name":"a","finalizers":["x"]}""", "metadata.finalizers: Invalid value: \"x\": name is neither a standard finalizer name nor is it fully qualified")]
     [InlineData("Pod", """{"namespace":"a","name":"a","finalizers":["foregroundDeletion","example.com/x"]}""", "")]
     [InlineData("Pod", """{"namespace":"a","name":"a","ownerReferences":[{"kind":"Job","name":"j","uid":"1","apiVersion":""}]}""", "metadata.ownerReferences.apiVersion: Invalid value: \"\": version must not be empty")]
-    public void Metadata_is_checked_in_a_real_servers_words(string kind, string metadata, string expected)
+    public void Metadata_is_validated_with_kube_apiserver_messages(string kind, string metadata, string expected)
     {
         Assert.True(KindTable.Served.TryFind(new GroupVersionKind("", "v1", kind), out var resource));
         var errors = new FieldErrors();
@@ -49,7 +49,7 @@ public sealed class SchemaValidationTests
     }
 
     [Fact]
-    public void Two_controllers_are_one_too_many()
+    public void Two_controller_references_are_rejected()
     {
         var errors = Validate("""
             {"metadata":{"namespace":"a","name":"a","ownerReferences":[
@@ -83,7 +83,7 @@ public sealed class SchemaValidationTests
     }
 
     [Fact]
-    public void Required_texts_and_lists_are_asked_for_by_path_but_not_in_status()
+    public void Missing_required_strings_and_lists_are_reported_except_in_status()
     {
         var errors = Validate("""
             {"metadata":{"namespace":"a","name":"a"},"spec":{"containers":[{"image":"b","env":[{"value":"1"}],"volumeMounts":[{"name":"v","mountPath":""}]}],"volumes":[{"name":"v","hostPath":{}}]},
@@ -110,7 +110,7 @@ public sealed class SchemaValidationTests
     }
 
     [Fact]
-    public void A_field_missed_twice_is_reported_once_in_the_words_that_say_more()
+    public void A_missing_field_is_reported_once_with_the_more_detailed_message()
     {
         var errors = new FieldErrors();
         errors.Required("spec.x");
@@ -120,7 +120,7 @@ public sealed class SchemaValidationTests
     }
 
     [Fact]
-    public void Identity_cannot_be_changed_and_no_finalizer_added_to_what_is_being_deleted()
+    public void Identity_is_immutable_and_a_terminating_object_gets_no_new_finalizers()
     {
         var existing = (JsonObject)JsonNode.Parse("""{"metadata":{"name":"a","namespace":"n","uid":"1","deletionTimestamp":"2026-01-02T03:04:05Z","finalizers":["example.com/a"]}}""")!;
         var updated = (JsonObject)JsonNode.Parse(
@@ -137,7 +137,7 @@ public sealed class SchemaValidationTests
     }
 
     [Fact]
-    public void What_an_update_leaves_out_stays_and_the_deletion_mark_cannot_be_taken_back_or_made()
+    public void An_update_inherits_omitted_metadata_and_cannot_change_deletionTimestamp()
     {
         var existing = (JsonObject)JsonNode.Parse("""{"metadata":{"name":"a","uid":"1","generation":3,"deletionTimestamp":"2026-01-02T03:04:05Z","deletionGracePeriodSeconds":5}}""")!;
         JsonObject updated = [];

@@ -27,7 +27,7 @@ public sealed class FieldSelectorTests
         Assert.Equal(expected, FieldSelector.Parse(text, Pods).Matches(Pod));
 
     [Fact]
-    public void A_fixed_name_is_known()
+    public void An_exact_name_is_extracted()
     {
         Assert.Equal("p", FieldSelector.Parse("status.phase=Running,metadata.name=p", Pods).ExactName);
         Assert.Null(FieldSelector.Parse("metadata.name!=p", Pods).ExactName);
@@ -43,11 +43,11 @@ public sealed class FieldSelectorTests
     [InlineData("nonsense", "invalid selector: 'nonsense'; can't understand 'nonsense'")]
     [InlineData("metadata.name=a\\x", "invalid escape sequence")]
     [InlineData("metadata.name=a=b", "unescaped '='")]
-    public void What_is_no_selector_is_refused_in_the_words_of_a_real_server(string text, string problem)
+    public void An_invalid_selector_is_rejected_with_the_kube_apiserver_message(string text, string problem)
     {
-        var refusal = Assert.Throws<ApiException>(() => FieldSelector.Parse(text, Pods));
-        Assert.Equal((400, "BadRequest"), (refusal.Status.Code, refusal.Status.Reason));
-        Assert.Contains(problem, refusal.Message, StringComparison.Ordinal);
+        var rejection = Assert.Throws<ApiException>(() => FieldSelector.Parse(text, Pods));
+        Assert.Equal((400, "BadRequest"), (rejection.Status.Code, rejection.Status.Reason));
+        Assert.Contains(problem, rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -53,15 +53,15 @@ public sealed class LabelSelectorTests
     [InlineData("=b", "found '=', expected: !, identifier, or 'end of string'")]
     [InlineData("a=b c", "found 'c', expected: ',' or 'end of string'")]
     [InlineData("a>x", "unable to parse requirement: values[0]: Invalid value: \"x\": for 'Gt', 'Lt' operators, the value must be an integer")]
-    public void What_is_no_selector_is_refused_in_the_words_of_a_real_server(string text, string message)
+    public void An_invalid_selector_is_rejected_with_the_kube_apiserver_message(string text, string message)
     {
-        var refusal = Assert.Throws<ApiException>(() => LabelSelector.Parse(text));
+        var rejection = Assert.Throws<ApiException>(() => LabelSelector.Parse(text));
         Assert.Equal((400, "BadRequest", message),
-            (refusal.Status.Code, refusal.Status.Reason, refusal.Status.Message));
+            (rejection.Status.Code, rejection.Status.Reason, rejection.Status.Message));
     }
 
     [Fact]
-    public void Keys_and_values_must_be_spelled_as_labels_are()
+    public void Keys_and_values_must_have_label_syntax()
     {
         Assert.Contains("name part must consist of",
             Assert.Throws<ApiException>(() => LabelSelector.Parse("a$=b")).Message, StringComparison.Ordinal);
@@ -89,7 +89,7 @@ public sealed class LabelSelectorTests
     }
 
     [Fact]
-    public void An_unknown_operator_in_a_document_is_refused() => Assert.Throws<ApiException>(() =>
+    public void An_unknown_operator_in_a_document_is_rejected() => Assert.Throws<ApiException>(() =>
         LabelSelector.FromDocument((JsonObject)JsonNode.Parse("""{"matchExpressions":[{"key":"n","operator":"Like","values":["5"]}]}""")!));
 
     [Fact]
@@ -117,7 +117,7 @@ public sealed class LabelSelectorTests
     }
 
     [Fact]
-    public void Any_text_is_parsed_or_refused()
+    public void Any_text_is_parsed_or_rejected()
     {
         Gen.Char["ab1 =!()<>,$/.in"].Array[0, 14].Select(letters => new string(letters)).Sample(text =>
         {
@@ -125,9 +125,9 @@ public sealed class LabelSelectorTests
             {
                 LabelSelector.Parse(text).Matches(Labels);
             }
-            catch (ApiException refusal)
+            catch (ApiException rejection)
             {
-                Assert.Equal(400, refusal.Status.Code);
+                Assert.Equal(400, rejection.Status.Code);
             }
         });
     }

@@ -50,7 +50,7 @@ public sealed class ProtobufTranscoderTests
 
     [Theory]
     [MemberData(nameof(ServedKinds))]
-    public void Any_document_of_a_served_kind_comes_back_as_it_went(string kind)
+    public void Any_document_of_a_served_kind_round_trips(string kind)
     {
         var resource = KindTable.Served.All.Single(candidate => candidate.Kind.ToString() == kind);
         RandomDocuments.Of(resource).Sample(
@@ -91,7 +91,7 @@ public sealed class ProtobufTranscoderTests
     [InlineData("""{"apiVersion":"example.com/v1","kind":"Widget"}""")]
     [InlineData("""{"apiVersion":"meta.k8s.io/v1","kind":"Table"}""")]
     [InlineData("""{"kind":"ConfigMap","apiVersion":"v1","data":{"k":5}}""")]
-    public void What_has_no_protobuf_form_gives_null(string json) =>
+    public void A_document_without_a_protobuf_form_encodes_to_null(string json) =>
         Assert.Null(ProtobufTranscoder.TryEncode((JsonObject)JsonNode.Parse(json)!));
 
     [Theory]
@@ -104,11 +104,11 @@ public sealed class ProtobufTranscoderTests
     [InlineData("6b3873000a0f0a0276311209436f6e6669674d6170120208011a", "is truncated")]
     [InlineData("6b3873000a0f0a0276311209436f6e6669674d617012020801", "wrong wire type")]
     [InlineData("6b3873000a0f0a0276311209436f6e6669674d617012020300", "field number out of range")]
-    public void What_is_not_protobuf_is_refused_with_the_place(string hex, string problem)
+    public void Invalid_protobuf_is_rejected_with_its_location(string hex, string problem)
     {
-        var refusal = Assert.Throws<ApiException>(() => ProtobufTranscoder.Decode(Convert.FromHexString(hex)));
-        Assert.Equal(400, refusal.Status.Code);
-        Assert.Contains(problem, refusal.Message, StringComparison.Ordinal);
+        var rejection = Assert.Throws<ApiException>(() => ProtobufTranscoder.Decode(Convert.FromHexString(hex)));
+        Assert.Equal(400, rejection.Status.Code);
+        Assert.Contains(problem, rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -122,7 +122,7 @@ public sealed class ProtobufTranscoderTests
     }
 
     [Fact]
-    public void Cut_and_flipped_bytes_are_read_or_refused()
+    public void Corrupted_input_is_decoded_or_rejected()
     {
         var bytes = Convert.FromHexString(Job);
         Gen.Select(Gen.Int[0, bytes.Length], Gen.Int[0, bytes.Length - 1], Gen.Byte).Sample((length, at, flip) =>
@@ -133,9 +133,9 @@ public sealed class ProtobufTranscoderTests
             {
                 ProtobufTranscoder.Decode(damaged.AsSpan(0, length));
             }
-            catch (ApiException refusal)
+            catch (ApiException rejection)
             {
-                Assert.Equal(400, refusal.Status.Code);
+                Assert.Equal(400, rejection.Status.Code);
             }
         });
     }

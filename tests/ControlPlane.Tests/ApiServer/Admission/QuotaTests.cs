@@ -5,7 +5,7 @@ namespace ControlPlane.Tests.ApiServer.Admission;
 public sealed class QuotaTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
     [Fact]
-    public async Task Defaults_bounds_and_quotas_are_answered_as_by_a_real_server()
+    public async Task LimitRanges_and_quotas_match_kube_apiserver()
     {
         var space = await server.NewNamespaceAsync();
         await OkAsync($"{space}/limitranges",
@@ -22,12 +22,14 @@ public sealed class QuotaTests(ServerFixture server) : IClassFixture<ServerFixtu
 
         Assert.Equal("pods \"b\" is forbidden: exceeded quota: q, requested: requests.cpu=950m, used:"
             + " requests.cpu=100m, limited: requests.cpu=1",
-            await RefusedAsync($"{space}/pods", """{"metadata":{"name":"b"},"spec":{"containers":[{"name":"c","image":"i","resources":{"requests":{"cpu":"950m"},"limits":{"cpu":"1"}}}]}}"""));
+            await RejectedAsync($"{space}/pods",
+                """{"metadata":{"name":"b"},"spec":{"containers":[{"name":"c","image":"i","resources":{"requests":{"cpu":"950m"},"limits":{"cpu":"1"}}}]}}"""));
         Assert.Equal("pods \"c\" is forbidden: maximum cpu usage per Container is 1, but limit is 3",
-            await RefusedAsync($"{space}/pods", """{"metadata":{"name":"c"},"spec":{"containers":[{"name":"c","image":"i","resources":{"limits":{"cpu":"3"}}}]}}"""));
+            await RejectedAsync($"{space}/pods",
+                """{"metadata":{"name":"c"},"spec":{"containers":[{"name":"c","image":"i","resources":{"limits":{"cpu":"3"}}}]}}"""));
         Assert.Equal("configmaps \"x\" is forbidden: exceeded quota: q, requested: count/configmaps=1, used:"
             + " count/configmaps=1, limited: count/configmaps=1",
-            await RefusedAsync($"{space}/configmaps", """{"metadata":{"name":"x"}}"""));
+            await RejectedAsync($"{space}/configmaps", """{"metadata":{"name":"x"}}"""));
 
         Assert.Equal(200, (await server.SendAsync("DELETE", $"/api/v1/namespaces/{space}/pods/a")).Code);
         Assert.Equal("""{"count/configmaps":"1","pods":"0","requests.cpu":"0"}""", await UsedAsync(space));
@@ -78,9 +80,9 @@ public sealed class QuotaTests(ServerFixture server) : IClassFixture<ServerFixtu
             await UsedAsync(space));
         Assert.Equal("persistentvolumeclaims \"b\" is forbidden: exceeded quota: q, requested: requests.storage=3Gi,"
             + " used: requests.storage=3Gi, limited: requests.storage=5Gi",
-            await RefusedAsync($"{space}/persistentvolumeclaims", Claim("b", "3Gi")));
+            await RejectedAsync($"{space}/persistentvolumeclaims", Claim("b", "3Gi")));
         Assert.Equal("persistentvolumeclaims \"c\" is forbidden: maximum storage usage per PersistentVolumeClaim is"
-            + " 4Gi, but limit is 5Gi", await RefusedAsync($"{space}/persistentvolumeclaims", Claim("c", "5Gi")));
+            + " 4Gi, but limit is 5Gi", await RejectedAsync($"{space}/persistentvolumeclaims", Claim("c", "5Gi")));
 
         static string Claim(string name, string size) =>
             $$$"""
@@ -94,11 +96,12 @@ public sealed class QuotaTests(ServerFixture server) : IClassFixture<ServerFixtu
     {
         var space = await server.NewNamespaceAsync();
         await OkAsync($"{space}/resourcequotas", """{"metadata":{"name":"q"},"spec":{"hard":{"count/configmaps":"10"}}}""");
-        var answers = await Task.WhenAll(Enumerable.Range(0, 30).Select(i =>
+        var responses = await Task.WhenAll(Enumerable.Range(0, 30).Select(i =>
             server.SendAsync(
                 "POST", $"/api/v1/namespaces/{space}/configmaps", $$$"""{"metadata":{"name":"m{{{i}}}"}}""")));
         Assert.Equal(
-            (10, 20), (answers.Count(answer => answer.Code == 201), answers.Count(answer => answer.Code == 403)));
+            (10, 20), (responses.Count(response => response.Code == 201),
+                responses.Count(response => response.Code == 403)));
         var (_, list) = await server.SendAsync("GET", $"/api/v1/namespaces/{space}/configmaps");
         var names = list!["items"]!.AsArray().Select(item => item!["metadata"]!["name"]!.ToString()).ToList();
         Assert.Equal(10, names.Count);
@@ -109,21 +112,23 @@ public sealed class QuotaTests(ServerFixture server) : IClassFixture<ServerFixtu
     }
 
     [Fact]
-    public async Task A_pod_that_finishes_makes_room_and_keeps_its_place_among_the_objects()
+    public async Task A_terminated_pod_releases_its_resources_but_still_counts_as_an_object()
     {
         var space = await server.NewNamespaceAsync();
         await OkAsync($"{space}/resourcequotas", """{"metadata":{"name":"q"},"spec":{"hard":{"pods":"1","count/pods":"5","limits.memory":"1Gi"}}}""");
         Assert.Equal("pods \"a\" is forbidden: failed quota: q: must specify limits.memory for: c",
-            await RefusedAsync($"{space}/pods", """{"metadata":{"name":"a"},"spec":{"containers":[{"name":"c","image":"i"}]}}"""));
+            await RejectedAsync(
+                $"{space}/pods", """{"metadata":{"name":"a"},"spec":{"containers":[{"name":"c","image":"i"}]}}"""));
         await OkAsync($"{space}/pods", """{"metadata":{"name":"a"},"spec":{"containers":[{"name":"c","image":"i","resources":{"limits":{"memory":"1Gi"}}}]}}""");
         Assert.Equal("""{"count/pods":"1","limits.memory":"1Gi","pods":"1"}""", await UsedAsync(space));
-        var (code, answer) = await server.SendAsync("PATCH", $"/api/v1/namespaces/{space}/pods/a/status", """{"status":{"phase":"Succeeded"}}""", "application/merge-patch+json");
-        Assert.True(code == 200, answer?.ToJsonString());
+        var (code, response) = await server.SendAsync("PATCH", $"/api/v1/namespaces/{space}/pods/a/status",
+            """{"status":{"phase":"Succeeded"}}""", "application/merge-patch+json");
+        Assert.True(code == 200, response?.ToJsonString());
         Assert.Equal("""{"count/pods":"1","limits.memory":"0","pods":"0"}""", await UsedAsync(space));
     }
 
     [Fact]
-    public async Task A_service_takes_ports_of_nodes_by_its_type()
+    public async Task A_Service_counts_node_ports_according_to_its_type()
     {
         var space = await server.NewNamespaceAsync();
         await OkAsync($"{space}/services", """{"metadata":{"name":"a"},"spec":{"type":"NodePort","ports":[{"port":80}]}}""");
@@ -135,11 +140,11 @@ public sealed class QuotaTests(ServerFixture server) : IClassFixture<ServerFixtu
         Assert.Equal(
             "services \"b\" is forbidden: exceeded quota: q, requested: services.nodeports=1,"
                 + " used: services.nodeports=1, limited: services.nodeports=1",
-            await RefusedAsync($"{space}/services", Second));
-        var (code, answer) = await server.SendAsync(
+            await RejectedAsync($"{space}/services", Second));
+        var (code, response) = await server.SendAsync(
             "PATCH", $"/api/v1/namespaces/{space}/services/a",
             """{"spec":{"type":"ClusterIP","ports":[{"port":80}]}}""", "application/merge-patch+json");
-        Assert.True(code == 200, answer?.ToJsonString());
+        Assert.True(code == 200, response?.ToJsonString());
         Assert.Equal("""{"services":"1","services.nodeports":"0"}""", await UsedAsync(space));
         await OkAsync($"{space}/services", Second);
     }
@@ -152,11 +157,12 @@ public sealed class QuotaTests(ServerFixture server) : IClassFixture<ServerFixtu
         await OkAsync($"{space}/pods", """{"metadata":{"name":"a"},"spec":{"containers":[{"name":"c","image":"i","resources":{"requests":{"cpu":"1"}}}]}}""");
         await OkAsync($"{space}/pods", """{"metadata":{"name":"b"},"spec":{"containers":[{"name":"c","image":"i"}]}}""");
         Assert.Equal("pods \"c\" is forbidden: exceeded quota: q, requested: pods=1, used: pods=1, limited: pods=1",
-            await RefusedAsync($"{space}/pods", """{"metadata":{"name":"c"},"spec":{"containers":[{"name":"c","image":"i"}]}}"""));
+            await RejectedAsync(
+                $"{space}/pods", """{"metadata":{"name":"c"},"spec":{"containers":[{"name":"c","image":"i"}]}}"""));
     }
 
     [Fact]
-    public async Task A_changed_quota_is_counted_anew_and_no_client_writes_its_status()
+    public async Task A_changed_quota_is_recounted_and_clients_cannot_set_its_status()
     {
         var space = await server.NewNamespaceAsync();
         await OkAsync($"{space}/configmaps", """{"metadata":{"name":"a"}}""");
@@ -177,30 +183,30 @@ public sealed class QuotaTests(ServerFixture server) : IClassFixture<ServerFixtu
     [InlineData("limitranges", """{"limits":[{"type":"Container","min":{"cpu":"2"},"max":{"cpu":"1"}}]}""", "min value 2 is greater than max value 1")]
     [InlineData("limitranges", """{"limits":[{"type":"Pod","default":{"cpu":"2"}}]}""", "may not be specified when `type` is 'Pod'")]
     [InlineData("limitranges", """{"limits":[{"type":"Container"},{"type":"Container"}]}""", "Duplicate value: \"Container\"")]
-    public async Task A_bound_that_makes_no_sense_is_refused(string plural, string spec, string problem)
+    public async Task An_invalid_limit_is_rejected(string plural, string spec, string problem)
     {
         var space = await server.NewNamespaceAsync();
-        var (code, answer) = await server.SendAsync(
+        var (code, response) = await server.SendAsync(
             "POST", $"/api/v1/namespaces/{space}/{plural}", $$$"""{"metadata":{"name":"x"},"spec":{{{spec}}}}""");
         Assert.Equal(422, code);
-        Assert.Contains(problem, answer!["message"]!.ToString());
+        Assert.Contains(problem, response!["message"]!.ToString());
     }
 
     private async Task<string> UsedAsync(string space) =>
         (await server.SendAsync(
-            "GET", $"/api/v1/namespaces/{space}/resourcequotas/q")).Answer!["status"]!["used"]!.ToJsonString();
+            "GET", $"/api/v1/namespaces/{space}/resourcequotas/q")).Response!["status"]!["used"]!.ToJsonString();
 
     private async Task<JsonNode> OkAsync(string path, string body)
     {
-        var (code, answer) = await server.SendAsync("POST", $"/api/v1/namespaces/{path}", body);
-        Assert.True(code == 201, answer?.ToJsonString());
-        return answer!;
+        var (code, response) = await server.SendAsync("POST", $"/api/v1/namespaces/{path}", body);
+        Assert.True(code == 201, response?.ToJsonString());
+        return response!;
     }
 
-    private async Task<string> RefusedAsync(string path, string body)
+    private async Task<string> RejectedAsync(string path, string body)
     {
-        var (code, answer) = await server.SendAsync("POST", $"/api/v1/namespaces/{path}", body);
-        Assert.True(code == 403, answer?.ToJsonString());
-        return answer!["message"]!.ToString();
+        var (code, response) = await server.SendAsync("POST", $"/api/v1/namespaces/{path}", body);
+        Assert.True(code == 403, response?.ToJsonString());
+        return response!["message"]!.ToString();
     }
 }

@@ -37,7 +37,7 @@ public sealed class InProcessClientTests(ServerFixture server) : IClassFixture<S
     }
 
     [Fact]
-    public async Task A_watch_of_a_quiet_kind_says_how_far_it_is_when_asked()
+    public async Task An_idle_watch_sends_a_bookmark_on_request()
     {
         var @namespace = await server.NewNamespaceAsync();
         var client = server.Host.Client;
@@ -62,7 +62,7 @@ public sealed class InProcessClientTests(ServerFixture server) : IClassFixture<S
     }
 
     [Fact]
-    public async Task Writes_answer_as_over_http()
+    public async Task Writes_behave_as_over_http()
     {
         var @namespace = await server.NewNamespaceAsync();
         var client = server.Host.Client;

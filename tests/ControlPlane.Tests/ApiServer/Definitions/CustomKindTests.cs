@@ -130,7 +130,7 @@ public sealed class CustomKindTests(ServerFixture server) : IClassFixture<Server
     }
 
     [Fact]
-    public async Task Patches_are_merged_or_listed_but_not_strategic()
+    public async Task Merge_and_JSON_patches_work_but_strategic_ones_do_not()
     {
         await DefineAsync("patched.test");
         const string One = "/apis/patched.test/v1/namespaces/default/sites/a";
@@ -141,9 +141,9 @@ public sealed class CustomKindTests(ServerFixture server) : IClassFixture<Server
             [{"op":"test","path":"/spec/port","value":81},{"op":"replace","path":"/spec/html","value":"y"}]
             """, "application/json-patch+json");
         Assert.Equal("""{"port":81,"html":"y"}""", patched["spec"]!.ToJsonString());
-        var (code, refusal) = await server.SendAsync(
+        var (code, rejection) = await server.SendAsync(
             "PATCH", One, """{"spec":{"port":82}}""", "application/strategic-merge-patch+json");
-        Assert.Equal((415, "UnsupportedMediaType"), (code, (string?)refusal!["reason"]));
+        Assert.Equal((415, "UnsupportedMediaType"), (code, (string?)rejection!["reason"]));
     }
 
     [Theory]
@@ -152,15 +152,16 @@ public sealed class CustomKindTests(ServerFixture server) : IClassFixture<Server
     [InlineData("""{"html":"x","port":"80"}""", 422,
         "spec.port: Invalid value: \"string\": spec.port in body must be of type integer: \"string\"")]
     [InlineData("""{"port":80}""", 422, "spec.html: Required value")]
-    public async Task A_wrong_object_is_refused_in_a_real_servers_words(string spec, int code, string message)
+    public async Task An_invalid_object_is_rejected_with_the_message_of_kube_apiserver(
+        string spec, int code, string message)
     {
         var group = $"wrong{code}-{message.Length}.test";
         await DefineAsync(group);
-        var (answered, refusal) = await server.SendAsync(
+        var (response, rejection) = await server.SendAsync(
             "POST", $"/apis/{group}/v1/namespaces/default/sites?fieldValidation=Strict",
             $$$"""{"metadata":{"name":"a"},"spec":{{{spec}}}}""");
-        Assert.Equal(code, answered);
-        Assert.Contains(message, (string?)refusal!["message"]);
+        Assert.Equal(code, response);
+        Assert.Contains(message, (string?)rejection!["message"]);
     }
 
     [Fact]
@@ -199,14 +200,14 @@ public sealed class CustomKindTests(ServerFixture server) : IClassFixture<Server
     }
 
     [Fact]
-    public async Task A_watch_ends_when_its_kind_is_defined_anew()
+    public async Task A_watch_ends_when_its_CRD_changes()
     {
         await DefineAsync("watched.test");
         await OkAsync("POST", "/apis/watched.test/v1/namespaces/default/sites",
             """{"metadata":{"name":"a"},"spec":{"html":"x"}}""");
-        using var answer = await server.Admin.GetAsync(
+        using var response = await server.Admin.GetAsync(
             "/apis/watched.test/v1/sites?watch=true", HttpCompletionOption.ResponseHeadersRead);
-        using var reader = new StreamReader(await answer.Content.ReadAsStreamAsync());
+        using var reader = new StreamReader(await response.Content.ReadAsStreamAsync());
         Assert.Contains("ADDED", await reader.ReadLineAsync().WaitAsync(ServerFixture.Deadline));
         // This change does not affect the served resource, so the watch continues.
         await OkAsync("PATCH", $"{Definitions}/sites.watched.test", """{"metadata":{"labels":{"a":"b"}}}""",
@@ -245,28 +246,28 @@ public sealed class CustomKindTests(ServerFixture server) : IClassFixture<Server
     }
 
     [Fact]
-    public async Task An_object_is_not_made_while_its_kind_is_deleted()
+    public async Task An_object_cannot_be_created_while_its_CRD_is_terminating()
     {
         await DefineAsync("leaving.test");
         await OkAsync("DELETE", $"{Definitions}/sites.leaving.test");
-        var (code, refusal) = await server.SendAsync("POST", "/apis/leaving.test/v1/namespaces/default/sites",
+        var (code, rejection) = await server.SendAsync("POST", "/apis/leaving.test/v1/namespaces/default/sites",
             """{"metadata":{"name":"a"},"spec":{"html":"x"}}""");
         Assert.Equal(405, code);
-        Assert.Contains("definition is terminating", (string?)refusal!["message"]);
+        Assert.Contains("definition is terminating", (string?)rejection!["message"]);
     }
 
     [Fact]
-    public async Task An_object_that_breaks_rules_is_refused_with_all_of_them()
+    public async Task An_object_that_breaks_rules_is_rejected_with_all_of_them()
     {
         await DefineWithRulesAsync("rules.test", """
             [{"rule":"self.port != 13","message":"no"},{"rule":"!has(self.replicas) || self.replicas < self.port"}]
             """);
         const string All = "/apis/rules.test/v1/namespaces/default/sites";
-        var (code, refusal) = await server.SendAsync(
+        var (code, rejection) = await server.SendAsync(
             "POST", All, """{"metadata":{"name":"a"},"spec":{"html":"x","port":13,"replicas":20}}""");
         Assert.Equal((422, "Site.rules.test \"a\" is invalid: [spec: Invalid value: \"object\": no,"
             + " spec: Invalid value: \"object\": failed rule: !has(self.replicas) || self.replicas < self.port]"),
-            (code, (string?)refusal!["message"]));
+            (code, (string?)rejection!["message"]));
         await OkAsync("POST", All, """{"metadata":{"name":"a"},"spec":{"html":"x"}}""");
         Assert.Equal(422, (await server.SendAsync(
             "PATCH", All + "/a", """{"spec":{"port":13}}""", "application/merge-patch+json")).Code);
@@ -275,7 +276,7 @@ public sealed class CustomKindTests(ServerFixture server) : IClassFixture<Server
     }
 
     [Fact]
-    public async Task Rules_that_come_later_hold_for_what_changes()
+    public async Task Rules_added_later_apply_only_to_changed_fields()
     {
         await DefineAsync("ratchet.test");
         const string One = "/apis/ratchet.test/v1/namespaces/default/sites/a";
@@ -325,21 +326,21 @@ public sealed class CustomKindTests(ServerFixture server) : IClassFixture<Server
         await OkAsync("POST", Definitions, definition.ToJsonString());
         await OkAsync("POST", "/apis/told.test/v1/namespaces/default/sites",
             """{"metadata":{"name":"a"},"spec":{"html":"x"}}""");
-        var (code, refusal) = await server.SendAsync("PATCH", "/apis/told.test/v1/namespaces/default/sites/a/status",
+        var (code, rejection) = await server.SendAsync("PATCH", "/apis/told.test/v1/namespaces/default/sites/a/status",
             """{"status":{"replicas":4}}""", "application/merge-patch+json");
         Assert.Equal((422, "Site.told.test \"a\" is invalid: status.replicas: Invalid value: \"object\": 4 are too"
-            + " many"), (code, (string?)refusal!["message"]));
+            + " many"), (code, (string?)rejection!["message"]));
     }
 
     [Fact]
-    public async Task A_wrong_rule_is_refused_with_its_definition()
+    public async Task A_wrong_rule_is_rejected_with_its_definition()
     {
         var definition = WithRules("badrule.test", """[{"rule":"self.prot > 0"}]""");
-        var (code, refusal) = await server.SendAsync("POST", Definitions, definition.ToJsonString());
+        var (code, rejection) = await server.SendAsync("POST", Definitions, definition.ToJsonString());
         Assert.Equal(422, code);
         Assert.Contains("properties[spec].x-kubernetes-validations[0].rule: Invalid value: \"self.prot > 0\":"
             + " compilation failed: ERROR: <input>:1:5: undefined field 'prot': did you mean 'port'?",
-            (string?)refusal!["message"]);
+            (string?)rejection!["message"]);
     }
 
     private async Task DefineWithRulesAsync(string group, string rules) =>
@@ -377,9 +378,9 @@ public sealed class CustomKindTests(ServerFixture server) : IClassFixture<Server
     private async Task<JsonNode> OkAsync(
         string method, string path, string? body = null, string contentType = "application/json")
     {
-        var (code, answer) = await server.SendAsync(method, path, body, contentType);
-        Assert.True(code is 200 or 201, $"{method} {path}: {code} {answer?.ToJsonString()}");
-        return answer!;
+        var (code, response) = await server.SendAsync(method, path, body, contentType);
+        Assert.True(code is 200 or 201, $"{method} {path}: {code} {response?.ToJsonString()}");
+        return response!;
     }
 
     private async Task<JsonNode> OkText(string path) => JsonNode.Parse((string)(await OkAsync("GET", path))!)!;

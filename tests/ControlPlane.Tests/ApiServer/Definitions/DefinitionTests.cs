@@ -10,12 +10,12 @@ public sealed class DefinitionTests(ServerFixture server) : IClassFixture<Server
     [Fact]
     public async Task Defaults_are_filled_in_as_a_real_server_does()
     {
-        var (code, answer) = await server.SendAsync("POST", Path, Definition("filled.test", "", "{}"));
+        var (code, response) = await server.SendAsync("POST", Path, Definition("filled.test", "", "{}"));
         Assert.Equal(201, code);
         Assert.Equal("""{"plural":"widgets","kind":"Widget","singular":"widget","listKind":"WidgetList"}""",
-            answer!["spec"]!["names"]!.ToJsonString());
-        Assert.Equal("None", (string?)answer["spec"]!["conversion"]!["strategy"]);
-        Assert.Equal("""["v1"]""", answer["status"]!["storedVersions"]!.ToJsonString());
+            response!["spec"]!["names"]!.ToJsonString());
+        Assert.Equal("None", (string?)response["spec"]!["conversion"]!["strategy"]);
+        Assert.Equal("""["v1"]""", response["status"]!["storedVersions"]!.ToJsonString());
     }
 
     // The first case is a response recorded from kube-apiserver.
@@ -30,33 +30,33 @@ public sealed class DefinitionTests(ServerFixture server) : IClassFixture<Server
     [InlineData("", """{"properties":{"a":{"type":"string","pattern":"("}}}""", "must be a valid regular expression")]
     [InlineData("\"additionalPrinterColumns\":[{\"name\":\"A\",\"type\":\"string\",\"jsonPath\":\"a b\"}],", "{}",
         "spec.versions[0].additionalPrinterColumns[0].jsonPath: Invalid value: \"a b\": must be a simple json path")]
-    public async Task A_wrong_version_is_refused(string parts, string schema, string message)
+    public async Task A_wrong_version_is_rejected(string parts, string schema, string message)
     {
-        var (code, refusal) = await server.SendAsync("POST", Path, Definition("wrong.test", parts, schema));
-        Assert.Equal((422, "Invalid"), (code, (string?)refusal!["reason"]));
-        Assert.Contains(message, (string?)refusal["message"]);
+        var (code, rejection) = await server.SendAsync("POST", Path, Definition("wrong.test", parts, schema));
+        Assert.Equal((422, "Invalid"), (code, (string?)rejection!["reason"]));
+        Assert.Contains(message, (string?)rejection["message"]);
     }
 
     [Theory]
     [InlineData("apps", "should be a domain with at least one dot")]
     [InlineData("storage.k8s.io", "this group is reserved for built-in kinds")]
     [InlineData("new.k8s.io", "protected groups must have approval annotation")]
-    public async Task A_group_of_the_program_stays_its_own(string group, string message)
+    public async Task A_CRD_cannot_use_a_built_in_group(string group, string message)
     {
-        var (code, refusal) = await server.SendAsync("POST", Path, Definition(group, "", "{}"));
+        var (code, rejection) = await server.SendAsync("POST", Path, Definition(group, "", "{}"));
         Assert.Equal(422, code);
-        Assert.Contains(message, (string?)refusal!["message"]);
+        Assert.Contains(message, (string?)rejection!["message"]);
     }
 
     [Fact]
-    public async Task What_objects_are_stored_by_cannot_change()
+    public async Task Fields_that_determine_storage_are_immutable()
     {
         await server.SendAsync("POST", Path, Definition("fixed.test", "", "{}"));
-        var (code, refusal) = await server.SendAsync("PATCH", $"{Path}/widgets.fixed.test",
+        var (code, rejection) = await server.SendAsync("PATCH", $"{Path}/widgets.fixed.test",
             """{"spec":{"scope":"Cluster","names":{"kind":"Gadget"}}}""", "application/merge-patch+json");
         Assert.Equal(422, code);
         Assert.Equal(["spec.scope", "spec.names.kind"],
-            refusal!["details"]!["causes"]!.AsArray().Select(cause => (string?)cause!["field"]));
+            rejection!["details"]!["causes"]!.AsArray().Select(cause => (string?)cause!["field"]));
     }
 
     private static string Definition(string group, string parts, string schema)

@@ -53,7 +53,7 @@ public sealed class ApiServerHostTests
     }
 
     [Fact]
-    public async Task Metrics_tell_requests_revision_and_who_leads()
+    public async Task Metrics_report_requests_revision_and_leadership()
     {
         var server = new ServerFixture();
         await server.InitializeAsync();

@@ -37,10 +37,10 @@ public sealed class ListTests(ListTests.Filled server) : IClassFixture<ListTests
 
         private async Task CreateAsync(string name, string data, string metadata)
         {
-            var (code, answer) = await Server.SendAsync(
+            var (code, response) = await Server.SendAsync(
                 "POST", "/api/v1/namespaces/obs2/configmaps",
                 $"{{\"metadata\":{{\"name\":\"{name}\"{metadata}}}{data}}}");
-            Assert.True(code == 201, answer?.ToJsonString());
+            Assert.True(code == 201, response?.ToJsonString());
         }
     }
 
@@ -51,13 +51,13 @@ public sealed class ListTests(ListTests.Filled server) : IClassFixture<ListTests
         {
             var path = step["request"]!["path"]!.ToString();
             // This error message comes from our parser and differs.
-            var (code, answer) = await server.Server.SendAsync("GET", path);
-            Assert.True(step["status"]!.GetValue<int>() == code, $"{path}: {code} {answer?.ToJsonString()}");
+            var (code, response) = await server.Server.SendAsync("GET", path);
+            Assert.True(step["status"]!.GetValue<int>() == code, $"{path}: {code} {response?.ToJsonString()}");
             if (step["answer"] is JsonArray names)
             {
-                Assert.Equal(names.Select(name => name!.ToString()), NamesOf(answer));
+                Assert.Equal(names.Select(name => name!.ToString()), NamesOf(response));
             }
-            else Transcript.Matches(step["answer"], answer, path);
+            else Transcript.Matches(step["answer"], response, path);
         }
     }
 
@@ -69,32 +69,32 @@ public sealed class ListTests(ListTests.Filled server) : IClassFixture<ListTests
             var path = step["request"]!["path"]!.ToString().Replace(
                 "resourceVersion=1&resourceVersionMatch=Exact",
                 $"resourceVersion={server.Server.Store.Latest.Revision}&resourceVersionMatch=Exact");
-            var (code, answer) = await server.Server.SendAsync("GET", path);
-            Assert.True(step["status"]!.GetValue<int>() == code, $"{path}: {code} {answer?.ToJsonString()}");
-            Transcript.Matches(step["answer"], answer, path);
+            var (code, response) = await server.Server.SendAsync("GET", path);
+            Assert.True(step["status"]!.GetValue<int>() == code, $"{path}: {code} {response?.ToJsonString()}");
+            Transcript.Matches(step["answer"], response, path);
         }
     }
 
     [Fact]
-    public async Task Answers_come_in_the_forms_of_a_real_server()
+    public async Task Response_formats_match_kube_apiserver()
     {
         foreach (var step in Transcript.Steps(Transcript.Case("lists", "forms of an answer")))
         {
             var request = (JsonObject)step["request"]!;
             // YAML needs the codec that the executable supplies.
             if (request["accept"]?.ToString() == "application/yaml") continue;
-            var (code, answer) = await Transcript.AskAsync(server.Server, request);
-            Assert.True(step["status"]!.GetValue<int>() == code, $"{request}: {code} {answer?.ToJsonString()}");
+            var (code, response) = await Transcript.SendAsync(server.Server, request);
+            Assert.True(step["status"]!.GetValue<int>() == code, $"{request}: {code} {response?.ToJsonString()}");
             var expected = step["answer"]!.DeepClone();
             if (code == 406)
             {
-                Assert.Equal("NotAcceptable", answer!["reason"]!.ToString());
+                Assert.Equal("NotAcceptable", response!["reason"]!.ToString());
                 continue;
             }
 
             // The recorded server had two more objects.
             if (expected["metadata"] is JsonObject metadata) metadata.Remove("remainingItemCount");
-            Transcript.Matches(expected, answer, request.ToJsonString());
+            Transcript.Matches(expected, response, request.ToJsonString());
         }
     }
 
@@ -127,25 +127,25 @@ public sealed class ListTests(ListTests.Filled server) : IClassFixture<ListTests
     [InlineData("zzz")]
     [InlineData("e30")]
     [InlineData("eyJ2IjoibWV0YS5rOHMuaW8vdjEiLCJydiI6LTEsInN0YXJ0IjoiL2EifQ")]
-    public async Task A_forged_continue_token_is_refused(string token)
+    public async Task A_forged_continue_token_is_rejected(string token)
     {
-        var (code, answer) = await server.Server.SendAsync(
+        var (code, response) = await server.Server.SendAsync(
             "GET", $"/api/v1/namespaces/obs2/configmaps?limit=1&continue={token}");
         Assert.Equal(400, code);
-        Assert.StartsWith("invalid continue token", answer!["message"]!.ToString());
+        Assert.StartsWith("invalid continue token", response!["message"]!.ToString());
     }
 
     [Fact]
     public async Task A_revision_that_does_not_come_ends_in_a_time_out_that_clients_know()
     {
-        var (code, answer) = await server.Server.SendAsync(
+        var (code, response) = await server.Server.SendAsync(
             "GET", "/api/v1/namespaces/obs2/configmaps?resourceVersion=999999999");
         Assert.Equal(504, code);
-        Assert.Equal("ResourceVersionTooLarge", answer!["details"]!["causes"]![0]!["reason"]!.ToString());
+        Assert.Equal("ResourceVersionTooLarge", response!["details"]!["causes"]![0]!["reason"]!.ToString());
     }
 
     [Fact]
-    public async Task A_large_answer_is_compressed_for_who_can_read_it()
+    public async Task A_large_response_is_compressed_if_the_client_accepts_gzip()
     {
         var @namespace = await server.Server.NewNamespaceAsync();
         var (code, _) = await server.Server.SendAsync(
@@ -160,7 +160,7 @@ public sealed class ListTests(ListTests.Filled server) : IClassFixture<ListTests
     }
 
     [Fact]
-    public async Task Head_answers_headers_only()
+    public async Task HEAD_returns_only_headers()
     {
         using var request = new HttpRequestMessage(HttpMethod.Head, "/api/v1/namespaces/obs2/configmaps/l01");
         using var response = await server.Server.Admin.SendAsync(request);

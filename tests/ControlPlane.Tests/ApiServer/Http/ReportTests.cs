@@ -16,7 +16,7 @@ public sealed class ReportTests(ServerFixture server) : IClassFixture<ServerFixt
     [Fact]
     public async Task Each_report_of_a_request_is_checked_like_a_patch()
     {
-        var home = await server.NewNamespaceAsync();
+        var ns = await server.NewNamespaceAsync();
         (string Name, string Patch)[] reports =
         [
             ("right", """{"spec":{"nodeName":"n2"},"status":{"phase":"Running"}}"""),
@@ -25,14 +25,15 @@ public sealed class ReportTests(ServerFixture server) : IClassFixture<ServerFixt
             ("was-made-anew", """{"metadata":{"uid":"old"},"status":{"phase":"Running"}}"""),
             ("gone", Running),
         ];
-        foreach (var (name, _) in reports[..^1]) await CreatePodAsync(home, name, name == "theirs" ? "n2" : "n1");
+        foreach (var (name, _) in reports[..^1]) await CreatePodAsync(ns, name, name == "theirs" ? "n2" : "n1");
         using var agent = server.Client(ServerFixture.NodeToken);
 
-        var body = reports.Select(one => $$"""{"namespace":"{{home}}","name":"{{one.Name}}","patch":{{one.Patch}}}""");
-        var (_, answer) = await ServerFixture.SendAsync(agent, "POST", PodReports.Path, $"[{string.Join(',', body)}]");
+        var body = reports.Select(one => $$"""{"namespace":"{{ns}}","name":"{{one.Name}}","patch":{{one.Patch}}}""");
+        var (_, response) = await ServerFixture.SendAsync(
+            agent, "POST", PodReports.Path, $"[{string.Join(',', body)}]");
 
-        Assert.Equal("""{"stored":[true,false,false,false,false]}""", answer!.ToJsonString());
-        Assert.Equal(["n1 Running", "n2 Pending", "n1 Pending", "n1 Pending"], await PodsAsync(home));
+        Assert.Equal("""{"stored":[true,false,false,false,false]}""", response!.ToJsonString());
+        Assert.Equal(["n1 Running", "n2 Pending", "n1 Pending", "n1 Pending"], await PodsAsync(ns));
     }
 
     [Theory]
@@ -43,15 +44,15 @@ public sealed class ReportTests(ServerFixture server) : IClassFixture<ServerFixt
     [InlineData("null")]
     public async Task A_report_with_the_uid_has_the_effect_of_a_single_patch(string status)
     {
-        var home = await server.NewNamespaceAsync();
-        var pods = $"/api/v1/namespaces/{home}/pods";
+        var ns = await server.NewNamespaceAsync();
+        var pods = $"/api/v1/namespaces/{ns}/pods";
         using var agent = server.Client(ServerFixture.NodeToken);
 
         Assert.Equal(await EffectAsync("alone", PatchAsync), await EffectAsync("shared", ReportAsync));
 
         async Task<(bool IsTaken, bool IsChanged, string?)> EffectAsync(string name, Func<string, Task<bool>> send)
         {
-            await CreatePodAsync(home, name, "n1");
+            await CreatePodAsync(ns, name, "n1");
             var (_, before) = await server.SendAsync("GET", $"{pods}/{name}");
             var uid = before.Text("metadata", "uid");
             var isTaken = await send($$"""{"metadata":{"uid":"{{uid}}"},"status":{{status}}}""");
@@ -64,8 +65,8 @@ public sealed class ReportTests(ServerFixture server) : IClassFixture<ServerFixt
 
         async Task<bool> ReportAsync(string patch)
         {
-            var body = $$"""[{"namespace":"{{home}}","name":"shared","patch":{{patch}}}]""";
-            return (bool)(await ServerFixture.SendAsync(agent, "POST", PodReports.Path, body)).Answer!["stored"]![0]!;
+            var body = $$"""[{"namespace":"{{ns}}","name":"shared","patch":{{patch}}}]""";
+            return (bool)(await ServerFixture.SendAsync(agent, "POST", PodReports.Path, body)).Response!["stored"]![0]!;
         }
     }
 
@@ -78,7 +79,7 @@ public sealed class ReportTests(ServerFixture server) : IClassFixture<ServerFixt
     [InlineData(ServerFixture.NodeToken, """[{"namespace":"a","name":"b","patch":{"x":1,"x":2}}]""", 400)]
     [InlineData(ServerFixture.NodeToken, "[", 400)]
     [InlineData(ServerFixture.NodeToken, "[]", 200)]
-    public async Task Strangers_and_wrong_bodies_are_refused(string? token, string body, int code)
+    public async Task Unauthorized_callers_and_invalid_bodies_are_rejected(string? token, string body, int code)
     {
         using var client = server.Client(token);
         Assert.Equal(code, (await ServerFixture.SendAsync(client, "POST", PodReports.Path, body)).Code);
@@ -88,35 +89,35 @@ public sealed class ReportTests(ServerFixture server) : IClassFixture<ServerFixt
     public async Task Many_pods_start_and_end_at_once_and_their_quota_stays_right()
     {
         const int count = 3 * PodReports.CountMax;
-        var home = await server.NewNamespaceAsync();
-        var quotas = $"/api/v1/namespaces/{home}/resourcequotas";
+        var ns = await server.NewNamespaceAsync();
+        var quotas = $"/api/v1/namespaces/{ns}/resourcequotas";
         await server.SendAsync("POST", quotas, """{"metadata":{"name":"q"},"spec":{"hard":{"pods":"500"}}}""");
-        for (var number = 0; number < count; number++) await CreatePodAsync(home, $"p{number}", "n1");
+        for (var number = 0; number < count; number++) await CreatePodAsync(ns, $"p{number}", "n1");
         using var connection = new ApiConnection(ClientConfig.ForToken($"{server.Address}", ServerFixture.NodeToken));
         var agent = new HttpResourceClient(connection);
-        var pods = (await server.Host.Client.ListAsync(Pod.Resource, new(home), CancellationToken.None)).Items;
+        var pods = (await server.Host.Client.ListAsync(Pod.Resource, new(ns), CancellationToken.None)).Items;
 
         foreach (var (phase, used) in new[] { ("Running", count), ("Succeeded", 0) })
         {
             await Task.WhenAll(pods.Select(pod => ReportAsync(pod.Name, pod.Uid, phase)));
-            Assert.Equal(Enumerable.Repeat($"n1 {phase}", count), await PodsAsync(home));
+            Assert.Equal(Enumerable.Repeat($"n1 {phase}", count), await PodsAsync(ns));
             var (_, quota) = await server.SendAsync("GET", $"{quotas}/q");
             Assert.Equal($"{used}", quota.Text("status", "used", "pods"));
         }
 
         Assert.True((await Assert.ThrowsAsync<ApiException>(() => ReportAsync("gone", "", "Running"))).IsNotFound);
 
-        Task ReportAsync(string name, string uid, string phase) => agent.ReportAsync(new(Pod.Resource, home, name),
+        Task ReportAsync(string name, string uid, string phase) => agent.ReportAsync(new(Pod.Resource, ns, name),
             Encoding.UTF8.GetBytes($$"""{"metadata":{"uid":"{{uid}}"},"status":{"phase":"{{phase}}"} }"""),
             CancellationToken.None);
     }
 
-    private async Task<IEnumerable<string>> PodsAsync(string home) =>
-        (await server.Host.Client.ListAsync(Pod.Resource, new(home), CancellationToken.None)).Items
+    private async Task<IEnumerable<string>> PodsAsync(string ns) =>
+        (await server.Host.Client.ListAsync(Pod.Resource, new(ns), CancellationToken.None)).Items
             .Select(item => item.As<Pod>()).Select(pod => $"{pod.Spec.NodeName} {pod.Status.Phase}");
 
-    private Task CreatePodAsync(string home, string name, string node) =>
-        server.SendAsync("POST", $"/api/v1/namespaces/{home}/pods", $$"""
+    private Task CreatePodAsync(string ns, string name, string node) =>
+        server.SendAsync("POST", $"/api/v1/namespaces/{ns}/pods", $$"""
             {"metadata":{"name":"{{name}}"},"spec":{"nodeName":"{{node}}","containers":[{"name":"c","image":"i"}]} }
             """);
 }

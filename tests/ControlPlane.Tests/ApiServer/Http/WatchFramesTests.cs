@@ -18,7 +18,7 @@ public sealed class WatchFramesTests
     [Fact]
     public async Task An_event_in_json_is_a_line_around_the_objects_own_bytes()
     {
-        var line = await WriteAsync(AnswerForm.Json, WatchEventType.Modified, Map);
+        var line = await WriteAsync(ResponseFormat.Json, WatchEventType.Modified, Map);
         Assert.Equal(
             $"{{\"type\":\"MODIFIED\",\"object\":{System.Text.Encoding.UTF8.GetString(Map.Json.Span)}}}\n",
             System.Text.Encoding.UTF8.GetString(line));
@@ -28,7 +28,7 @@ public sealed class WatchFramesTests
     public async Task An_event_in_protobuf_is_length_type_and_envelope()
     {
         ReadOnlySpan<byte> frame = await WriteAsync(
-            AnswerForm.Json with { Media = MediaKind.Protobuf }, WatchEventType.Added, Map);
+            ResponseFormat.Json with { Media = MediaKind.Protobuf }, WatchEventType.Added, Map);
         Assert.Equal(frame.Length - 4, System.Buffers.Binary.BinaryPrimitives.ReadInt32BigEndian(frame));
         Assert.Equal("0A054144444544", Convert.ToHexString(frame[4..11]));
         Assert.Equal(0x12, frame[11]);
@@ -48,7 +48,7 @@ public sealed class WatchFramesTests
             System.Text.Encoding.UTF8.GetBytes(
                 $"{{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{{\"name\":\"a\"}},\"data\":{{\"k\":\"{new string('x', length)}\"}}}}"));
         ReadOnlySpan<byte> frame = await WriteAsync(
-            AnswerForm.Json with { Media = MediaKind.Protobuf }, WatchEventType.Added, big);
+            ResponseFormat.Json with { Media = MediaKind.Protobuf }, WatchEventType.Added, big);
         Assert.Equal(frame.Length - 4, System.Buffers.Binary.BinaryPrimitives.ReadInt32BigEndian(frame));
         var start = frame.IndexOf("k8s\0"u8);
         Assert.Equal(length, ProtobufTranscoder.Decode(frame[start..])["data"]!["k"]!.ToString().Length);
@@ -58,18 +58,18 @@ public sealed class WatchFramesTests
     public void An_error_event_holds_a_status()
     {
         var output = new ArrayBufferWriter<byte>();
-        new WatchFrames(ConfigMap.Resource, AnswerForm.Json, TimeProvider.System)
+        new WatchFrames(ConfigMap.Resource, ResponseFormat.Json, TimeProvider.System)
             .WriteError(output, ApiErrors.Expired("too old resource version: 1 (2188)").Status);
         Assert.Equal("""{"type":"ERROR","object":{"kind":"Status","apiVersion":"v1","metadata":{},"status":"Failure","message":"too old resource version: 1 (2188)","reason":"Expired","code":410}}""" + "\n",
             System.Text.Encoding.UTF8.GetString(output.WrittenSpan));
     }
 
-    private static async Task<byte[]> WriteAsync(AnswerForm form, WatchEventType type, ResourceObject item)
+    private static async Task<byte[]> WriteAsync(ResponseFormat form, WatchEventType type, ResourceObject item)
     {
         var written = new MemoryStream();
         var output = PipeWriter.Create(written);
         await new WatchFrames(ConfigMap.Resource, form, TimeProvider.System)
-            .WriteAsync(output, type, new EncodedForms(item), 7, CancellationToken.None);
+            .WriteAsync(output, type, new EncodingCache(item), 7, CancellationToken.None);
         await output.CompleteAsync();
         return written.ToArray();
     }

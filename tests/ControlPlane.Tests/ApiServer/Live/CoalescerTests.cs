@@ -13,7 +13,7 @@ namespace ControlPlane.Tests.ApiServer.Live;
 public sealed class CoalescerTests
 {
     [Fact]
-    public void Who_keeps_up_sees_every_change()
+    public void A_fast_client_sees_every_change()
     {
         var coalescer = new Coalescer();
         coalescer.Add(Change(WatchEventType.Added, "a", 1));
@@ -23,7 +23,7 @@ public sealed class CoalescerTests
     }
 
     [Fact]
-    public void Who_is_slow_sees_the_latest_state_of_each_object_in_order()
+    public void A_slow_client_sees_the_latest_state_of_each_object_in_order()
     {
         var coalescer = new Coalescer();
         coalescer.Add(Change(WatchEventType.Added, "a", 1));
@@ -38,7 +38,7 @@ public sealed class CoalescerTests
     }
 
     [Fact]
-    public void Who_applies_what_is_left_has_what_there_is()
+    public void Applying_the_coalesced_changes_yields_the_current_state()
     {
         // Each step creates, updates or deletes one of three objects.
         Gen.Int[0, 2].List[0, 40].Sample(steps =>

@@ -15,11 +15,11 @@ public sealed class EventStreamTests(ServerFixture server) : IClassFixture<Serve
         await server.CreateConfigMapAsync(@namespace, "a");
         using var client = server.Client(null);
         // EventSource cannot set headers, so the token can be in the query.
-        using var answer = await client.GetAsync(
+        using var response = await client.GetAsync(
             $"{EventStreamEndpoint.Path}?kind=ConfigMap&namespace={@namespace}&access_token={ServerFixture.AdminToken}",
             HttpCompletionOption.ResponseHeadersRead);
-        Assert.Equal("text/event-stream", answer.Content.Headers.ContentType!.MediaType);
-        using var reader = new StreamReader(await answer.Content.ReadAsStreamAsync());
+        Assert.Equal("text/event-stream", response.Content.Headers.ContentType!.MediaType);
+        using var reader = new StreamReader(await response.Content.ReadAsStreamAsync());
         var (id, added) = await NextAsync(reader);
         Assert.Equal("ADDED a", Describe(added));
         Assert.Equal(id, (string?)added["object"]!["metadata"]!["resourceVersion"]);
@@ -40,7 +40,7 @@ public sealed class EventStreamTests(ServerFixture server) : IClassFixture<Serve
     }
 
     [Fact]
-    public async Task A_reader_that_was_away_too_long_begins_anew_and_is_told()
+    public async Task An_expired_reader_gets_EXPIRED_and_a_new_snapshot()
     {
         var @namespace = await server.NewNamespaceAsync();
         await server.CreateConfigMapAsync(@namespace, "a");
@@ -55,17 +55,17 @@ public sealed class EventStreamTests(ServerFixture server) : IClassFixture<Serve
     [InlineData("?kind=Nonsense", ServerFixture.AdminToken, 400, "the server has no resource")]
     [InlineData("?kind=Secret", ServerFixture.NobodyToken, 403, "cannot list resource")]
     [InlineData("", ServerFixture.AdminToken, 400, "name what to watch")]
-    public async Task A_wrong_request_is_refused_before_the_stream_begins(
+    public async Task A_wrong_request_is_rejected_before_the_stream_begins(
         string query, string token, int code, string message)
     {
         using var client = server.Client(token);
-        var (answered, refusal) = await ServerFixture.SendAsync(client, "GET", EventStreamEndpoint.Path + query);
-        Assert.Equal(code, answered);
-        Assert.Contains(message, (string?)refusal!["message"]);
+        var (response, rejection) = await ServerFixture.SendAsync(client, "GET", EventStreamEndpoint.Path + query);
+        Assert.Equal(code, response);
+        Assert.Contains(message, (string?)rejection!["message"]);
     }
 
     [Fact]
-    public async Task Only_pages_with_leave_use_the_live_streams()
+    public async Task Only_allowed_origins_can_use_the_live_streams()
     {
         const string Board = "https://board.test";
         var store = new LocalStore();

@@ -66,22 +66,22 @@ public sealed class LiveHubTests(ServerFixture server) : IClassFixture<ServerFix
     [InlineData(null, null, null, "name what to watch")]
     [InlineData("Pod", "a b", null, "BadRequest: unable to parse requirement")]
     [InlineData("Pod", null, "soon", "resourceVersion \"soon\" is not valid")]
-    public async Task A_wrong_request_is_refused_with_a_clear_text(
+    public async Task An_invalid_request_is_rejected_with_a_clear_message(
         string? kind, string? labels, string? revision, string message)
     {
         await using var connection = await ConnectAsync(ServerFixture.AdminToken, isMessagePack: false);
-        var refusal = await Assert.ThrowsAsync<HubException>(() => FirstAsync(
+        var rejection = await Assert.ThrowsAsync<HubException>(() => FirstAsync(
             connection, new LiveRequest { Kind = kind, LabelSelector = labels, ResourceVersion = revision }));
-        Assert.Contains(message, refusal.Message);
+        Assert.Contains(message, rejection.Message);
     }
 
     [Fact]
-    public async Task The_hub_knows_the_same_callers_as_rest()
+    public async Task The_hub_authenticates_like_REST()
     {
         await using var joe = await ConnectAsync(ServerFixture.NobodyToken, isMessagePack: false);
-        var refusal = await Assert.ThrowsAsync<HubException>(() => FirstAsync(
+        var rejection = await Assert.ThrowsAsync<HubException>(() => FirstAsync(
             joe, new LiveRequest { Kind = "Secret" }));
-        Assert.Contains("User \"joe\" cannot list resource \"secrets\"", refusal.Message);
+        Assert.Contains("User \"joe\" cannot list resource \"secrets\"", rejection.Message);
         await Assert.ThrowsAnyAsync<Exception>(() => ConnectAsync(null, isMessagePack: false));
     }
 

@@ -45,23 +45,23 @@ public sealed class LiveLogsTests(ServerFixture server) : IClassFixture<ServerFi
     }
 
     [Fact]
-    public async Task A_log_of_nothing_is_refused()
+    public async Task A_log_of_nothing_is_rejected()
     {
         await using var connection = await ConnectAsync();
-        await RefusedAsync(new(), "name is missing");
-        await RefusedAsync(new() { Kind = "Deployment", Name = "none" }, "deployments.apps \"none\" not found");
-        await RefusedAsync(new() { Kind = "Pod", Name = "a", TailLines = -1 }, "tailLines is -1");
+        await RejectedAsync(new(), "name is missing");
+        await RejectedAsync(new() { Kind = "Deployment", Name = "none" }, "deployments.apps \"none\" not found");
+        await RejectedAsync(new() { Kind = "Pod", Name = "a", TailLines = -1 }, "tailLines is -1");
 
-        async Task RefusedAsync(LiveLogRequest request, string message)
+        async Task RejectedAsync(LiveLogRequest request, string message)
         {
             await using var lines = connection.StreamAsync<LiveLogLine>("Logs", request).GetAsyncEnumerator();
-            var refusal = await Assert.ThrowsAsync<HubException>(() => lines.MoveNextAsync().AsTask());
-            Assert.Contains(message, refusal.Message);
+            var rejection = await Assert.ThrowsAsync<HubException>(() => lines.MoveNextAsync().AsTask());
+            Assert.Contains(message, rejection.Message);
         }
     }
 
     [Fact]
-    public async Task Each_server_tells_what_the_scheduler_does()
+    public async Task Any_server_streams_scheduling_decisions()
     {
         var @namespace = await server.NewNamespaceAsync();
         await PodAsync("a");
@@ -98,9 +98,10 @@ public sealed class LiveLogsTests(ServerFixture server) : IClassFixture<ServerFi
                 ["message"] = reason,
             };
             var status = new JsonObject { ["status"] = new JsonObject { ["conditions"] = new JsonArray(condition) } };
-            var (code, answer) = await server.SendAsync("PATCH", $"/api/v1/namespaces/{@namespace}/pods/{name}/status",
+            var (code, response) = await server.SendAsync(
+                "PATCH", $"/api/v1/namespaces/{@namespace}/pods/{name}/status",
                 status.ToJsonString(), "application/merge-patch+json");
-            Assert.True(code == 200, answer?.ToJsonString());
+            Assert.True(code == 200, response?.ToJsonString());
         }
     }
 

@@ -32,7 +32,7 @@ public sealed class ResumeTests(ServerFixture server) : IClassFixture<ServerFixt
             {
                 Assert.True(await events.MoveNextAsync().AsTask().WaitAsync(ServerFixture.Deadline));
                 var json = events.Current.Object.Json;
-                seen.Take(events.Current.Type, events.Current.ResourceVersion,
+                seen.Apply(events.Current.Type, events.Current.ResourceVersion,
                     json.IsEmpty ? null : JsonNode.Parse(Encoding.UTF8.GetString(json.Span)));
             }
         });
@@ -48,8 +48,8 @@ public sealed class ResumeTests(ServerFixture server) : IClassFixture<ServerFixt
                 HttpMethod.Get, $"{EventStreamEndpoint.Path}?kind=ConfigMap&namespace={@namespace}");
             // Resume as a browser does.
             if (seen.ResourceVersion is { } last) request.Headers.Add("Last-Event-ID", last);
-            using var answer = await server.Admin.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
-            using var reader = new StreamReader(await answer.Content.ReadAsStreamAsync());
+            using var response = await server.Admin.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
+            using var reader = new StreamReader(await response.Content.ReadAsStreamAsync());
             // Count lines, not events, so that the connection can break in the middle of an event.
             for (var count = 0; count < 3 * cutAfter && !seen.HasLast; count++)
             {
@@ -57,7 +57,7 @@ public sealed class ResumeTests(ServerFixture server) : IClassFixture<ServerFixt
                 Assert.NotNull(line);
                 if (!line.StartsWith("data: ")) continue;
                 var data = JsonNode.Parse(line[6..])!;
-                seen.Take((string)data["type"]!, (string)data["resourceVersion"]!, data["object"]);
+                seen.Apply((string)data["type"]!, (string)data["resourceVersion"]!, data["object"]);
             }
         });
     }
@@ -65,11 +65,11 @@ public sealed class ResumeTests(ServerFixture server) : IClassFixture<ServerFixt
     // Follows a writer over several connections, and compares the client's state with the server's.
     private async Task FollowAsync(string @namespace, int seed, Func<Seen, int, Task> follow)
     {
-        var (chance, seen, cutCount) = (new Random(seed), new Seen(), 0);
+        var (random, seen, cutCount) = (new Random(seed), new Seen(), 0);
         var writing = WriteAsync(@namespace, seed);
         while (!seen.HasLast)
         {
-            await follow(seen, chance.Next(1, 15));
+            await follow(seen, random.Next(1, 15));
             cutCount++;
         }
 
@@ -83,13 +83,13 @@ public sealed class ResumeTests(ServerFixture server) : IClassFixture<ServerFixt
 
     private async Task WriteAsync(string @namespace, int seed)
     {
-        var (chance, path) = (new Random(seed), $"/api/v1/namespaces/{@namespace}/configmaps");
+        var (random, path) = (new Random(seed), $"/api/v1/namespaces/{@namespace}/configmaps");
         var present = new HashSet<string>();
         for (var number = 0; number < WriteCount; number++)
         {
-            var name = $"c{chance.Next(200)}";
+            var name = $"c{random.Next(200)}";
             if (present.Add(name)) await server.CreateConfigMapAsync(@namespace, name);
-            else if (chance.Next(3) == 0)
+            else if (random.Next(3) == 0)
             {
                 present.Remove(name);
                 await server.SendAsync("DELETE", $"{path}/{name}");
@@ -118,7 +118,7 @@ public sealed class ResumeTests(ServerFixture server) : IClassFixture<ServerFixt
 
         public bool HasLast => Objects.ContainsKey(Last);
 
-        public void Take(string type, string resourceVersion, JsonNode? item)
+        public void Apply(string type, string resourceVersion, JsonNode? item)
         {
             var revision = long.Parse(resourceVersion);
             // The bookmark may repeat the revision of the snapshot's last object.

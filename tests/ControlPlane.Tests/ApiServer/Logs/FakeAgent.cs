@@ -15,16 +15,16 @@ internal sealed class FakeAgent(ClientWebSocket socket) : IAsyncDisposable
         ServerFixture server, string @namespace, string name, string node, string owner = "")
     {
         var path = $"/api/v1/namespaces/{@namespace}/pods";
-        var (code, answer) = await server.SendAsync("POST", path, $$$"""
+        var (code, response) = await server.SendAsync("POST", path, $$$"""
             {"metadata":{"name":"{{{name}}}","ownerReferences":[{{{owner}}}]},
             "spec":{"nodeName":"{{{node}}}","containers":[{"name":"main","image":"i"}]}}
             """);
-        Assert.True(code == 201, answer?.ToJsonString());
-        (code, answer) = await server.SendAsync("PATCH", $"{path}/{name}/status", """
+        Assert.True(code == 201, response?.ToJsonString());
+        (code, response) = await server.SendAsync("PATCH", $"{path}/{name}/status", """
             {"status":{"phase":"Running","containerStatuses":[{"name":"main","image":"i","imageID":"","ready":true,
             "restartCount":0,"state":{"running":{"startedAt":"2026-01-01T00:00:00Z"}}}]}}
             """, "application/merge-patch+json");
-        Assert.True(code == 200, answer?.ToJsonString());
+        Assert.True(code == 200, response?.ToJsonString());
     }
 
     public static async Task<FakeAgent> ConnectAsync(ServerFixture server, string node)
@@ -70,8 +70,8 @@ internal sealed class FakeAgent(ClientWebSocket socket) : IAsyncDisposable
         await socket.SendAsync(frame, WebSocketMessageType.Binary, true, CancellationToken.None);
     }
 
-    public Task EndAsync(int id, AgentRefusal? refusal) =>
-        SendAsync(new AgentStreamMessage { End = new StreamEnd(id, refusal) });
+    public Task EndAsync(int id, AgentRefusal? rejection) =>
+        SendAsync(new AgentStreamMessage { End = new StreamEnd(id, rejection) });
 
     public async ValueTask DisposeAsync()
     {

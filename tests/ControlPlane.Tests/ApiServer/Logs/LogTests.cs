@@ -48,20 +48,20 @@ public sealed class LogTests(ServerFixture server) : IClassFixture<ServerFixture
     }
 
     [Fact]
-    public async Task The_agents_refusal_is_the_answer()
+    public async Task An_error_from_the_agent_is_returned_to_the_client()
     {
         var @namespace = await RunningPodAsync("sim-00003");
         await using var agent = await FakeAgent.ConnectAsync(server, "sim-00003");
         var reading = server.SendAsync("GET", $"/api/v1/namespaces/{@namespace}/pods/p/log");
         var asked = await agent.NextRequestAsync();
         await agent.EndAsync(asked.Id, new AgentRefusal(404, "NotFound", "the log was rotated away"));
-        var (code, answer) = await reading;
+        var (code, response) = await reading;
         Assert.Equal(404, code);
-        Assert.Equal("the log was rotated away", answer!["message"]!.ToString());
+        Assert.Equal("the log was rotated away", response!["message"]!.ToString());
     }
 
     [Fact]
-    public async Task An_agent_cannot_speak_for_a_node_that_its_certificate_does_not_name()
+    public async Task An_agent_cannot_register_a_node_that_its_certificate_does_not_cover()
     {
         var agent = await FakeAgent.ConnectAsync(server, "victim");
         Assert.Equal(
@@ -71,33 +71,34 @@ public sealed class LogTests(ServerFixture server) : IClassFixture<ServerFixture
     }
 
     [Fact]
-    public async Task Without_its_agent_a_log_is_refused_after_a_moment()
+    public async Task Without_its_agent_a_log_is_rejected_after_a_moment()
     {
         var @namespace = await RunningPodAsync("nowhere");
-        var (code, answer) = await server.SendAsync("GET", $"/api/v1/namespaces/{@namespace}/pods/p/log");
+        var (code, response) = await server.SendAsync("GET", $"/api/v1/namespaces/{@namespace}/pods/p/log");
         Assert.Equal(503, code);
-        Assert.Contains("the agent of node \"nowhere\" is not connected to this server", answer!["message"]!.ToString());
+        Assert.Contains("the agent of node \"nowhere\" is not connected to this server",
+            response!["message"]!.ToString());
     }
 
     [Fact]
-    public async Task What_has_no_log_yet_is_refused_in_kubernetes_words()
+    public async Task A_container_without_a_log_gets_the_Kubernetes_error()
     {
         var @namespace = await server.NewNamespaceAsync();
         await server.SendAsync("POST", $"/api/v1/namespaces/{@namespace}/pods",
             """{"metadata":{"name":"p"},"spec":{"containers":[{"name":"a","image":"i"},{"name":"b","image":"i"}]}}""");
-        await RefusedAsync("", "a container name must be specified for pod p, choose one of: [a b]");
-        await RefusedAsync("?container=c", "container c is not valid for pod p");
-        await RefusedAsync("?container=a", "pod p does not have a host assigned");
+        await RejectedAsync("", "a container name must be specified for pod p, choose one of: [a b]");
+        await RejectedAsync("?container=c", "container c is not valid for pod p");
+        await RejectedAsync("?container=a", "pod p does not have a host assigned");
         await server.SendAsync("POST", $"/api/v1/namespaces/{@namespace}/pods/p/binding",
             """{"metadata":{"name":"p"},"target":{"kind":"Node","name":"n1"}}""");
-        await RefusedAsync("?container=a", "container \"a\" in pod \"p\" is waiting to start: ContainerCreating");
-        await RefusedAsync("?container=a&previous=true", "previous terminated container \"a\" in pod \"p\" not found");
+        await RejectedAsync("?container=a", "container \"a\" in pod \"p\" is waiting to start: ContainerCreating");
+        await RejectedAsync("?container=a&previous=true", "previous terminated container \"a\" in pod \"p\" not found");
 
-        async Task RefusedAsync(string query, string message)
+        async Task RejectedAsync(string query, string message)
         {
-            var (code, answer) = await server.SendAsync("GET", $"/api/v1/namespaces/{@namespace}/pods/p/log{query}");
+            var (code, response) = await server.SendAsync("GET", $"/api/v1/namespaces/{@namespace}/pods/p/log{query}");
             Assert.Equal(400, code);
-            Assert.Equal(message, answer!["message"]!.ToString());
+            Assert.Equal(message, response!["message"]!.ToString());
         }
     }
 

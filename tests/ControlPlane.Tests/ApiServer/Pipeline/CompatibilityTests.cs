@@ -156,7 +156,7 @@ public sealed class CompatibilityTests(ServerFixture server) : IClassFixture<Ser
         await SendAsync("POST", quotas, "metadata: {name: q}, spec: {hard: {pods: '50'}}");
         var (_, written) = await SendAsync("PATCH", $"{quotas}/q/status", "status: {hard: {pods: '70'}}");
         Assert.Equal("70", written.Text("status", "hard", "pods"));
-        Assert.Equal("50", (await server.SendAsync("GET", $"{quotas}/q")).Answer.Text("status", "hard", "pods"));
+        Assert.Equal("50", (await server.SendAsync("GET", $"{quotas}/q")).Response.Text("status", "hard", "pods"));
     }
 
     [Fact]
@@ -187,7 +187,7 @@ public sealed class CompatibilityTests(ServerFixture server) : IClassFixture<Ser
         return resource.Path(await server.NewNamespaceAsync());
     }
 
-    private Task<(int Code, JsonNode? Answer)> SendAsync(string method, string path, string members) =>
+    private Task<(int Code, JsonNode? Response)> SendAsync(string method, string path, string members) =>
         server.SendAsync(
             method, path, Yaml(members), method == "PATCH" ? "application/merge-patch+json" : "application/json");
 }

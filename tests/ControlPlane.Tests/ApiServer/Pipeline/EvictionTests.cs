@@ -6,13 +6,13 @@ namespace ControlPlane.Tests.ApiServer.Pipeline;
 public sealed class EvictionTests(ServerFixture server) : IClassFixture<ServerFixture>
 {
     [Fact]
-    public async Task A_pod_that_its_budget_needs_is_not_evicted_also_not_for_a_try()
+    public async Task An_eviction_that_violates_the_budget_is_rejected_even_as_a_dry_run()
     {
         var space = await server.NewNamespaceAsync();
         await RunPodAsync(space, "a");
         await AddBudgetAsync(space, "b", """{"minAvailable":"100%","selector":{"matchLabels":{"app":"d"}}}""",
             allowed: 0, healthy: 2, desired: 2);
-        var refusal = JsonNode.Parse("""
+        var rejection = JsonNode.Parse("""
             {"kind":"Status","apiVersion":"v1","metadata":{},"status":"Failure","message":"Cannot evict pod as it would violate the pod's disruption budget.","reason":"TooManyRequests",
              "details":{"causes":[{"reason":"DisruptionBudget","message":"The disruption budget b needs 2 healthy pods and has 2 currently"}]},"code":429}
             """);
@@ -20,28 +20,28 @@ public sealed class EvictionTests(ServerFixture server) : IClassFixture<ServerFi
             var (query, options) in new[] { ("", ""), ("?dryRun=All", ""), (
                 "", ",\"deleteOptions\":{\"dryRun\":[\"All\"]}") })
         {
-            var (code, answer) = await EvictAsync(space, "a", options, query);
+            var (code, response) = await EvictAsync(space, "a", options, query);
             Assert.Equal(429, code);
-            Assert.True(JsonNode.DeepEquals(refusal, answer), answer?.ToJsonString());
+            Assert.True(JsonNode.DeepEquals(rejection, response), response?.ToJsonString());
         }
 
-        Assert.Null((await server.SendAsync("GET", PodPath(space, "a"))).Answer!["metadata"]!["deletionTimestamp"]);
+        Assert.Null((await server.SendAsync("GET", PodPath(space, "a"))).Response!["metadata"]!["deletionTimestamp"]);
     }
 
     [Fact]
-    public async Task Evictions_at_once_take_no_more_than_the_budget_allows()
+    public async Task Concurrent_evictions_do_not_exceed_the_budget()
     {
         var space = await server.NewNamespaceAsync();
         string[] names = [.. Enumerable.Range(0, 16).Select(i => $"p{i:00}")];
         foreach (var name in names) await RunPodAsync(space, name);
         await AddBudgetAsync(space, "b", """{"minAvailable":4,"selector":{}}""", allowed: 12, healthy: 16, desired: 4);
-        var answers = await Task.WhenAll(names.Select(name => EvictAsync(space, name)));
-        Assert.Equal(12, answers.Count(answer => answer.Code == 201));
-        Assert.Equal(4, answers.Count(answer => answer.Code == 429));
+        var responses = await Task.WhenAll(names.Select(name => EvictAsync(space, name)));
+        Assert.Equal(12, responses.Count(response => response.Code == 201));
+        Assert.Equal(4, responses.Count(response => response.Code == 429));
         var (_, budget) = await server.SendAsync("GET", BudgetPath(space, "b"));
         Assert.Equal(0, budget!["status"]!["disruptionsAllowed"]!.GetValue<int>());
         Assert.Equal("False", budget["status"]!["conditions"]![0]!["status"]!.ToString());
-        var evicted = names.Where((_, index) => answers[index].Code == 201).ToList();
+        var evicted = names.Where((_, index) => responses[index].Code == 201).ToList();
         Assert.Equal(evicted, budget["status"]!["disruptedPods"]!.AsObject().Select(pod => pod.Key).Order());
         foreach (var name in evicted)
         {
@@ -75,30 +75,30 @@ public sealed class EvictionTests(ServerFixture server) : IClassFixture<ServerFi
         await AddBudgetAsync(space, "b", """{"minAvailable":0,"selector":{}}""", allowed: 1, healthy: 1, desired: 0);
         await server.SendAsync("PATCH", BudgetPath(space, "b"), """{"spec":{"minAvailable":1}}""",
             "application/merge-patch+json");
-        var (code, answer) = await EvictAsync(space, "a");
+        var (code, response) = await EvictAsync(space, "a");
         Assert.Equal(429, code);
         Assert.Equal(
             "The disruption budget b is still being processed by the server.",
-            answer!["details"]!["causes"]![0]!["message"]!.ToString());
+            response!["details"]!["causes"]![0]!["message"]!.ToString());
     }
 
     [Fact]
-    public async Task Requests_that_cannot_be_meant_are_refused_as_by_a_real_server()
+    public async Task Invalid_requests_are_rejected_as_by_kube_apiserver()
     {
         var space = await server.NewNamespaceAsync();
         await RunPodAsync(space, "a");
-        var (code, answer) = await server.SendAsync("POST", PodPath(space, "a") + "/eviction",
+        var (code, response) = await server.SendAsync("POST", PodPath(space, "a") + "/eviction",
             """{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":"other"}}""");
         Assert.Equal(
-            (400, "name in URL does not match name in Eviction object"), (code, answer!["message"]!.ToString()));
-        (code, answer) = await EvictAsync(space, "absent");
-        Assert.Equal((404, "pods \"absent\" not found"), (code, answer!["message"]!.ToString()));
+            (400, "name in URL does not match name in Eviction object"), (code, response!["message"]!.ToString()));
+        (code, response) = await EvictAsync(space, "absent");
+        Assert.Equal((404, "pods \"absent\" not found"), (code, response!["message"]!.ToString()));
         await AddBudgetAsync(space, "b1", """{"minAvailable":1,"selector":{}}""", 0, 0, 1);
         await AddBudgetAsync(space, "b2", """{"minAvailable":1,"selector":{"matchLabels":{"app":"d"}}}""", 0, 0, 1);
-        (code, answer) = await EvictAsync(space, "a");
+        (code, response) = await EvictAsync(space, "a");
         Assert.Equal(
             (500, "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."),
-            (code, answer!["message"]!.ToString()));
+            (code, response!["message"]!.ToString()));
     }
 
     [Theory]
@@ -107,13 +107,13 @@ public sealed class EvictionTests(ServerFixture server) : IClassFixture<ServerFi
     [InlineData("""{"maxUnavailable":"101%"}""", "must not be greater than 100%")]
     [InlineData("""{"maxUnavailable":"a few"}""", "a valid percent string")]
     [InlineData("""{"unhealthyPodEvictionPolicy":"Never"}""", "supported values: \"AlwaysAllow\", \"IfHealthyBudget\"")]
-    public async Task A_budget_that_makes_no_sense_is_refused(string spec, string problem)
+    public async Task A_budget_that_makes_no_sense_is_rejected(string spec, string problem)
     {
         var space = await server.NewNamespaceAsync();
-        var (code, answer) = await server.SendAsync(
+        var (code, response) = await server.SendAsync(
             "POST", BudgetPath(space), $$$"""{"metadata":{"name":"b"},"spec":{{{spec}}}}""");
         Assert.Equal(422, code);
-        Assert.Contains(problem, answer!["message"]!.ToString());
+        Assert.Contains(problem, response!["message"]!.ToString());
     }
 
     private static string PodPath(string space, string name) => $"/api/v1/namespaces/{space}/pods/{name}";
@@ -121,7 +121,7 @@ public sealed class EvictionTests(ServerFixture server) : IClassFixture<ServerFi
     private static string BudgetPath(string space, string name = "") =>
         $"/apis/policy/v1/namespaces/{space}/poddisruptionbudgets/{name}".TrimEnd('/');
 
-    private Task<(int Code, JsonNode? Answer)> EvictAsync(
+    private Task<(int Code, JsonNode? Response)> EvictAsync(
         string space, string pod, string more = "", string query = "") => server.SendAsync(
         "POST", $"{PodPath(space, pod)}/eviction{query}", $$$"""{"apiVersion":"policy/v1","kind":"Eviction","metadata":{"name":"{{{pod}}}"}{{{more}}}}""");
 
@@ -143,7 +143,7 @@ public sealed class EvictionTests(ServerFixture server) : IClassFixture<ServerFi
 
     private async Task OkAsync(string method, string path, string body, string contentType = "application/json")
     {
-        var (code, answer) = await server.SendAsync(method, path, body, contentType);
-        Assert.True(code is 200 or 201, answer?.ToJsonString());
+        var (code, response) = await server.SendAsync(method, path, body, contentType);
+        Assert.True(code is 200 or 201, response?.ToJsonString());
     }
 }

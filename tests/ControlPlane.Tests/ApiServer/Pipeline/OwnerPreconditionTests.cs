@@ -14,10 +14,10 @@ public sealed class OwnerPreconditionTests(ServerFixture server) : IClassFixture
         Assert.Equal(201, (await server.SendAsync("POST", $"{maps}?ownerVersion={seen}", Owned("a", owner))).Code);
 
         await server.SendAsync("PATCH", $"{maps}/owner", """{"data":{"x":"1"}}""", "application/merge-patch+json");
-        var (code, answer) = await server.SendAsync("POST", $"{maps}?ownerVersion={seen}", Owned("b", owner));
+        var (code, response) = await server.SendAsync("POST", $"{maps}?ownerVersion={seen}", Owned("b", owner));
         Assert.Equal(409, code);
-        Assert.Equal("Conflict", (string?)answer!["reason"]);
-        Assert.Contains("configmaps \"owner\", has changed", (string?)answer["message"], StringComparison.Ordinal);
+        Assert.Equal("Conflict", (string?)response!["reason"]);
+        Assert.Contains("configmaps \"owner\", has changed", (string?)response["message"], StringComparison.Ordinal);
         Assert.Equal(404, (await server.SendAsync("GET", $"{maps}/b")).Code);
 
         await server.SendAsync("DELETE", $"{maps}/owner");
@@ -25,13 +25,13 @@ public sealed class OwnerPreconditionTests(ServerFixture server) : IClassFixture
     }
 
     [Fact]
-    public async Task A_version_without_a_controller_is_refused()
+    public async Task A_version_without_a_controller_is_rejected()
     {
         var @namespace = await server.NewNamespaceAsync();
         var path = $"/api/v1/namespaces/{@namespace}/configmaps?ownerVersion=7";
-        var (code, answer) = await server.SendAsync("POST", path, """{"metadata":{"name":"a"}}""");
+        var (code, response) = await server.SendAsync("POST", path, """{"metadata":{"name":"a"}}""");
         Assert.Equal(400, code);
-        Assert.Contains("names no controller", (string?)answer!["message"], StringComparison.Ordinal);
+        Assert.Contains("names no controller", (string?)response!["message"], StringComparison.Ordinal);
     }
 
     private static string Owned(string name, JsonNode owner) => new JsonObject

@@ -80,13 +80,13 @@ public sealed class PodRangeTests
         RangeOf("first");
         Assert.Null(RangeOf("late"));
         var time = new FakeTimeProvider();
-        var request = new PodRangeRequester(_api, time, NullLogger.Instance).RequestAsync(Find("late"), default);
-        var told = await _api.Until(() => _api.All<Event>().SingleOrDefault(), "the event");
-        Assert.Equal(("CIDRNotAvailable", "late"), (told.Reason, told.InvolvedObject.Name));
+        var request = new PodCidrRequester(_api, time, NullLogger.Instance).RequestAsync(Find("late"), default);
+        var reported = await _api.Until(() => _api.All<Event>().SingleOrDefault(), "the event");
+        Assert.Equal(("CIDRNotAvailable", "late"), (reported.Reason, reported.InvolvedObject.Name));
 
         _api.Patch(new(ConfigMap.Resource, "kube-system", "cluster-network"),
             Given.Parse("{'data':{'cluster-cidr':'10.8.0.0/24,10.9.0.0/24'}}"));
-        time.Advance(PodRangeRequester.Interval);
+        time.Advance(PodCidrRequester.Interval);
         Assert.Equal("10.9.0.0/24", (await request.WaitAsync(TimeSpan.FromMinutes(1))).Spec.PodCIDR);
     }
 

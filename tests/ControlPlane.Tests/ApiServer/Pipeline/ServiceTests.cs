@@ -24,29 +24,30 @@ public sealed class ServiceTests(ServerFixture server) : IClassFixture<ServerFix
     }
 
     [Fact]
-    public async Task An_address_that_is_taken_or_foreign_is_refused()
+    public async Task An_address_that_is_taken_or_foreign_is_rejected()
     {
         var path = await PathAsync();
         await CreateAsync(path, "first", "\"clusterIP\":\"10.96.0.50\",");
         Assert.Contains("spec.clusterIPs: Invalid value: [\"10.96.0.50\"]: failed to allocate IP 10.96.0.50: "
             + "provided IP is already allocated",
-            await RefusedAsync(path, "second", "\"clusterIP\":\"10.96.0.50\","));
+            await RejectedAsync(path, "second", "\"clusterIP\":\"10.96.0.50\","));
         Assert.Contains("the provided IP is not in the valid range",
-            await RefusedAsync(path, "second", "\"clusterIP\":\"192.0.2.1\","));
-        Assert.Contains("must be a valid IP address", await RefusedAsync(path, "second", "\"clusterIP\":\"nowhere\","));
+            await RejectedAsync(path, "second", "\"clusterIP\":\"192.0.2.1\","));
+        Assert.Contains(
+            "must be a valid IP address", await RejectedAsync(path, "second", "\"clusterIP\":\"nowhere\","));
     }
 
     [Fact]
-    public async Task A_node_port_that_is_taken_or_out_of_range_is_refused()
+    public async Task A_node_port_that_is_taken_or_out_of_range_is_rejected()
     {
         var path = await PathAsync();
         await CreateAsync(path, "first", "\"type\":\"NodePort\",", ",\"nodePort\":30001");
         Assert.Contains("spec.ports[0].nodePort: Invalid value: 30001: provided port is already allocated",
-            await RefusedAsync(path, "second", "\"type\":\"NodePort\",", ",\"nodePort\":30001"));
+            await RejectedAsync(path, "second", "\"type\":\"NodePort\",", ",\"nodePort\":30001"));
         Assert.Contains("The range of valid ports is 30000-32767",
-            await RefusedAsync(path, "second", "\"type\":\"NodePort\",", ",\"nodePort\":80"));
+            await RejectedAsync(path, "second", "\"type\":\"NodePort\",", ",\"nodePort\":80"));
         Assert.Contains("may not be used when `type` is 'ClusterIP'",
-            await RefusedAsync(path, "second", "", ",\"nodePort\":30002"));
+            await RejectedAsync(path, "second", "", ",\"nodePort\":30002"));
     }
 
     [Fact]
@@ -93,18 +94,18 @@ public sealed class ServiceTests(ServerFixture server) : IClassFixture<ServerFix
     private Task<JsonNode> CreateAsync(string path, string name, string spec, string port = "") =>
         OkAsync("POST", path, Body(name, spec, port));
 
-    private async Task<string> RefusedAsync(string path, string name, string spec, string port = "")
+    private async Task<string> RejectedAsync(string path, string name, string spec, string port = "")
     {
-        var (code, answer) = await server.SendAsync("POST", path, Body(name, spec, port));
+        var (code, response) = await server.SendAsync("POST", path, Body(name, spec, port));
         Assert.Equal(422, code);
-        return (string)answer!["message"]!;
+        return (string)response!["message"]!;
     }
 
     private async Task<JsonNode> OkAsync(
         string method, string path, string? body, string contentType = "application/json")
     {
-        var (code, answer) = await server.SendAsync(method, path, body, contentType);
-        Assert.True(code is 200 or 201, answer?.ToJsonString());
-        return answer!;
+        var (code, response) = await server.SendAsync(method, path, body, contentType);
+        Assert.True(code is 200 or 201, response?.ToJsonString());
+        return response!;
     }
 }

@@ -10,10 +10,10 @@ public sealed class WriteTests(ServerFixture server) : IClassFixture<ServerFixtu
     public async Task A_generated_name_is_prefix_and_five_characters()
     {
         var @namespace = await server.NewNamespaceAsync();
-        var (code, answer) = await server.SendAsync(
+        var (code, response) = await server.SendAsync(
             "POST", $"/api/v1/namespaces/{@namespace}/configmaps", """{"metadata":{"generateName":"made-"}}""");
         Assert.Equal(201, code);
-        Assert.Matches("^made-[bcdfghjklmnpqrstvwxz2456789]{5}$", answer!["metadata"]!["name"]!.ToString());
+        Assert.Matches("^made-[bcdfghjklmnpqrstvwxz2456789]{5}$", response!["metadata"]!["name"]!.ToString());
     }
 
     [Theory]
@@ -22,10 +22,10 @@ public sealed class WriteTests(ServerFixture server) : IClassFixture<ServerFixtu
     public async Task A_service_without_pods_has_a_slice_without_endpoints(string slice)
     {
         var @namespace = await server.NewNamespaceAsync();
-        var (code, answer) = await server.SendAsync(
+        var (code, response) = await server.SendAsync(
             "POST", $"/apis/discovery.k8s.io/v1/namespaces/{@namespace}/endpointslices", slice);
-        Assert.True(code == 201, answer?.ToJsonString());
-        Assert.Equal("[]", answer!["endpoints"]!.ToJsonString());
+        Assert.True(code == 201, response?.ToJsonString());
+        Assert.Equal("[]", response!["endpoints"]!.ToJsonString());
     }
 
     [Fact]
@@ -43,7 +43,7 @@ public sealed class WriteTests(ServerFixture server) : IClassFixture<ServerFixtu
     }
 
     [Fact]
-    public async Task A_dry_run_answers_and_stores_nothing()
+    public async Task A_dry_run_returns_the_object_and_stores_nothing()
     {
         var @namespace = await server.NewNamespaceAsync();
         await server.CreateConfigMapAsync(@namespace, "a");
@@ -60,25 +60,25 @@ public sealed class WriteTests(ServerFixture server) : IClassFixture<ServerFixtu
     }
 
     [Fact]
-    public async Task An_update_with_a_stale_resource_version_is_told_so_and_one_without_wins()
+    public async Task An_update_with_a_stale_resource_version_conflicts_and_one_without_succeeds()
     {
         var @namespace = await server.NewNamespaceAsync();
         var map = await server.CreateConfigMapAsync(@namespace, "a");
         var path = $"/api/v1/namespaces/{@namespace}/configmaps/a";
         await server.SendAsync("PATCH", path, """{"data":{"x":"1"}}""", "application/merge-patch+json");
         map["data"] = new JsonObject { ["y"] = "2" };
-        var (code, answer) = await server.SendAsync("PUT", path, map.ToJsonString());
+        var (code, response) = await server.SendAsync("PUT", path, map.ToJsonString());
         Assert.Equal(409, code);
         Assert.Equal("Operation cannot be fulfilled on configmaps \"a\": the object has been modified; please apply"
-            + " your changes to the latest version and try again", answer!["message"]!.ToString());
+            + " your changes to the latest version and try again", response!["message"]!.ToString());
         map["metadata"]!.AsObject().Remove("resourceVersion");
-        (code, answer) = await server.SendAsync("PUT", path, map.ToJsonString());
+        (code, response) = await server.SendAsync("PUT", path, map.ToJsonString());
         Assert.Equal(200, code);
-        Assert.Equal("""{"y":"2"}""", answer!["data"]!.ToJsonString());
+        Assert.Equal("""{"y":"2"}""", response!["data"]!.ToJsonString());
     }
 
     [Fact]
-    public async Task Patches_at_once_are_all_carried_out()
+    public async Task Concurrent_patches_all_succeed()
     {
         var @namespace = await server.NewNamespaceAsync();
         await server.CreateConfigMapAsync(@namespace, "a");
@@ -87,9 +87,9 @@ public sealed class WriteTests(ServerFixture server) : IClassFixture<ServerFixtu
         {
             for (var j = 0; j < 5; j++)
             {
-                var (code, answer) = await server.SendAsync(
+                var (code, response) = await server.SendAsync(
                     "PATCH", path, $"{{\"data\":{{\"k{i}-{j}\":\"v\"}}}}", "application/merge-patch+json");
-                Assert.True(code == 200, answer?.ToJsonString());
+                Assert.True(code == 200, response?.ToJsonString());
             }
         });
         var (_, after) = await server.SendAsync("GET", path);
@@ -97,15 +97,15 @@ public sealed class WriteTests(ServerFixture server) : IClassFixture<ServerFixtu
     }
 
     [Fact]
-    public async Task An_object_created_while_its_namespace_ends_is_refused_and_leaves_nothing()
+    public async Task An_object_created_while_its_namespace_ends_is_rejected_and_leaves_nothing()
     {
         var @namespace = await server.NewNamespaceAsync();
         await server.CreateConfigMapAsync(@namespace, "before");
         Assert.Equal(200, (await server.SendAsync("DELETE", $"/api/v1/namespaces/{@namespace}")).Code);
-        var (code, answer) = await server.SendAsync(
+        var (code, response) = await server.SendAsync(
             "POST", $"/api/v1/namespaces/{@namespace}/configmaps", """{"metadata":{"name":"after"}}""");
         Assert.Equal(403, code);
-        Assert.Equal("NamespaceTerminating", answer!["details"]!["causes"]![0]!["reason"]!.ToString());
+        Assert.Equal("NamespaceTerminating", response!["details"]!["causes"]![0]!["reason"]!.ToString());
         Assert.Equal(404, (await server.SendAsync("GET", $"/api/v1/namespaces/{@namespace}/configmaps/after")).Code);
     }
 
@@ -128,12 +128,13 @@ public sealed class WriteTests(ServerFixture server) : IClassFixture<ServerFixtu
     }
 
     [Fact]
-    public async Task A_job_deleted_without_a_word_about_its_pods_warns()
+    public async Task Deleting_a_Job_without_a_propagation_policy_warns()
     {
         var @namespace = await server.NewNamespaceAsync();
         var path = $"/apis/batch/v1/namespaces/{@namespace}/jobs";
-        var (code, answer) = await server.SendAsync("POST", path, """{"metadata":{"name":"j"},"spec":{"template":{"spec":{"restartPolicy":"Never","containers":[{"name":"c","image":"i"}]}}}}""");
-        Assert.True(code == 201, answer?.ToJsonString());
+        var (code, result) = await server.SendAsync("POST", path,
+            """{"metadata":{"name":"j"},"spec":{"template":{"spec":{"restartPolicy":"Never","containers":[{"name":"c","image":"i"}]}}}}""");
+        Assert.True(code == 201, result?.ToJsonString());
         using var response = await server.Admin.DeleteAsync(path + "/j");
         Assert.StartsWith(
             "299 - \"child pods are preserved by default when jobs are deleted",
@@ -141,19 +142,19 @@ public sealed class WriteTests(ServerFixture server) : IClassFixture<ServerFixtu
     }
 
     [Fact]
-    public async Task A_body_over_three_megabytes_and_an_object_over_the_stores_limit_are_refused()
+    public async Task A_body_over_three_megabytes_and_an_object_over_the_stores_limit_are_rejected()
     {
         var @namespace = await server.NewNamespaceAsync();
         var path = $"/api/v1/namespaces/{@namespace}/secrets";
-        var (code, answer) = await server.SendAsync(
+        var (code, response) = await server.SendAsync(
             "POST", path,
             $"{{\"metadata\":{{\"name\":\"big\"}},\"stringData\":{{\"a\":\"{new string('x', 3_200_000)}\"}}}}");
         Assert.Equal(413, code);
-        Assert.Equal("Request entity too large: limit is 3145728", answer!["message"]!.ToString());
-        (code, answer) = await server.SendAsync("POST", $"/api/v1/namespaces/{@namespace}/pods",
+        Assert.Equal("Request entity too large: limit is 3145728", response!["message"]!.ToString());
+        (code, response) = await server.SendAsync("POST", $"/api/v1/namespaces/{@namespace}/pods",
             $"{{\"metadata\":{{\"name\":\"big\"}},\"spec\":{{\"containers\":[{{\"name\":\"c\",\"image\":\"i\",\"args\":[\"{new string('x', 1_700_000)}\"]}}]}}}}");
         Assert.Equal(413, code);
-        Assert.Contains("is too large", answer!["message"]!.ToString());
+        Assert.Contains("is too large", response!["message"]!.ToString());
         Assert.Equal(404, (await server.SendAsync("GET", path + "/big")).Code);
     }
 
@@ -177,21 +178,21 @@ public sealed class WriteTests(ServerFixture server) : IClassFixture<ServerFixtu
     [InlineData("{\"data\":{\"a\":\"\\ud800\"}}")]
     [InlineData("{\"data\":{\"a\":\"1\",\"a\":\"2\"}}")]
     [InlineData("null")]
-    public async Task A_patch_that_cannot_be_read_is_refused_with_400(string patch)
+    public async Task A_patch_that_cannot_be_read_is_rejected_with_400(string patch)
     {
         var @namespace = await server.NewNamespaceAsync();
         await server.CreateConfigMapAsync(@namespace, "a");
         foreach (var type in new[] { "merge-patch", "strategic-merge-patch", "json-patch" })
         {
-            var (code, answer) = await server.SendAsync(
+            var (code, response) = await server.SendAsync(
                 "PATCH", $"/api/v1/namespaces/{@namespace}/configmaps/a", patch, $"application/{type}+json");
-            Assert.True(code == 400, answer?.ToJsonString());
-            Assert.StartsWith("error decoding patch: ", answer!["message"]!.ToString());
+            Assert.True(code == 400, response?.ToJsonString());
+            Assert.StartsWith("error decoding patch: ", response!["message"]!.ToString());
         }
 
-        var refusal = await Assert.ThrowsAsync<ApiException>(() => server.Host.Client.PatchAsync(
+        var rejection = await Assert.ThrowsAsync<ApiException>(() => server.Host.Client.PatchAsync(
             ServerFixture.ConfigMapKey(@namespace, "a"), null, PatchKind.Merge, System.Text.Encoding.UTF8.GetBytes(patch), new(), CancellationToken.None));
-        Assert.Equal(400, refusal.Status.Code);
+        Assert.Equal(400, rejection.Status.Code);
     }
 
     [Fact]
@@ -202,11 +203,11 @@ public sealed class WriteTests(ServerFixture server) : IClassFixture<ServerFixtu
             """{"metadata":{"name":"p","labels":{"a":"LABEL"}},"spec":{"containers":[{"name":"c","image":"i"}]}}""";
         var (code, created) = await server.SendAsync("POST", $"/api/v1/namespaces/{@namespace}/pods", Manifest);
         Assert.True(code == 201, created?.ToJsonString());
-        var (replaced, answer) = await server.SendAsync(
+        var (replaced, response) = await server.SendAsync(
             "PUT", $"/api/v1/namespaces/{@namespace}/pods/p", Manifest.Replace("LABEL", "other"));
-        Assert.True(replaced == 200, answer?.ToJsonString());
-        Assert.Equal(created!["spec"]!.ToJsonString(), answer!["spec"]!.ToJsonString());
-        Assert.Equal("other", answer["metadata"]!["labels"]!["a"]!.ToString());
+        Assert.True(replaced == 200, response?.ToJsonString());
+        Assert.Equal(created!["spec"]!.ToJsonString(), response!["spec"]!.ToJsonString());
+        Assert.Equal("other", response["metadata"]!["labels"]!["a"]!.ToString());
     }
 
     [Fact]
@@ -216,12 +217,12 @@ public sealed class WriteTests(ServerFixture server) : IClassFixture<ServerFixtu
         Assert.Equal(
             201, (await server.SendAsync(
                 "POST", Path, """{"metadata":{"name":"p1"},"value":1,"globalDefault":true}""")).Code);
-        var (code, answer) =
+        var (code, response) =
             await server.SendAsync("POST", Path, """{"metadata":{"name":"p2"},"value":2,"globalDefault":true}""");
         Assert.Equal(403, code);
         Assert.Contains(
             "PriorityClass p1 is already marked as default. Only one default can exist",
-            answer!["message"]!.ToString());
+            response!["message"]!.ToString());
         Assert.Equal(201, (await server.SendAsync("POST", Path, """{"metadata":{"name":"p2"},"value":2}""")).Code);
         Assert.Equal(
             403, (await server.SendAsync(
@@ -230,45 +231,45 @@ public sealed class WriteTests(ServerFixture server) : IClassFixture<ServerFixtu
             200, (await server.SendAsync(
                 "PATCH", Path + "/p1", """{"description":"x"}""", "application/merge-patch+json")).Code);
         Assert.Equal(200, (await server.SendAsync("DELETE", Path + "/p1")).Code);
-        (code, answer) = await server.SendAsync("DELETE", Path + "/system-node-critical");
+        (code, response) = await server.SendAsync("DELETE", Path + "/system-node-critical");
         Assert.Equal(403, code);
-        Assert.Contains("this is a system priority class and cannot be deleted", answer!["message"]!.ToString());
+        Assert.Contains("this is a system priority class and cannot be deleted", response!["message"]!.ToString());
     }
 
     [Fact]
-    public async Task A_patch_of_the_wrong_type_is_refused_as_a_patch()
+    public async Task A_patch_of_the_wrong_type_is_rejected_as_a_patch()
     {
         var @namespace = await server.NewNamespaceAsync();
         await server.CreateConfigMapAsync(@namespace, "a");
-        var (code, answer) = await server.SendAsync("PATCH", $"/api/v1/namespaces/{@namespace}/configmaps/a",
+        var (code, response) = await server.SendAsync("PATCH", $"/api/v1/namespaces/{@namespace}/configmaps/a",
             """{"metadata":{"labels":"invalid"}}""", "application/strategic-merge-patch+json");
         Assert.Equal(422, code);
-        var cause = Assert.Single(answer!["details"]!["causes"]!.AsArray())!;
+        var cause = Assert.Single(response!["details"]!["causes"]!.AsArray())!;
         Assert.Equal("patch", cause["field"]!.ToString());
         Assert.Contains("cannot restore map from string", cause["message"]!.ToString());
     }
 
     [Fact]
-    public async Task What_is_no_json_is_refused_with_the_kind_that_the_path_takes()
+    public async Task Invalid_JSON_is_rejected_with_the_expected_kind()
     {
-        var (code, answer) = await server.SendAsync("POST", "/api/v1/namespaces", "apiVersion: v1\nkind: Pod\n");
+        var (code, response) = await server.SendAsync("POST", "/api/v1/namespaces", "apiVersion: v1\nkind: Pod\n");
         Assert.Equal(400, code);
         Assert.StartsWith(
-            "the object provided is unrecognized (must be of type Namespace): ", answer!["message"]!.ToString());
+            "the object provided is unrecognized (must be of type Namespace): ", response!["message"]!.ToString());
     }
 
     [Fact]
-    public async Task Discovery_tells_the_storage_version_as_a_real_server_does()
+    public async Task Storage_version_hashes_match_kube_apiserver()
     {
-        var (_, answer) = await server.SendAsync("GET", "/apis/batch/v1");
-        var hashes = answer!["resources"]!.AsArray().Select(row => row!["storageVersionHash"]?.ToString())
+        var (_, response) = await server.SendAsync("GET", "/apis/batch/v1");
+        var hashes = response!["resources"]!.AsArray().Select(row => row!["storageVersionHash"]?.ToString())
             .OfType<string>();
         // Recorded from kube-apiserver.
         Assert.Equal(["sd5LIXh4Fjs=", "mudhfqk/qZY="], hashes);
     }
 
     [Fact]
-    public async Task A_put_makes_a_lease_that_is_not_there_but_no_config_map()
+    public async Task A_PUT_creates_a_missing_Lease_but_not_a_ConfigMap()
     {
         var @namespace = await server.NewNamespaceAsync();
         Assert.Equal(

@@ -9,7 +9,7 @@ public sealed class AccessTests(ServerFixture server) : IClassFixture<ServerFixt
     [InlineData("/readyz/ping")]
     [InlineData("/version")]
     [InlineData("/cacerts")]
-    public async Task Anybody_may_ask_how_the_server_is(string path)
+    public async Task Health_endpoints_need_no_credentials(string path)
     {
         using var anybody = server.Client(null);
         Assert.Equal(200, (await ServerFixture.SendAsync(anybody, "GET", path)).Code);
@@ -21,16 +21,16 @@ public sealed class AccessTests(ServerFixture server) : IClassFixture<ServerFixt
     [InlineData("GET", "/metrics")]
     [InlineData("GET", "/openapi/v3")]
     [InlineData("POST", "/hubs/watch/negotiate?negotiateVersion=1")]
-    public async Task Who_shows_no_credentials_is_asked_for_some(string method, string path)
+    public async Task An_anonymous_request_gets_401(string method, string path)
     {
         using var anybody = server.Client(null);
-        var (code, answer) = await ServerFixture.SendAsync(anybody, method, path);
+        var (code, response) = await ServerFixture.SendAsync(anybody, method, path);
         Assert.Equal(401, code);
-        Assert.Equal("Unauthorized", answer!["reason"]!.ToString());
+        Assert.Equal("Unauthorized", response!["reason"]!.ToString());
     }
 
     [Fact]
-    public async Task A_wrong_token_is_no_token()
+    public async Task An_invalid_token_is_rejected()
     {
         using var wrong = server.Client("guess");
         Assert.Equal(401, (await ServerFixture.SendAsync(wrong, "GET", "/healthz")).Code);
@@ -44,12 +44,12 @@ public sealed class AccessTests(ServerFixture server) : IClassFixture<ServerFixt
         + " group \"batch\" at the cluster scope")]
     [InlineData("/api/v1/namespaces/x/secrets/s", "secrets \"s\" is forbidden: User \"joe\" cannot get resource"
         + " \"secrets\" in API group \"\" in the namespace \"x\"")]
-    public async Task Who_may_not_is_told_what_in_kubernetes_words(string path, string message)
+    public async Task A_forbidden_request_gets_the_Kubernetes_message(string path, string message)
     {
         using var joe = server.Client(ServerFixture.NobodyToken);
-        var (code, answer) = await ServerFixture.SendAsync(joe, "GET", path);
+        var (code, response) = await ServerFixture.SendAsync(joe, "GET", path);
         Assert.Equal(403, code);
-        Assert.Equal(message, answer!["message"]!.ToString());
+        Assert.Equal(message, response!["message"]!.ToString());
     }
 
     [Theory]
@@ -64,7 +64,7 @@ public sealed class AccessTests(ServerFixture server) : IClassFixture<ServerFixt
     [InlineData("GET", "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases", 403)]
     [InlineData("GET", "/apis/coordination.k8s.io/v1/namespaces/default/leases", 403)]
     [InlineData("DELETE", "/api/v1/namespaces/default/pods/none", 404)]
-    public async Task An_agent_may_what_an_agent_needs(string method, string path, int code)
+    public async Task An_agent_has_only_the_permissions_it_needs(string method, string path, int code)
     {
         using var agent = server.Client(ServerFixture.NodeToken);
         Assert.Equal(code, (await ServerFixture.SendAsync(agent, method, path)).Code);
@@ -85,7 +85,7 @@ public sealed class AccessTests(ServerFixture server) : IClassFixture<ServerFixt
     [InlineData("Impersonate-User", "/api/v1/secrets")]
     [InlineData("impersonate-group", "/api/v1/namespaces")]
     [InlineData("Impersonate-Extra-scope", "/apis")]
-    public async Task A_request_for_another_user_is_refused_and_not_carried_out_with_ones_own_rights(
+    public async Task A_request_for_another_user_is_rejected_and_not_carried_out_with_ones_own_rights(
         string header, string path)
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, path);
@@ -96,7 +96,7 @@ public sealed class AccessTests(ServerFixture server) : IClassFixture<ServerFixt
     }
 
     [Fact]
-    public async Task Callers_can_ask_who_they_are_and_what_they_may()
+    public async Task Callers_can_review_their_own_identity_and_permissions()
     {
         using var joe = server.Client(ServerFixture.NobodyToken);
         var (code, me) = await ServerFixture.SendAsync(joe, "POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews",

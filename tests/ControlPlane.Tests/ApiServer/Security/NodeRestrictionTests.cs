@@ -38,16 +38,16 @@ public sealed class NodeRestrictionTests(ServerFixture server) : IClassFixture<S
         const string Merge = "application/merge-patch+json";
         Assert.Equal(200, (await ServerFixture.SendAsync(agent, "PATCH", $"{pods}/mine/status", Status, Merge)).Code);
         Assert.Equal(403, (await ServerFixture.SendAsync(agent, "PATCH", $"{pods}/theirs/status", Status, Merge)).Code);
-        var (code, refusal) = await ServerFixture.SendAsync(agent, "DELETE", $"{pods}/theirs");
+        var (code, rejection) = await ServerFixture.SendAsync(agent, "DELETE", $"{pods}/theirs");
         Assert.Equal(403, code);
         Assert.Equal(
             "pods \"theirs\" is forbidden: the pod is not bound to n1, the node of this agent",
-            refusal!["message"]!.ToString());
+            rejection!["message"]!.ToString());
         Assert.Equal(200, (await ServerFixture.SendAsync(agent, "DELETE", $"{pods}/mine")).Code);
     }
 
     [Fact]
-    public async Task An_agents_watch_tells_nothing_of_other_nodes_pods()
+    public async Task An_agents_watch_omits_the_pods_of_other_nodes()
     {
         var space = await server.NewNamespaceAsync();
         await CreatePodAsync(space, "theirs", "n2");
@@ -102,8 +102,8 @@ public sealed class NodeRestrictionTests(ServerFixture server) : IClassFixture<S
 
     private async Task CreatePodAsync(string space, string name, string node, string container = "")
     {
-        var (code, answer) = await server.SendAsync("POST", $"/api/v1/namespaces/{space}/pods",
+        var (code, response) = await server.SendAsync("POST", $"/api/v1/namespaces/{space}/pods",
             $$$"""{"metadata":{"name":"{{{name}}}"},"spec":{"nodeName":"{{{node}}}","containers":[{"name":"c","image":"i"{{{container}}}}]}}""");
-        Assert.True(code == (int)HttpStatusCode.Created, answer?.ToJsonString());
+        Assert.True(code == (int)HttpStatusCode.Created, response?.ToJsonString());
     }
 }

@@ -24,7 +24,7 @@ public sealed class SpdyTests
     }
 
     [Fact]
-    public void Damaged_headers_are_refused_whatever_the_damage()
+    public void Damaged_headers_are_rejected_whatever_the_damage()
     {
         var good = Convert.FromHexString(First);
         for (var at = 0; at < good.Length; at++)
@@ -76,8 +76,8 @@ public sealed class SpdyTests
     public async Task A_frame_of_another_version_ends_the_connection()
     {
         await using var connection = new SpdyConnection(new Wire([0x80, 2, 0, 1, 0, 0, 0, 0]));
-        var refused = await Assert.ThrowsAsync<InvalidDataException>(() => connection.RunAsync(default));
-        Assert.Contains("SPDY/2", refused.Message);
+        var rejected = await Assert.ThrowsAsync<InvalidDataException>(() => connection.RunAsync(default));
+        Assert.Contains("SPDY/2", rejected.Message);
     }
 
     private static string Text(Dictionary<string, string> headers) =>

@@ -33,7 +33,7 @@ public sealed class AutoscalerVersionTests(ServerFixture server) : IClassFixture
     }
 
     [Fact]
-    public async Task A_write_in_the_first_version_keeps_what_only_the_second_can_say()
+    public async Task A_v1_write_preserves_v2_only_fields()
     {
         var (first, second) = await PathsAsync();
         var (code, made) = await server.SendAsync("POST", second, $$$$"""

@@ -43,15 +43,15 @@ public sealed class DamagedValueTests(ServerFixture server) : IClassFixture<Serv
         }
 
         Assert.Equal(["a", "c"], seen);
-        var (code, answer) = await server.SendAsync("GET", path + "/b");
+        var (code, result) = await server.SendAsync("GET", path + "/b");
         Assert.Equal(500, code);
-        Assert.Contains("delete it and create it again", answer!["message"]!.ToString());
+        Assert.Contains("delete it and create it again", result!["message"]!.ToString());
         Assert.Equal(200, (await server.SendAsync("DELETE", path + "/b")).Code);
         Assert.Equal(404, (await server.SendAsync("GET", path + "/b")).Code);
     }
 
     [Fact]
-    public async Task An_object_in_another_spelling_is_read_like_any_other()
+    public async Task A_non_canonical_object_is_read_like_any_other()
     {
         var @namespace = await server.NewNamespaceAsync();
         var value = $$"""

@@ -8,7 +8,7 @@ namespace ControlPlane.Tests.ApiServer.Storage;
 public sealed class StoredMetadataTests
 {
     [Fact]
-    public void Metadata_is_cut_out_whole_wherever_it_stands()
+    public void Metadata_is_found_at_any_position()
     {
         var json = """{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a","labels":{"}":"{","b":"c"},"uid":"u"},"data":{"metadata":"x"}}"""u8;
         Assert.Equal("""{"name":"a","labels":{"}":"{","b":"c"},"uid":"u"}""",
@@ -18,7 +18,7 @@ public sealed class StoredMetadataTests
     }
 
     [Fact]
-    public void What_is_absent_reads_as_nothing()
+    public void Missing_fields_read_as_empty()
     {
         Assert.True(StoredMetadata.Slice("""{"data":{"metadata":{}}}"""u8).IsEmpty);
         Assert.Equal("", StoredMetadata.Uid("""{"metadata":{}}"""u8));

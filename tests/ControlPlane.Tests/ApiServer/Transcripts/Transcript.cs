@@ -20,7 +20,7 @@ internal static partial class Transcript
     public static IEnumerable<JsonObject> Steps(JsonObject scenario) =>
         ((JsonArray)scenario["steps"]!).OfType<JsonObject>();
 
-    public static async Task<(int Code, JsonNode? Answer)> AskAsync(ServerFixture server, JsonObject request)
+    public static async Task<(int Code, JsonNode? Response)> SendAsync(ServerFixture server, JsonObject request)
     {
         var body = request["body"];
         // A body that is not JSON is recorded as a string.
@@ -91,11 +91,11 @@ internal static partial class Transcript
             Guid.TryParse(actual, out _) && (bound.TryAdd(expected, actual) || bound[expected] == actual),
         // Our message also names the patch operation and the reason.
         "the server rejected our request due to an error in our request" => actual.StartsWith(expected),
-        _ => Normalise(expected) == Normalise(actual),
+        _ => Normalize(expected) == Normalize(actual),
     };
 
     // Masks UIDs, revisions, ages and Go's list syntax.
-    private static string Normalise(string text) =>
+    private static string Normalize(string text) =>
         Age().Replace(Number().Replace(AnyGuid().Replace(text.Replace("(UID)", "(GUID)"), "GUID"), "(N)"), "AGE")
             .Replace("[]string{\"ex.com/b\"}", "[\"ex.com/b\"]");
 

@@ -7,7 +7,7 @@ public sealed class TranscriptTests(ServerFixture server) : IClassFixture<Server
 {
     // Cases in which kube-apiserver's message exposes Go types or its parser's wording. Everything except the message
     // is compared.
-    private static readonly HashSet<string> SaidBetter =
+    private static readonly HashSet<string> DifferentMessages =
     [
         "wrong type", "kind mismatch", "broken json", "broken yaml", "bad quantity", "immutable template",
         "pod spec update", "bad dryRun", "unknown field strict",
@@ -15,11 +15,11 @@ public sealed class TranscriptTests(ServerFixture server) : IClassFixture<Server
 
     public static TheoryData<string> Deletions => Names("deletion");
 
-    public static TheoryData<string> Refusals => Names("refusals");
+    public static TheoryData<string> Rejections => Names("refusals");
 
     [Theory]
     [MemberData(nameof(Deletions))]
-    public async Task Deletion_is_answered_as_by_a_real_server(string name)
+    public async Task Deletes_match_kube_apiserver(string name)
     {
         await EnsureAsync("/api/v1/namespaces", """{"metadata":{"name":"obs2"}}""");
         (string, string)[] maps =
@@ -40,7 +40,7 @@ public sealed class TranscriptTests(ServerFixture server) : IClassFixture<Server
     [Theory]
     [InlineData("finalizers by $deleteFromPrimitiveList")]
     [InlineData("merge patch and JSON patch on a list, test operation, strategic merge on a custom resource")]
-    public async Task Patches_of_config_maps_are_answered_as_by_a_real_server(string name)
+    public async Task ConfigMap_patches_match_kube_apiserver(string name)
     {
         await EnsureAsync("/api/v1/namespaces", """{"metadata":{"name":"obs2"}}""");
         if (!name.StartsWith("finalizers"))
@@ -55,30 +55,30 @@ public sealed class TranscriptTests(ServerFixture server) : IClassFixture<Server
     }
 
     [Fact]
-    public async Task A_namespace_goes_as_in_a_real_server()
+    public async Task Namespace_deletion_matches_kube_apiserver()
     {
         await EnsureAsync("/api/v1/namespaces", """{"metadata":{"name":"obs4"}}""");
         await PlayAsync("namespaces", "a namespace is deleted with content and a finalizer inside");
     }
 
     [Fact]
-    public async Task Discovery_is_answered_as_by_a_real_server()
+    public async Task Discovery_matches_kube_apiserver()
     {
         foreach (var step in Transcript.Steps(Transcript.Case("discovery", "discovery")))
         {
             var request = (JsonObject)step["request"]!;
-            var (code, answer) = await Transcript.AskAsync(server, request);
-            Assert.True(step["status"]!.GetValue<int>() == code, $"{request}: {code} {answer}");
+            var (code, response) = await Transcript.SendAsync(server, request);
+            Assert.True(step["status"]!.GetValue<int>() == code, $"{request}: {code} {response}");
             if (request["path"]!.ToString() != "/apis")
             {
-                Transcript.Matches(step["answer"], answer, request["path"]!.ToString());
+                Transcript.Matches(step["answer"], response, request["path"]!.ToString());
             }
         }
     }
 
     [Theory]
-    [MemberData(nameof(Refusals))]
-    public async Task Wrong_requests_are_refused_as_by_a_real_server(string name)
+    [MemberData(nameof(Rejections))]
+    public async Task Errors_match_kube_apiserver(string name)
     {
         await EnsureAsync("/api/v1/namespaces", """{"metadata":{"name":"obs"}}""");
         const string Template = """{"metadata":{"labels":{"app":"a"}},"spec":{"containers":[{"name":"c","image":"busybox"}],"restartPolicy":"Never"}}""";
@@ -93,14 +93,14 @@ public sealed class TranscriptTests(ServerFixture server) : IClassFixture<Server
         if (request["contentType"]?.ToString() == "application/yaml") return;
         var revision = server.Store.Latest.Revision;
 
-        var (code, answer) = await Transcript.AskAsync(server, request);
+        var (code, response) = await Transcript.SendAsync(server, request);
 
-        Assert.True(scenario["status"]!.GetValue<int>() == code, $"{name}: {code} {answer?.ToJsonString()}");
+        Assert.True(scenario["status"]!.GetValue<int>() == code, $"{name}: {code} {response?.ToJsonString()}");
         Assert.True(revision == server.Store.Latest.Revision, $"{name}: something was stored");
         var expected = scenario["answer"]!.DeepClone();
-        if (SaidBetter.Contains(name))
+        if (DifferentMessages.Contains(name))
         {
-            var given = answer!.DeepClone();
+            var given = response!.DeepClone();
             foreach (var status in new[] { (JsonObject)expected, (JsonObject)given })
             {
                 Assert.NotEmpty(status["message"]!.ToString());
@@ -111,10 +111,10 @@ public sealed class TranscriptTests(ServerFixture server) : IClassFixture<Server
                 }
             }
 
-            answer = given;
+            response = given;
         }
 
-        Transcript.Matches(expected, answer, name);
+        Transcript.Matches(expected, response, name);
     }
 
     private async Task PlayAsync(string file, string name)
@@ -124,9 +124,9 @@ public sealed class TranscriptTests(ServerFixture server) : IClassFixture<Server
             var request = (JsonObject)step["request"]!;
             if (request["path"]!.ToString().Contains("configmaps?labelSelector=h")) await ReleaseAsync("hb", "hc");
             var about = $"{request["method"]} {request["path"]} {request["body"]?.ToJsonString()}";
-            var (code, answer) = await Transcript.AskAsync(server, request);
-            Assert.True(step["status"]!.GetValue<int>() == code, $"{about}: {code} {answer?.ToJsonString()}");
-            Transcript.Matches(step["answer"], answer, about);
+            var (code, response) = await Transcript.SendAsync(server, request);
+            Assert.True(step["status"]!.GetValue<int>() == code, $"{about}: {code} {response?.ToJsonString()}");
+            Transcript.Matches(step["answer"], response, about);
         }
     }
 
@@ -143,8 +143,8 @@ public sealed class TranscriptTests(ServerFixture server) : IClassFixture<Server
 
     private async Task EnsureAsync(string path, string body)
     {
-        var (code, answer) = await server.SendAsync("POST", path, body);
-        Assert.True(code is 201 or 409, answer?.ToJsonString());
+        var (code, response) = await server.SendAsync("POST", path, body);
+        Assert.True(code is 201 or 409, response?.ToJsonString());
     }
 
     private static TheoryData<string> Names(string file) =>

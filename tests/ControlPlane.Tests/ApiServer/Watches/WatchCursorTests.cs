@@ -18,12 +18,12 @@ public sealed class WatchCursorTests
     private static readonly Selection Everything = Selection.Parse(ConfigMap.Resource, null, null, null);
 
     [Fact]
-    public async Task A_cursor_that_was_overtaken_reads_on_from_the_stores_history()
+    public async Task A_lapped_cursor_falls_back_to_the_stores_history()
     {
         // More than the feed's ring holds.
         const int Changes = 6000;
         var store = new LocalStore();
-        await using var feeds = new WatchFeeds(store, new ValueCheck(NullLogger.Instance));
+        await using var feeds = new WatchFeeds(store, new StoredValueValidator(NullLogger.Instance));
         using var cursor = feeds.Open(Everything, 0);
         for (var i = 1; i <= Changes; i++) await PutAsync(store, ConfigMap.Resource, $"m{i}");
         await ProcessedAsync(feeds, Changes);
@@ -35,7 +35,7 @@ public sealed class WatchCursorTests
     public async Task The_forms_of_a_change_are_shared_until_every_cursor_has_read_it()
     {
         var store = new LocalStore();
-        await using var feeds = new WatchFeeds(store, new ValueCheck(NullLogger.Instance));
+        await using var feeds = new WatchFeeds(store, new StoredValueValidator(NullLogger.Instance));
         using var quick = feeds.Open(Everything, 0);
         using var slow = feeds.Open(Everything, 0);
         await ChangeAsync(1);
@@ -61,7 +61,7 @@ public sealed class WatchCursorTests
     {
         const int Changes = 2000;
         var store = new LocalStore();
-        await using var feeds = new WatchFeeds(store, new ValueCheck(NullLogger.Instance));
+        await using var feeds = new WatchFeeds(store, new StoredValueValidator(NullLogger.Instance));
         using var cursor = feeds.Open(Everything, 0);
         for (var i = 1; i <= Changes; i++) await PutAsync(store, ConfigMap.Resource, $"m{i}");
         await ProcessedAsync(feeds, Changes);
@@ -82,23 +82,23 @@ public sealed class WatchCursorTests
     }
 
     [Fact]
-    public async Task A_cursor_below_the_history_is_told_that_it_is_expired()
+    public async Task A_cursor_at_a_compacted_revision_expires()
     {
         var store = new LocalStore();
         for (var i = 1; i <= 10; i++) await PutAsync(store, ConfigMap.Resource, $"m{i}");
         await store.ProposeAsync(new Compact(new Revision(8)), CancellationToken.None);
-        await using var feeds = new WatchFeeds(store, new ValueCheck(NullLogger.Instance));
+        await using var feeds = new WatchFeeds(store, new StoredValueValidator(NullLogger.Instance));
         using var cursor = feeds.Open(Everything, 2);
-        var refusal = Assert.Throws<ApiException>(() => ReadAll(cursor));
-        Assert.Equal("Expired", refusal.Status.Reason);
-        Assert.Equal("too old resource version: 2 (8)", refusal.Message);
+        var rejection = Assert.Throws<ApiException>(() => ReadAll(cursor));
+        Assert.Equal("Expired", rejection.Status.Reason);
+        Assert.Equal("too old resource version: 2 (8)", rejection.Message);
     }
 
     [Fact]
     public async Task Changes_of_other_kinds_move_the_place_to_resume_from()
     {
         var store = new LocalStore();
-        await using var feeds = new WatchFeeds(store, new ValueCheck(NullLogger.Instance));
+        await using var feeds = new WatchFeeds(store, new StoredValueValidator(NullLogger.Instance));
         using var cursor = feeds.Open(Everything, 0);
         for (var i = 1; i <= 5; i++) await PutAsync(store, Secret.Resource, $"s{i}");
         await ProcessedAsync(feeds, 5);
@@ -110,7 +110,7 @@ public sealed class WatchCursorTests
     public async Task From_any_revision_and_by_any_step_a_cursor_sees_what_the_history_says()
     {
         var store = new LocalStore();
-        await using var feeds = new WatchFeeds(store, new ValueCheck(NullLogger.Instance));
+        await using var feeds = new WatchFeeds(store, new StoredValueValidator(NullLogger.Instance));
         using var early = feeds.Open(Everything, 0);
         var expected = new List<(long Revision, string Name)>();
         for (var i = 1; i <= 200; i++)

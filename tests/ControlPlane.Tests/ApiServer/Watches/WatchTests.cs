@@ -57,8 +57,8 @@ public sealed class WatchTests(ServerFixture server) : IClassFixture<ServerFixtu
         var path = $"/api/v1/namespaces/{await server.NewNamespaceAsync()}/configmaps";
         using var watch = await WatchStream.OpenAsync(
             server, $"{path}?watch=1&resourceVersion={server.Store.Latest.Revision.Value + 1_000_000}");
-        var refusal = await watch.NextAsync();
-        Assert.Equal(("ERROR", "410"), (refusal!["type"]!.ToString(), refusal["object"]!["code"]!.ToString()));
+        var rejection = await watch.NextAsync();
+        Assert.Equal(("ERROR", "410"), (rejection!["type"]!.ToString(), rejection["object"]!["code"]!.ToString()));
     }
 
     [Fact]
@@ -108,7 +108,7 @@ public sealed class WatchTests(ServerFixture server) : IClassFixture<ServerFixtu
     }
 
     [Fact]
-    public async Task A_time_out_ends_the_stream_without_a_word()
+    public async Task A_timeout_ends_the_stream_without_an_error()
     {
         using var watch = await WatchStream.OpenAsync(
             server,
@@ -154,11 +154,11 @@ public sealed class WatchTests(ServerFixture server) : IClassFixture<ServerFixtu
         + " forbidden for watch unless sendInitialEvents is provided")]
     [InlineData(
         "continue=x", "resourceVersionMatch: Forbidden: resourceVersionMatch is forbidden when continue is provided")]
-    public async Task A_watch_without_meaning_is_refused(string query, string detail)
+    public async Task Invalid_watch_options_are_rejected(string query, string detail)
     {
-        var (code, answer) = await server.SendAsync("GET", $"/api/v1/configmaps?watch=1&{query}");
+        var (code, response) = await server.SendAsync("GET", $"/api/v1/configmaps?watch=1&{query}");
         Assert.Equal(422, code);
-        Assert.Equal($"ListOptions.meta.k8s.io \"\" is invalid: {detail}", answer!["message"]!.ToString());
+        Assert.Equal($"ListOptions.meta.k8s.io \"\" is invalid: {detail}", response!["message"]!.ToString());
     }
 
     [Fact]

@@ -7,7 +7,7 @@ namespace ControlPlane.Tests.Client.Configuration;
 public sealed class KubeConfigTests
 {
     [Fact]
-    public void What_is_written_is_read_back_with_all_servers()
+    public void A_written_kubeconfig_round_trips_with_all_servers()
     {
         var (certificate, key) = NewCertificate();
         var yaml = KubeConfigWriter.ToYaml(
@@ -51,14 +51,14 @@ public sealed class KubeConfigTests
         + " cluster: {server: a}}]\nusers: [{name: u, user: {client-key-data: YQ==}}]\n", "has client-key but no client-certificate")]
     [InlineData("a: b: c\n", "kubeconfig file:1:5: not valid YAML")]
     [InlineData("- a\n", "not a kubeconfig")]
-    public void What_is_wrong_is_said_with_a_remedy(string yaml, string expected)
+    public void An_invalid_kubeconfig_is_rejected_with_a_fix(string yaml, string expected)
     {
         var error = Assert.Throws<KubeConfigException>(() => KubeConfig.FromText(yaml, "file").Resolve());
         Assert.Contains(expected, error.Message, StringComparison.Ordinal);
     }
 
     [Fact]
-    public void A_missing_file_says_where_one_comes_from()
+    public void The_error_for_a_missing_file_explains_how_to_get_one()
     {
         var error = Assert.Throws<KubeConfigException>(() => KubeConfig.Load("/no/such/kubeconfig"));
         Assert.Contains(
@@ -69,10 +69,10 @@ public sealed class KubeConfigTests
     [Fact]
     public void A_written_file_is_for_its_owner_only()
     {
-        var folder = Directory.CreateTempSubdirectory("kubeconfig");
+        var directory = Directory.CreateTempSubdirectory("kubeconfig");
         try
         {
-            var path = Path.Combine(folder.FullName, "sub", "kubeconfig");
+            var path = Path.Combine(directory.FullName, "sub", "kubeconfig");
             KubeConfigWriter.Write(path, "old");
             KubeConfigWriter.Write(path, "new");
             Assert.Equal("new", File.ReadAllText(path));
@@ -81,7 +81,7 @@ public sealed class KubeConfigTests
         }
         finally
         {
-            folder.Delete(recursive: true);
+            directory.Delete(recursive: true);
         }
     }
 

@@ -15,29 +15,29 @@ public sealed class ApiConnectionTests
     private readonly List<string> _waited = [];
 
     [Fact]
-    public async Task A_server_that_cannot_be_reached_is_left_for_the_next_and_not_asked_again()
+    public async Task The_client_fails_over_from_an_unreachable_server_and_stays_on_the_next()
     {
-        _servers.Refuse("a").Answer("b", HttpStatusCode.OK, "1").Answer("b", HttpStatusCode.OK, "2");
+        _servers.FailToConnect("a").Respond("b", HttpStatusCode.OK, "1").Respond("b", HttpStatusCode.OK, "2");
         using var connection = Connect("https://a,https://b,https://c");
         await Post(connection);
         await Post(connection);
-        Assert.Equal(["POST https://a/x", "POST https://b/x", "POST https://b/x"], _servers.Asked);
+        Assert.Equal(["POST https://a/x", "POST https://b/x", "POST https://b/x"], _servers.Requests);
     }
 
     [Fact]
-    public async Task A_server_that_was_learnt_is_the_way_out_when_the_configured_one_dies()
+    public async Task The_client_fails_over_to_a_discovered_server()
     {
-        _servers.Refuse("a").Answer("b", HttpStatusCode.OK, "1");
+        _servers.FailToConnect("a").Respond("b", HttpStatusCode.OK, "1");
         using var connection = Connect("https://a");
         connection.LearnServers([new("https://a"), new("https://b")]);
         await Post(connection);
-        Assert.Equal(["POST https://a/x", "POST https://b/x"], _servers.Asked);
+        Assert.Equal(["POST https://a/x", "POST https://b/x"], _servers.Requests);
     }
 
     [Fact]
     public async Task When_no_server_can_be_reached_the_error_names_them_and_the_kubeconfig()
     {
-        _servers.Refuse("a").Refuse("b");
+        _servers.FailToConnect("a").FailToConnect("b");
         using var connection = Connect("https://a,https://b");
         var error = await Assert.ThrowsAsync<ServerUnreachableException>(() => Post(connection));
         Assert.False(error.WasSent);
@@ -49,57 +49,57 @@ public sealed class ApiConnectionTests
     [Fact]
     public async Task A_connect_timeout_gets_one_more_round()
     {
-        _servers.TimeOut("a").Answer("a", HttpStatusCode.OK, "1").TimeOut("a").TimeOut("a");
+        _servers.TimeOut("a").Respond("a", HttpStatusCode.OK, "1").TimeOut("a").TimeOut("a");
         using var connection = Connect("https://a");
         await Post(connection);
         var error = await Assert.ThrowsAsync<ServerUnreachableException>(() => Post(connection));
         Assert.Contains("connecting timed out", error.Message, StringComparison.Ordinal);
-        Assert.Equal(4, _servers.Asked.Count);
+        Assert.Equal(4, _servers.Requests.Count);
     }
 
     [Fact]
-    public async Task A_write_that_was_cut_off_is_not_repeated_and_a_read_is()
+    public async Task A_lost_connection_retries_reads_but_not_writes()
     {
-        _servers.Cut("a").Answer("b", HttpStatusCode.OK, "1");
+        _servers.DropConnection("a").Respond("b", HttpStatusCode.OK, "1");
         using var connection = Connect("https://a,https://b");
         var error = await Assert.ThrowsAsync<ServerUnreachableException>(() => Post(connection));
         Assert.True(error.WasSent);
         Assert.Contains("may or may not have been applied", error.Message, StringComparison.Ordinal);
 
-        _servers.Cut("a");
+        _servers.DropConnection("a");
         await connection.FetchAsync(HttpMethod.Get, "/x");
-        Assert.Equal("GET https://b/x", _servers.Asked[^1]);
+        Assert.Equal("GET https://b/x", _servers.Requests[^1]);
     }
 
     [Fact]
-    public async Task During_a_change_of_leader_all_servers_are_asked_until_one_serves()
+    public async Task During_a_leader_change_all_servers_are_tried_until_one_succeeds()
     {
         // The old leader is down. The others return 503 until they elect a new one.
         var pause = TimeSpan.FromSeconds(1);
-        _servers.Refuse("a").Answer("b", HttpStatusCode.ServiceUnavailable, NoLeader, pause)
-            .Answer("c", HttpStatusCode.ServiceUnavailable, NoLeader, pause)
-            .Refuse("a").Answer("b", HttpStatusCode.Created, "{}");
+        _servers.FailToConnect("a").Respond("b", HttpStatusCode.ServiceUnavailable, NoLeader, pause)
+            .Respond("c", HttpStatusCode.ServiceUnavailable, NoLeader, pause)
+            .FailToConnect("a").Respond("b", HttpStatusCode.Created, "{}");
         using var connection = Connect("https://a,https://b,https://c");
         var post = Post(connection);
         await AdvanceUntil(post);
         Assert.Equal(
-            ["a", "b", "c", "a", "b"], _servers.Asked.Select(asked => asked["POST https://".Length..^"/x".Length]));
+            ["a", "b", "c", "a", "b"], _servers.Requests.Select(asked => asked["POST https://".Length..^"/x".Length]));
         Assert.Contains(_waited, line => line.Contains("no leader; trying again in 1 s", StringComparison.Ordinal));
     }
 
     [Fact]
-    public async Task A_write_is_not_repeated_when_a_busy_server_does_not_say_when()
+    public async Task A_write_is_not_retried_without_Retry_After()
     {
-        _servers.Answer("a", HttpStatusCode.ServiceUnavailable, NoLeader);
+        _servers.Respond("a", HttpStatusCode.ServiceUnavailable, NoLeader);
         using var connection = Connect("https://a");
-        var refusal = await Assert.ThrowsAsync<ApiException>(() => Post(connection));
-        Assert.Equal("no leader", refusal.Message);
+        var rejection = await Assert.ThrowsAsync<ApiException>(() => Post(connection));
+        Assert.Equal("no leader", rejection.Message);
     }
 
     [Fact]
     public async Task A_status_becomes_an_exception_with_its_causes()
     {
-        _servers.Answer("a", HttpStatusCode.UnprocessableEntity, """
+        _servers.Respond("a", HttpStatusCode.UnprocessableEntity, """
             {"kind":"Status","status":"Failure","message":"no","reason":"Invalid","details":{"name":"pi","kind":"Job","causes":[{"reason":"FieldValueInvalid","message":"m","field":"spec.x"}]},"code":422}
             """);
         using var connection = Connect("https://a");
@@ -109,18 +109,18 @@ public sealed class ApiConnectionTests
     }
 
     [Fact]
-    public async Task What_is_not_a_status_is_reported_by_its_code()
+    public async Task An_error_without_a_Status_body_is_reported_by_its_code()
     {
-        _servers.Answer("a", HttpStatusCode.NotFound, "<html>nothing here</html>");
+        _servers.Respond("a", HttpStatusCode.NotFound, "<html>nothing here</html>");
         using var connection = Connect("https://a");
         var status = (await Assert.ThrowsAsync<ApiException>(() => Post(connection))).Status;
         Assert.Equal((404, "NotFound", "<html>nothing here</html>"), (status.Code, status.Reason, status.Message));
     }
 
     [Fact]
-    public async Task The_token_travels_and_warnings_are_told()
+    public async Task The_token_is_sent_and_warnings_are_reported()
     {
-        _servers.Answer("a", HttpStatusCode.OK, "{}", warning: "unknown field \\\"spec.x\\\"");
+        _servers.Respond("a", HttpStatusCode.OK, "{}", warning: "unknown field \\\"spec.x\\\"");
         var warnings = new List<string>();
         using var connection = new ApiConnection(
             ClientConfig.ForToken("https://a", "t0k"), _servers)
@@ -141,7 +141,7 @@ public sealed class ApiConnectionTests
         var deadline = Environment.TickCount64 + 10_000;
         while (!task.IsCompleted)
         {
-            Assert.True(Environment.TickCount64 < deadline, $"asked so far: {string.Join(", ", _servers.Asked)}");
+            Assert.True(Environment.TickCount64 < deadline, $"asked so far: {string.Join(", ", _servers.Requests)}");
             _time.Advance(TimeSpan.FromMilliseconds(100));
             await Task.Yield();
         }

@@ -8,15 +8,15 @@ namespace ControlPlane.Tests.Client.Http;
 /// </summary>
 internal sealed class FakeServers : HttpMessageHandler
 {
-    private readonly Dictionary<string, Queue<Func<HttpResponseMessage>>> _answers = [];
+    private readonly Dictionary<string, Queue<Func<HttpResponseMessage>>> _responses = [];
 
     /// <summary>The requests in order, such as <c>GET https://a/path</c>.</summary>
-    public List<string> Asked { get; } = [];
+    public List<string> Requests { get; } = [];
 
     /// <summary>The bodies and headers of the same requests.</summary>
     public List<(string Body, string ContentType, string Authorization)> Sent { get; } = [];
 
-    public FakeServers Answer(
+    public FakeServers Respond(
         string host,
         HttpStatusCode code,
         string body,
@@ -32,34 +32,34 @@ internal sealed class FakeServers : HttpMessageHandler
         return response;
     });
 
-    public FakeServers AnswerStream(string host, Stream body) =>
+    public FakeServers RespondWithStream(string host, Stream body) =>
         Enqueue(host, () => new(HttpStatusCode.OK) { Content = new StreamContent(body) });
 
-    public FakeServers Refuse(string host) =>
+    public FakeServers FailToConnect(string host) =>
         Enqueue(host, () => throw new HttpRequestException(HttpRequestError.ConnectionError, "connection refused"));
 
     public FakeServers TimeOut(string host) => Enqueue(host, () => throw new OperationCanceledException());
 
-    public FakeServers Cut(string host) =>
+    public FakeServers DropConnection(string host) =>
         Enqueue(host, () => throw new HttpRequestException(HttpRequestError.ResponseEnded, "response ended"));
 
     protected override async Task<HttpResponseMessage> SendAsync(
         HttpRequestMessage request, CancellationToken cancellationToken)
     {
-        Asked.Add($"{request.Method} {request.RequestUri}");
+        Requests.Add($"{request.Method} {request.RequestUri}");
         Sent.Add((
             request.Content is null ? "" : await request.Content.ReadAsStringAsync(cancellationToken),
             request.Content?.Headers.ContentType?.ToString() ?? "",
             request.Headers.Authorization?.ToString() ?? ""));
-        return _answers.TryGetValue(request.RequestUri!.Host, out var queue) && queue.TryDequeue(out var answer)
-            ? answer()
+        return _responses.TryGetValue(request.RequestUri!.Host, out var queue) && queue.TryDequeue(out var response)
+            ? response()
             : throw new InvalidOperationException($"nothing queued for {request.RequestUri.Host}");
     }
 
-    private FakeServers Enqueue(string host, Func<HttpResponseMessage> answer)
+    private FakeServers Enqueue(string host, Func<HttpResponseMessage> response)
     {
-        if (!_answers.TryGetValue(host, out var queue)) _answers[host] = queue = new();
-        queue.Enqueue(answer);
+        if (!_responses.TryGetValue(host, out var queue)) _responses[host] = queue = new();
+        queue.Enqueue(response);
         return this;
     }
 }

@@ -26,10 +26,11 @@ public sealed class HttpResourceClientTests : IDisposable
     }
 
     [Fact]
-    public async Task Reports_that_come_while_one_is_under_way_share_the_next_request()
+    public async Task Reports_made_while_a_request_is_in_flight_are_batched()
     {
         var slow = new Pipe();
-        _servers.AnswerStream("s", slow.Reader.AsStream()).Answer("s", HttpStatusCode.OK, """{"stored":[true,true]}""");
+        _servers.RespondWithStream("s", slow.Reader.AsStream()).Respond(
+            "s", HttpStatusCode.OK, """{"stored":[true,true]}""");
         var reports = Task.WhenAll(
             "abc".Select(name => _client.ReportAsync(new(Pods, "n", $"{name}"), "{}"u8.ToArray(), default)));
 
@@ -43,17 +44,19 @@ public sealed class HttpResourceClientTests : IDisposable
     [Fact]
     public async Task An_older_server_gets_a_report_as_a_patch()
     {
-        _servers.Answer("s", HttpStatusCode.Forbidden, "").Answer("s", HttpStatusCode.OK, "{}");
+        _servers.Respond("s", HttpStatusCode.Forbidden, "").Respond("s", HttpStatusCode.OK, "{}");
         await _client.ReportAsync(new(Pods, "n", "a"), "{}"u8.ToArray(), default);
-        Assert.StartsWith("PATCH https://s/api/v1/namespaces/n/pods/a/status", _servers.Asked[1]);
+        Assert.StartsWith("PATCH https://s/api/v1/namespaces/n/pods/a/status", _servers.Requests[1]);
     }
 
     [Fact]
-    public async Task A_list_is_fetched_by_pages_and_stands_at_the_revision_of_the_first()
+    public async Task A_paged_list_has_the_revision_of_its_first_page()
     {
         _servers
-            .Answer("s", HttpStatusCode.OK, """{"kind":"PodList","metadata":{"resourceVersion":"7","continue":"c1","remainingItemCount":1},"items":[{"metadata":{"name":"a","namespace":"n","uid":"u","resourceVersion":"3"}}]}""")
-            .Answer("s", HttpStatusCode.OK, """{"kind":"PodList","metadata":{"resourceVersion":"7"},"items":[{"apiVersion":"v1","kind":"Pod","metadata":{"name":"b","namespace":"n","resourceVersion":"5"},"spec":{}}]}""");
+            .Respond("s", HttpStatusCode.OK,
+                """{"kind":"PodList","metadata":{"resourceVersion":"7","continue":"c1","remainingItemCount":1},"items":[{"metadata":{"name":"a","namespace":"n","uid":"u","resourceVersion":"3"}}]}""")
+            .Respond("s", HttpStatusCode.OK,
+                """{"kind":"PodList","metadata":{"resourceVersion":"7"},"items":[{"apiVersion":"v1","kind":"Pod","metadata":{"name":"b","namespace":"n","resourceVersion":"5"},"spec":{}}]}""");
         var list = await _client.ListAsync(Pods, new("n", "a=b", "status.phase=Running"), CancellationToken.None);
 
         Assert.Equal(7, list.Revision);
@@ -62,7 +65,7 @@ public sealed class HttpResourceClientTests : IDisposable
             list.Items.Select(item => (item.Name, item.Namespace!, item.Uid, item.ResourceVersion)));
         Assert.Equal(
             "GET https://s/api/v1/namespaces/n/pods?labelSelector=a%3Db&fieldSelector=status.phase%3DRunning&limit=5000&continue=c1",
-            _servers.Asked[1]);
+            _servers.Requests[1]);
         // List items may omit apiVersion and kind, so the client adds them.
         Assert.Equal("""{"apiVersion":"v1","kind":"Pod","metadata":{"name":"a","namespace":"n","uid":"u","resourceVersion":"3"}}""", Encoding.UTF8.GetString(list.Items[0].Json.Span));
     }
@@ -71,13 +74,15 @@ public sealed class HttpResourceClientTests : IDisposable
     public async Task A_list_whose_pages_expired_is_fetched_in_one_piece()
     {
         _servers
-            .Answer("s", HttpStatusCode.OK,
+            .Respond("s", HttpStatusCode.OK,
                 """{"metadata":{"resourceVersion":"7","continue":"c1"},"items":[{"metadata":{"name":"a"}}]}""")
-            .Answer("s", HttpStatusCode.Gone, """{"kind":"Status","message":"too old","reason":"Expired","code":410}""")
-            .Answer("s", HttpStatusCode.OK, """{"metadata":{"resourceVersion":"9"},"items":[{"metadata":{"name":"a"}},{"metadata":{"name":"b"}}]}""");
+            .Respond(
+                "s", HttpStatusCode.Gone, """{"kind":"Status","message":"too old","reason":"Expired","code":410}""")
+            .Respond("s", HttpStatusCode.OK,
+                """{"metadata":{"resourceVersion":"9"},"items":[{"metadata":{"name":"a"}},{"metadata":{"name":"b"}}]}""");
         var list = await _client.ListAsync(Pods, ListQuery.All, CancellationToken.None);
         Assert.Equal((9, 2), (list.Revision, list.Items.Count));
-        Assert.Equal("GET https://s/api/v1/pods", _servers.Asked[2]);
+        Assert.Equal("GET https://s/api/v1/pods", _servers.Requests[2]);
     }
 
     [Theory]
@@ -94,14 +99,14 @@ public sealed class HttpResourceClientTests : IDisposable
             """{"object":{"kind":"Pod","apiVersion":"v1","metadata":{"resourceVersion":"12","name":"b","namespace":"n","annotations":{"x":"ü😀"}}},"type":"MODIFIED"}""",
             """{"type":"BOOKMARK","object":{"kind":"Pod","apiVersion":"v1","metadata":{"resourceVersion":"20","creationTimestamp":null}}}""",
             $$$"""{"type":"DELETED","object":{"kind":"Pod","apiVersion":"v1","spec":{"x":"{{{big}}}"},"metadata":{"name":"c","namespace":"n","resourceVersion":"21"} } }""") + "\n{\"type\":\"ADD";
-        _servers.AnswerStream("s", new PiecewiseStream(Encoding.UTF8.GetBytes(stream), pieceSize));
+        _servers.RespondWithStream("s", new PiecewiseStream(Encoding.UTF8.GetBytes(stream), pieceSize));
 
         var events = new List<WatchEvent>();
         await foreach (var step in _client.WatchAsync(Pods, new("n"), 10, CancellationToken.None)) events.Add(step);
 
         Assert.Equal(
             "GET https://s/api/v1/namespaces/n/pods?watch=1&allowWatchBookmarks=true&resourceVersion=10",
-            _servers.Asked[0]);
+            _servers.Requests[0]);
         Assert.Equal(
             [(WatchEventType.Added, "a", 11), (WatchEventType.Modified, "b", 12), (
                 WatchEventType.Bookmark, null, 20), (WatchEventType.Deleted, "c", 21)],
@@ -112,22 +117,25 @@ public sealed class HttpResourceClientTests : IDisposable
     [Fact]
     public async Task An_error_event_ends_a_watch_with_its_status()
     {
-        _servers.AnswerStream("s", new MemoryStream(Encoding.UTF8.GetBytes("""{"type":"ERROR","object":{"kind":"Status","apiVersion":"v1","status":"Failure","message":"too old resource version: 1 (2188)","reason":"Expired","code":410}}""" + "\n")));
-        var refusal = await Assert.ThrowsAsync<ApiException>(async () =>
+        _servers.RespondWithStream("s",
+            new MemoryStream(
+                Encoding.UTF8.GetBytes(
+                    """{"type":"ERROR","object":{"kind":"Status","apiVersion":"v1","status":"Failure","message":"too old resource version: 1 (2188)","reason":"Expired","code":410}}""" + "\n")));
+        var rejection = await Assert.ThrowsAsync<ApiException>(async () =>
         {
             await foreach (var _ in _client.WatchAsync(
                 Pods, ListQuery.All, 1, CancellationToken.None)) Assert.Fail("no event was expected");
         });
-        Assert.Equal(410, refusal.Status.Code);
+        Assert.Equal(410, rejection.Status.Code);
     }
 
     [Fact]
-    public async Task A_watch_that_dies_in_silence_ends_with_an_error()
+    public async Task An_idle_watch_times_out()
     {
         var time = new FakeTimeProvider();
         using var connection = new ApiConnection(ClientConfig.ForToken("https://s", "t"), _servers, time);
         var wire = new Pipe();
-        _servers.AnswerStream("s", wire.Reader.AsStream());
+        _servers.RespondWithStream("s", wire.Reader.AsStream());
         await using var watch = new HttpResourceClient(connection)
             .WatchAsync(Pods, ListQuery.All, 1, CancellationToken.None).GetAsyncEnumerator();
 
@@ -150,12 +158,12 @@ public sealed class HttpResourceClientTests : IDisposable
     }
 
     [Fact]
-    public async Task Writes_say_who_and_what_they_are()
+    public async Task Writes_send_their_options_and_content_type()
     {
         const string Pod =
             """{"kind":"Pod","apiVersion":"v1","metadata":{"name":"a","namespace":"n","resourceVersion":"4"}}""";
-        _servers.Answer("s", HttpStatusCode.Created, Pod).Answer("s", HttpStatusCode.OK, Pod)
-            .Answer("s", HttpStatusCode.OK, Pod);
+        _servers.Respond("s", HttpStatusCode.Created, Pod).Respond("s", HttpStatusCode.OK, Pod)
+            .Respond("s", HttpStatusCode.OK, Pod);
         var key = new ResourceKey(Pods, "n", "a");
         await _client.CreateAsync(Pods, "n", "{}"u8.ToArray(), new("me", DryRun: true), CancellationToken.None);
         await _client.PatchAsync(
@@ -169,7 +177,7 @@ public sealed class HttpResourceClientTests : IDisposable
                 "PATCH https://s/api/v1/namespaces/n/pods/a/status?fieldValidation=Strict",
                 "DELETE https://s/api/v1/namespaces/n/pods/a",
             ],
-            _servers.Asked);
+            _servers.Requests);
         Assert.Equal("application/strategic-merge-patch+json", _servers.Sent[1].ContentType);
         Assert.Equal(
             """{"kind":"DeleteOptions","apiVersion":"v1","gracePeriodSeconds":0,"propagationPolicy":"Foreground","preconditions":{"uid":"u1","resourceVersion":"4"}}""",
@@ -178,9 +186,9 @@ public sealed class HttpResourceClientTests : IDisposable
     }
 
     [Fact]
-    public async Task Bindings_answer_one_by_one()
+    public async Task Each_binding_has_its_own_result()
     {
-        _servers.Answer("s", HttpStatusCode.Conflict,
+        _servers.Respond("s", HttpStatusCode.Conflict,
             """{"kind":"Status","message":"pod is bound","reason":"Conflict","code":409}""");
         var outcomes = await _client.BindAsync([new("n", "a", "u", "node-1")], CancellationToken.None);
         Assert.Equal("pod is bound", outcomes[0]!.Message);
@@ -188,22 +196,23 @@ public sealed class HttpResourceClientTests : IDisposable
     }
 
     [Fact]
-    public async Task Logs_are_asked_for_with_all_that_was_wanted()
+    public async Task A_log_request_sends_all_options()
     {
-        _servers.AnswerStream("s", new MemoryStream("3.14159\n"u8.ToArray()));
+        _servers.RespondWithStream("s", new MemoryStream("3.14159\n"u8.ToArray()));
         await using var log = await new PodLogs(_connection).OpenAsync(
             "n", "a", new("main", Follow: true, Timestamps: true, TailLines: 5, Since: TimeSpan.FromSeconds(1.5)),
             CancellationToken.None);
         Assert.Equal(
             "GET https://s/api/v1/namespaces/n/pods/a/log?container=main&follow=true&timestamps=true&tailLines=5&sinceSeconds=2",
-            _servers.Asked[0]);
+            _servers.Requests[0]);
         Assert.Equal("3.14159", await new StreamReader(log).ReadLineAsync());
     }
 
     [Fact]
-    public async Task A_kind_nobody_built_in_is_found_at_the_server()
+    public async Task A_custom_kind_is_found_through_discovery()
     {
-        _servers.Answer("s", HttpStatusCode.OK, """{"kind":"APIGroupDiscoveryList","items":[]}""").Answer("s", HttpStatusCode.OK, """
+        _servers.Respond("s", HttpStatusCode.OK, """{"kind":"APIGroupDiscoveryList","items":[]}""").Respond(
+            "s", HttpStatusCode.OK, """
             {"kind":"APIGroupDiscoveryList","items":[{"metadata":{"name":"example.org"},"versions":[{"version":"v1","resources":[{"resource":"wheels","responseKind":{"group":"example.org","version":"v1","kind":"Wheel"},
             "scope":"Namespaced","singularResource":"wheel","verbs":["get","list"],"shortNames":["wh"],"subresources":[{"subresource":"status","responseKind":{"group":"example.org","version":"v1","kind":"Wheel"},"verbs":["get"]}]}]}]}]}
             """);
@@ -215,7 +224,7 @@ public sealed class HttpResourceClientTests : IDisposable
         }
 
         Assert.Null(await discovery.FindAsync(new("example.org", "v2", "Wheel"), CancellationToken.None));
-        Assert.Equal(2, _servers.Asked.Count);
+        Assert.Equal(2, _servers.Requests.Count);
     }
 
     public void Dispose() => _connection.Dispose();

@@ -32,7 +32,7 @@ public sealed class InformerTests : IAsyncDisposable
         _client.WillWatch(Modified(Pod("a", 6)), Deleted(Pod("b", 7)), Added(Pod("c", 8)));
         Start();
 
-        Assert.Equal(["list", "watch 5"], [await AskedAsync(), await AskedAsync()]);
+        Assert.Equal(["list", "watch 5"], [await NextRequestAsync(), await NextRequestAsync()]);
         Assert.Equal(["+a@3", "+b@5", "a@3→6", "-b@5", "+c@8"], await SeenAsync(5));
         Assert.True(_informer.HasSynced);
         Assert.Equal(8, _informer.Revision);
@@ -40,7 +40,7 @@ public sealed class InformerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task An_informer_that_keeps_names_only_hands_out_whole_objects()
+    public async Task A_names_only_informer_delivers_whole_objects()
     {
         _client.WillList(5, Pod("a", 3), Pod("b", 4), Pod("c", 5));
         _client.WillWatch(Modified(Pod("a", 6)), Deleted(Pod("b", 7)));
@@ -54,19 +54,20 @@ public sealed class InformerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_cut_stream_resumes_after_the_last_event_and_a_bookmark_counts_as_one()
+    public async Task A_disconnected_watch_resumes_after_the_last_event_or_bookmark()
     {
         _client.WillList(5);
         _client.WillWatch(Added(Pod("a", 6)), Bookmark(90)).Complete(new IOException("connection reset"));
         _client.WillWatch(Modified(Pod("a", 91)));
         Start();
 
-        Assert.Equal(["list", "watch 5", "watch 90"], [await AskedAsync(), await AskedAsync(), await AskedAsync()]);
+        Assert.Equal(["list", "watch 5", "watch 90"],
+            [await NextRequestAsync(), await NextRequestAsync(), await NextRequestAsync()]);
         Assert.Equal(["+a@6", "a@6→91"], await SeenAsync(2));
     }
 
     [Fact]
-    public async Task A_quiet_kind_catches_up_because_its_watch_is_asked()
+    public async Task An_idle_kind_catches_up_through_a_requested_bookmark()
     {
         _client.WillList(5, Pod("a", 3));
         var stream = _client.WillWatch();
@@ -77,13 +78,13 @@ public sealed class InformerTests : IAsyncDisposable
         Assert.False(await _informer.CatchUpAsync(40, _stop.Token));
         Assert.Equal(5, _informer.Revision);
 
-        _client.OnAsked = () => stream.TryWrite(Bookmark(41));
+        _client.OnBookmarkRequested = () => stream.TryWrite(Bookmark(41));
         Assert.True(await _informer.CatchUpAsync(40, _stop.Token).WaitAsync(Deadline));
         Assert.Equal(41, _informer.Revision);
     }
 
     [Fact]
-    public async Task A_forgotten_revision_is_listed_again_and_only_differences_are_told()
+    public async Task A_compacted_revision_causes_a_relist_that_delivers_only_differences()
     {
         _client.WillList(5, Pod("a", 3), Pod("b", 4), Pod("c", 5));
         _client.WillWatch(Bookmark(6)).Complete(ApiErrors.Expired("too old resource version: 6 (50)"));
@@ -94,22 +95,23 @@ public sealed class InformerTests : IAsyncDisposable
         Assert.Equal(["+a@3", "+b@4", "+c@5", "c@5→55", "+d@58", "-b@4"], await SeenAsync(6));
         Assert.Equal(
             ["list", "watch 5", "list", "watch 60"],
-            [await AskedAsync(), await AskedAsync(), await AskedAsync(), await AskedAsync()]);
+            [await NextRequestAsync(), await NextRequestAsync(), await NextRequestAsync(), await NextRequestAsync()]);
     }
 
     [Fact]
-    public async Task A_server_that_refuses_is_asked_again_with_growing_pauses()
+    public async Task Failed_requests_are_retried_with_backoff()
     {
-        for (var i = 0; i < 3; i++) _client.WillRefuseList(new HttpRequestException("connection refused"));
+        for (var i = 0; i < 3; i++) _client.WillRejectList(new HttpRequestException("connection refused"));
         _client.WillList(1);
         _client.WillWatch();
-        var time = new ImpatientTime();
+        var time = new NoDelayTimeProvider();
         var informer = new Informer(_client, Pods, time: time, chance: new Random(1));
         _run = Task.Run(() => informer.RunAsync(_stop.Token));
 
         Assert.Equal(
             ["list", "list", "list", "list", "watch 1"],
-            [await AskedAsync(), await AskedAsync(), await AskedAsync(), await AskedAsync(), await AskedAsync()]);
+            [await NextRequestAsync(), await NextRequestAsync(), await NextRequestAsync(),
+                await NextRequestAsync(), await NextRequestAsync()]);
         var pauses = time.Pauses.Select(pause => pause.TotalMilliseconds).ToList();
         Assert.Equal(3, pauses.Count);
         Assert.InRange(pauses[0], 100, 200);
@@ -192,19 +194,19 @@ public sealed class InformerTests : IAsyncDisposable
     [Fact]
     public void A_cache_after_bursts_of_changes_equals_one_made_of_a_list()
     {
-        var chance = new Random(1);
+        var random = new Random(1);
         var empty = ObjectCache.Empty(ObjectIndex.ControllerOwner);
         var (cache, pods) = (empty, new Dictionary<(string, string), ResourceObject>());
         for (var burst = 1; burst <= 300; burst++)
         {
             var (before, shownBefore) = (cache, Show(cache));
             var editor = new ObjectCache.Editor(cache);
-            for (var step = chance.Next(20); step > 0; step--)
+            for (var step = random.Next(20); step > 0; step--)
             {
-                var (home, name) = ($"ns{chance.Next(3)}", $"p{chance.Next(3)}");
+                var (home, name) = ($"ns{random.Next(3)}", $"p{random.Next(3)}");
                 var old = editor.Get(home, name);
-                if (chance.Next(2) == 0 && pods.Remove((home, name))) editor.Apply(new(old, null));
-                else editor.Apply(new(old, pods[(home, name)] = Pod(name, burst, home, $"owner{chance.Next(3)}")));
+                if (random.Next(2) == 0 && pods.Remove((home, name))) editor.Apply(new(old, null));
+                else editor.Apply(new(old, pods[(home, name)] = Pod(name, burst, home, $"owner{random.Next(3)}")));
             }
 
             cache = editor.Finish(burst);
@@ -244,10 +246,10 @@ public sealed class InformerTests : IAsyncDisposable
         return seen;
     }
 
-    private Task<string> AskedAsync() => _client.Asked.Reader.ReadAsync().AsTask().WaitAsync(Deadline);
+    private Task<string> NextRequestAsync() => _client.Requests.Reader.ReadAsync().AsTask().WaitAsync(Deadline);
 
     /// <summary>Records the requested delays and skips them.</summary>
-    private sealed class ImpatientTime : TimeProvider
+    private sealed class NoDelayTimeProvider : TimeProvider
     {
         public ConcurrentQueue<TimeSpan> Pauses { get; } = new();
 

@@ -21,12 +21,12 @@ internal sealed class ScriptedClient : IResourceClient
     private readonly Channel<Channel<WatchEvent>> _streams = Channel.CreateUnbounded<Channel<WatchEvent>>();
 
     /// <summary>The requests in order, such as "list" and "watch 17".</summary>
-    public Channel<string> Asked { get; } = Channel.CreateUnbounded<string>();
+    public Channel<string> Requests { get; } = Channel.CreateUnbounded<string>();
 
     public void WillList(long revision, params ImmutableArray<ResourceObject> items) =>
         _lists.Writer.TryWrite(() => new(items, revision));
 
-    public void WillRefuseList(Exception refusal) => _lists.Writer.TryWrite(() => throw refusal);
+    public void WillRejectList(Exception rejection) => _lists.Writer.TryWrite(() => throw rejection);
 
     /// <summary>Queues the next watch. Complete the writer, with or without an error, to disconnect it.</summary>
     public ChannelWriter<WatchEvent> WillWatch(params ReadOnlySpan<WatchEvent> events)
@@ -58,7 +58,7 @@ internal sealed class ScriptedClient : IResourceClient
     public async Task<ResourceList> ListAsync(
         ResourceDescriptor resource, ListQuery query, CancellationToken cancellationToken)
     {
-        Asked.Writer.TryWrite("list");
+        Requests.Writer.TryWrite("list");
         return (await _lists.Reader.ReadAsync(cancellationToken))();
     }
 
@@ -68,7 +68,7 @@ internal sealed class ScriptedClient : IResourceClient
         long afterRevision,
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
-        Asked.Writer.TryWrite($"watch {afterRevision}");
+        Requests.Writer.TryWrite($"watch {afterRevision}");
         var stream = await _streams.Reader.ReadAsync(cancellationToken);
         await foreach (var step in stream.Reader.ReadAllAsync(cancellationToken)) yield return step;
     }
@@ -76,12 +76,12 @@ internal sealed class ScriptedClient : IResourceClient
     /// <summary>
     /// Called when a bookmark is requested. If null, bookmark requests are unsupported, as over HTTP.
     /// </summary>
-    public Action? OnAsked { get; set; }
+    public Action? OnBookmarkRequested { get; set; }
 
     public bool AskForBookmark(ResourceDescriptor resource)
     {
-        OnAsked?.Invoke();
-        return OnAsked is not null;
+        OnBookmarkRequested?.Invoke();
+        return OnBookmarkRequested is not null;
     }
 
     public Task<ResourceObject> GetAsync(ResourceKey key, CancellationToken cancellationToken) => throw Unscripted();

@@ -21,7 +21,7 @@ public sealed class WorkQueueTests
     }
 
     [Fact]
-    public void A_key_added_during_its_work_comes_back_only_after_the_work_is_done()
+    public void A_key_added_while_being_processed_is_requeued_after_Done()
     {
         using var queue = NewQueue();
         queue.Add("a");
@@ -51,7 +51,7 @@ public sealed class WorkQueueTests
     }
 
     [Fact]
-    public void Back_off_doubles_a_key_at_a_time_and_is_forgotten_after_success()
+    public void Backoff_doubles_per_key_and_resets_after_success()
     {
         using var queue = NewQueue(new(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(5), 0));
         Assert.Equal([1, 2, 4, 5, 5], Enumerable.Range(0, 5).Select(_ => queue.AddAfterFailure("a").TotalSeconds));
@@ -62,7 +62,7 @@ public sealed class WorkQueueTests
     }
 
     [Fact]
-    public void A_full_queue_says_so()
+    public void Adding_to_a_full_queue_returns_false()
     {
         using var queue = new WorkQueue<string>(countMax: 2, time: _time);
         Assert.True(queue.Add("a"));
@@ -73,7 +73,7 @@ public sealed class WorkQueueTests
     }
 
     [Fact]
-    public async Task A_completed_queue_hands_out_what_waits_and_then_ends()
+    public async Task A_completed_queue_drains_and_then_closes()
     {
         using var queue = NewQueue();
         queue.Add("a");

@@ -50,15 +50,15 @@ public sealed class YamlDocumentsTests
     [InlineData("|\n  a\n  \tb\n", "\"a\\n\\tb\\n\"")]
     [InlineData(">-\n  a\n  b\n", "\"a b\"")]
     [InlineData("{a: [1, 'x'], \"b\": {}}", """{"a":[1,"x"],"b":{}}""")]
-    public void A_scalar_means_what_Kubernetes_takes_it_for(string yaml, string json) =>
+    public void A_scalar_is_resolved_as_in_Kubernetes(string yaml, string json) =>
         Assert.Equal($$"""{"v":{{json}}}""", Read($"v: {yaml}").ToJsonString(Relaxed));
 
     [Fact]
-    public void Keys_are_text_whatever_they_look_like() =>
+    public void Keys_are_always_strings() =>
         Assert.Equal("""{"1":0,"true":0,"1.5":0,"x":0}""", Read("1: 0\nyes: 0\n1.5: 0\n'x': 0").ToJsonString());
 
     [Fact]
-    public void Anchors_are_copied_and_merge_keys_give_way_to_the_mappings_own()
+    public void Anchors_are_copied_and_own_keys_override_merged_ones()
     {
         var document = Read("""
             base: &base {image: a, cpu: 1}
@@ -109,10 +109,10 @@ public sealed class YamlDocumentsTests
     [InlineData("{\"a\": 1, \"a\": 2}", "x.yaml:1:10: key \"a\" is set twice")]
     [InlineData("{\"a\": 1,\n \"b\": oops\": 3}", "x.yaml:2:7: not valid JSON")]
     [InlineData("a: # x\n\t# comment\n  b: 1", "x.yaml:2:1: a tab is used as indentation")]
-    public void What_cannot_be_read_is_refused_with_place_and_remedy(string yaml, string expected)
+    public void Invalid_yaml_is_rejected_with_a_position_and_a_fix(string yaml, string expected)
     {
-        var refusal = Assert.Throws<ManifestException>(() => YamlDocuments.Read(yaml, "x.yaml"));
-        Assert.Contains(expected, refusal.Message, StringComparison.Ordinal);
+        var rejection = Assert.Throws<ManifestException>(() => YamlDocuments.Read(yaml, "x.yaml"));
+        Assert.Contains(expected, rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -123,7 +123,7 @@ public sealed class YamlDocumentsTests
     }
 
     [Fact]
-    public void Aliases_that_multiply_are_refused()
+    public void Aliases_that_multiply_are_rejected()
     {
         var bomb = new StringBuilder("a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n");
         for (var i = 1; i < 10; i++)
@@ -131,22 +131,22 @@ public sealed class YamlDocumentsTests
             bomb.Append($"a{i}: &a{i} [{string.Join(", ", Enumerable.Repeat($"*a{i - 1}", 10))}]\n");
         }
 
-        var refusal = Assert.Throws<ManifestException>(() => YamlDocuments.Read(bomb.ToString(), "bomb.yaml"));
-        Assert.Contains("aliases repeat more than", refusal.Message, StringComparison.Ordinal);
+        var rejection = Assert.Throws<ManifestException>(() => YamlDocuments.Read(bomb.ToString(), "bomb.yaml"));
+        Assert.Contains("aliases repeat more than", rejection.Message, StringComparison.Ordinal);
     }
 
     [Fact]
-    public void One_long_text_with_many_aliases_is_refused()
+    public void One_long_text_with_many_aliases_is_rejected()
     {
         var bomb = $"text: &a {new string('x', 100_000)}\nall: [{string.Join(", ", Enumerable.Repeat("*a", 100))}]\n";
-        var refusal = Assert.Throws<ManifestException>(() => YamlDocuments.Read(bomb, "bomb.yaml"));
-        Assert.Contains("aliases repeat more than 3145728 characters", refusal.Message, StringComparison.Ordinal);
+        var rejection = Assert.Throws<ManifestException>(() => YamlDocuments.Read(bomb, "bomb.yaml"));
+        Assert.Contains("aliases repeat more than 3145728 characters", rejection.Message, StringComparison.Ordinal);
     }
 
     [Theory]
     [InlineData(DocumentReader.DepthMax, true)]
     [InlineData(DocumentReader.DepthMax + 1, false)]
-    public void Files_and_requests_may_be_nested_equally_deep(int depth, bool isTaken)
+    public void Files_and_requests_may_be_nested_equally_deep(int depth, bool isAccepted)
     {
         var json = string.Concat(Enumerable.Repeat("{\"a\":", depth)) + "1" + new string('}', depth);
         // Each line nests one level deeper than the anchor that it references.
@@ -159,18 +159,18 @@ public sealed class YamlDocumentsTests
             () => YamlDocuments.Read($"# not JSON\n{json}", "f"),
             () => YamlDocuments.Read(aliases, "f"),
         ];
-        foreach (var reader in readers) Assert.Equal(isTaken, Record.Exception(reader) is null);
+        foreach (var reader in readers) Assert.Equal(isAccepted, Record.Exception(reader) is null);
     }
 
     [Fact]
-    public void Endless_nesting_is_refused() =>
+    public void Endless_nesting_is_rejected() =>
         Assert.Contains(
             "nested more than",
             Assert.Throws<ManifestException>(() => YamlDocuments.Read(new string('[', 5_000), "deep.yaml")).Message,
             StringComparison.Ordinal);
 
     [Fact]
-    public void A_file_that_is_not_text_is_refused_by_line() =>
+    public void A_file_that_is_not_text_is_rejected_by_line() =>
         Assert.Contains(
             "x.yaml:2: not UTF-8 text",
             Assert.Throws<ManifestException>(() => YamlDocuments.Read(
@@ -187,7 +187,7 @@ public sealed class YamlDocumentsTests
     }
 
     [Fact]
-    public void Yaml_is_written_with_kubectls_look()
+    public void Yaml_is_written_in_the_style_of_kubectl()
     {
         var document = JsonNode.Parse("""
             {"kind":"Job","apiVersion":"batch/v1","spec":{"schedule":"* * * * *","on":"yes","n":"1","f":1.5,"none":null,"empty":{},"list":[],"args":["-c","a: b","two\nlines\n"],
@@ -227,7 +227,7 @@ public sealed class YamlDocumentsTests
     }
 
     [Fact]
-    public void What_is_written_is_read_back_the_same() => Document.Sample(document =>
+    public void Written_yaml_round_trips() => Document.Sample(document =>
     {
         var yaml = YamlDocuments.Write(document);
         var back = YamlDocuments.Read(yaml, "x.yaml");

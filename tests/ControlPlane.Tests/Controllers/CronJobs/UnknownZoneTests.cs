@@ -9,7 +9,7 @@ public sealed class UnknownZoneTests
 {
     // The API rejects unknown time zones, but another server may have had a newer time zone database.
     [Fact]
-    public void A_zone_that_only_another_server_knows_is_told_and_starts_nothing()
+    public void An_unknown_time_zone_is_reported_and_starts_no_job()
     {
         var cronJob = new CronJob
         {
@@ -17,8 +17,9 @@ public sealed class UnknownZoneTests
             Spec = new() { Schedule = "* * * * *", TimeZone = "Mars/Olympus" },
         };
         var world = new ApiWorld(new TestApi(), DateTimeOffset.UnixEpoch);
-        var told = Assert.IsType<PlanStep.Event>(Assert.Single(new CronJobReconciler().Reconcile(cronJob, world).Steps));
+        var reported = Assert.IsType<PlanStep.Event>(
+            Assert.Single(new CronJobReconciler().Reconcile(cronJob, world).Steps));
         Assert.Equal(("UnknownTimeZone", "invalid timeZone: \"Mars/Olympus\": unknown time zone Mars/Olympus"),
-            (told.Reason, told.Message));
+            (reported.Reason, reported.Message));
     }
 }

@@ -33,7 +33,7 @@ public sealed class DefinitionDeletionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Objects_go_with_their_definition()
+    public async Task Objects_are_deleted_with_their_definition()
     {
         var kind = Define("Site");
         var free = Create(kind, "free");
@@ -50,7 +50,7 @@ public sealed class DefinitionDeletionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task What_custom_objects_own_goes_with_their_definition()
+    public async Task Dependents_of_custom_objects_are_deleted_with_the_definition()
     {
         var kind = Define("Site");
         var below = _api.Create(ConfigMap.Resource, Owned("below", Create(kind, "owner")));
@@ -65,7 +65,7 @@ public sealed class DefinitionDeletionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_owner_that_goes_while_its_definition_changes_takes_its_dependents_along()
+    public async Task Dependents_are_collected_if_their_owner_is_deleted_while_its_definition_changes()
     {
         var kind = Define("Site");
         var owner = Create(kind, "owner");
@@ -84,11 +84,11 @@ public sealed class DefinitionDeletionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_informer_of_a_kind_can_be_found_when_it_tells_of_its_first_object()
+    public async Task An_informer_is_registered_before_it_delivers_its_first_object()
     {
         var site = Create(Define("Site"), "a");
         var informers = new InformerSet(_api, TimeProvider.System, NullLogger.Instance);
-        var kinds = new CustomKinds(new(_api, informers, new(_api, TimeProvider.System, NullLogger.Instance),
+        var kinds = new CustomKindInformers(new(_api, informers, new(_api, TimeProvider.System, NullLogger.Instance),
             TimeProvider.System, NullLogger.Instance));
         var isFound = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         kinds.OnChange(_ => isFound.TrySetResult(kinds.Find(site.Resource.Kind) is not null));
@@ -120,7 +120,7 @@ public sealed class DefinitionDeletionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_namespace_takes_its_custom_objects_along()
+    public async Task Deleting_a_namespace_deletes_its_custom_objects()
     {
         var site = Create(Define("Site"), "a");
         var home = new ResourceKey(Namespace.Resource, null, "ns");

@@ -54,11 +54,11 @@ public sealed class HugeDeploymentTests
         {
             var world = new ApiWorld(_api, _time.GetUtcNow());
             var rollout = new DeploymentReconciler().Reconcile(_api.Find<Deployment>("ns", "d")!, world);
-            Assert.IsType<PlanOutcome.Carried>(await executor.CarryOutAsync(rollout, CancellationToken.None));
+            Assert.IsType<PlanOutcome.Succeeded>(await executor.ExecuteAsync(rollout, CancellationToken.None));
             foreach (var set in _api.All<ReplicaSet>())
             {
                 var plan = new ReplicaSetReconciler().Reconcile(set, new ApiWorld(_api, _time.GetUtcNow()));
-                Assert.IsType<PlanOutcome.Carried>(await executor.CarryOutAsync(plan, CancellationToken.None));
+                Assert.IsType<PlanOutcome.Succeeded>(await executor.ExecuteAsync(plan, CancellationToken.None));
             }
         }
     }

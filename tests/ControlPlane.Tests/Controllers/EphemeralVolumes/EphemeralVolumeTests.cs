@@ -27,7 +27,7 @@ public sealed class EphemeralVolumeTests
                     spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
             """)).As<Pod>();
         var reconciler = new EphemeralVolumeReconciler();
-        var places = new ClaimPlaces((resource, home, name) => api.Find(new(resource, home, name)));
+        var places = new VolumeConstraints((resource, home, name) => api.Find(new(resource, home, name)));
         Assert.StartsWith("waiting for ephemeral volume", places.AddTo(PlacementConstraints.None, pod).Obstacle);
 
         var create = Assert.IsType<PlanStep.Create>(Assert.Single(reconciler.Reconcile(pod, World.Of(pod)).Steps));

@@ -17,7 +17,7 @@ public sealed class ExpiryTests
     public ExpiryTests() => _api = new(_time);
 
     [Fact]
-    public void An_event_lives_an_hour_after_it_last_happened()
+    public void An_event_expires_an_hour_after_its_last_occurrence()
     {
         AddEvent("old", "2025-12-31T22:59:59Z");
         AddEvent("repeated", "2025-12-31T23:00:01Z");
@@ -27,7 +27,7 @@ public sealed class ExpiryTests
     }
 
     [Fact]
-    public void A_lease_goes_when_its_node_is_gone_and_nobody_renews_it()
+    public void A_lease_is_deleted_if_it_has_no_node_and_is_not_renewed()
     {
         AddLease("kube-node-lease", "fresh", "2025-12-31T23:59:00Z");
         AddLease("kube-node-lease", "left", "2025-12-31T23:50:00Z");

@@ -16,7 +16,7 @@ public sealed class ReplicaProposalTests
     [InlineData("20 20 ?", 3, "a pod without figures may use all that it requests")]
     [InlineData("100 100 -", 4, "a pod that starts may take over work")]
     [InlineData("10 10 -", 1, "a pod that starts does not hold others")]
-    public void Pods_are_proposed_by_what_is_used_of_the_requests(string pods, int expected, string because)
+    public void Replicas_are_proposed_from_utilization(string pods, int expected, string because)
     {
         var measured = pods.Split(' ').Select(pod => new MeasuredPod(
             pod != "-", long.TryParse(pod, out var used) ? used : null, 100)).ToList();
@@ -24,11 +24,11 @@ public sealed class ReplicaProposalTests
     }
 
     [Fact]
-    public void Without_figures_there_is_no_proposal() =>
+    public void Without_metrics_there_is_no_proposal() =>
         Assert.Null(ReplicaProposal.Of(2, [new(true, null, 100), new(false, 80, 100)], Half));
 
     [Fact]
-    public void No_number_is_too_large()
+    public void Large_values_do_not_overflow()
     {
         var proposal = ReplicaProposal.Of(1, [new(true, long.MaxValue, 1)], new(IsPercentage: true, 1));
         Assert.Equal(new(int.MaxValue, long.MaxValue, long.MaxValue), proposal);

@@ -13,7 +13,7 @@ public sealed class IndexSetTests
     [InlineData("1,0", "0,1")]
     [InlineData("0,2,1", "0-2")]
     [InlineData("1,3,4,5,7", "1,3-5,7")]
-    public void Two_neighbours_stay_two_numbers_and_three_become_an_interval(string indexes, string text) =>
+    public void Two_consecutive_indexes_stay_separate_and_three_become_a_range(string indexes, string text) =>
         Assert.Equal(text,
             IndexSet.From(indexes.Split(',', StringSplitOptions.RemoveEmptyEntries).Select(int.Parse)).ToString());
 
@@ -28,7 +28,7 @@ public sealed class IndexSetTests
     });
 
     [Fact]
-    public void What_is_written_is_read_back() =>
+    public void Formatting_and_parsing_round_trip() =>
         Indexes.Sample(indexes =>
             IndexSet.Parse(IndexSet.From(indexes).ToString()).ToString() == IndexSet.From(indexes).ToString());
 

@@ -19,7 +19,7 @@ public sealed class JobSizeTests
     public JobSizeTests() => _api = new(_time);
 
     [Fact]
-    public async Task A_job_of_two_billion_pods_makes_no_more_than_wait_for_a_node_and_goes_on_as_nodes_take_them()
+    public async Task A_job_of_two_billion_pods_limits_its_pending_pods_and_continues_as_they_are_scheduled()
     {
         _api.Create(Job.Resource, (JsonObject)JsonNode.Parse(
             """{"metadata":{"name":"j"},"spec":{"parallelism":2147483647,"completions":2147483647,"template":{"spec":{"restartPolicy":"Never","containers":[{"name":"c","image":"i"}]}}}}""")!);
@@ -31,8 +31,8 @@ public sealed class JobSizeTests
         }
 
         Assert.Equal(5700, await ReconcileUntilQuietAsync());
-        var told = Assert.Single(_api.All<Event>(), item => item.Reason == "PodsHeldBack");
-        Assert.Contains("at most 5000 can be pending", told.Message);
+        var reported = Assert.Single(_api.All<Event>(), item => item.Reason == "PodsHeldBack");
+        Assert.Contains("at most 5000 can be pending", reported.Message);
     }
 
     /// <summary>Reconciles until no more pods are created, at most 30 times, and returns the pod count.</summary>
@@ -44,7 +44,7 @@ public sealed class JobSizeTests
         {
             before = _api.All(Pod.Resource).Count;
             var plan = new JobReconciler().Reconcile(_api.Find<Job>("ns", "j")!, new ApiWorld(_api, _time.GetUtcNow()));
-            Assert.IsType<PlanOutcome.Carried>(await executor.CarryOutAsync(plan, CancellationToken.None));
+            Assert.IsType<PlanOutcome.Succeeded>(await executor.ExecuteAsync(plan, CancellationToken.None));
             await recorder.WriteBatchAsync(CancellationToken.None);
         }
 

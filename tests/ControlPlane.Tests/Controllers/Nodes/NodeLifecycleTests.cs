@@ -17,13 +17,13 @@ public sealed class NodeLifecycleTests
     private static readonly DateTimeOffset Start = new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero);
     private readonly FakeTimeProvider _time = new(Start);
     private readonly TestApi _api;
-    private readonly Dictionary<string, DateTimeOffset> _heard = [];
+    private readonly Dictionary<string, DateTimeOffset> _lastSeen = [];
     private readonly NodeOptions _options = new() { EvictionsPerSecond = 1 };
 
     public NodeLifecycleTests() => _api = new(_time);
 
     [Fact]
-    public async Task A_silent_node_becomes_unknown_and_unreachable_after_its_grace()
+    public async Task A_node_without_heartbeats_becomes_unknown_and_unreachable_after_the_grace_period()
     {
         AddNodes(2);
         var plan = await SweepAfter(39, silent: 1);
@@ -39,7 +39,7 @@ public sealed class NodeLifecycleTests
     }
 
     [Fact]
-    public async Task A_node_that_is_back_loses_its_taints()
+    public async Task A_recovered_node_loses_its_taints()
     {
         AddNodes(2);
         await SweepAfter(40, silent: 1);
@@ -49,7 +49,7 @@ public sealed class NodeLifecycleTests
     }
 
     [Fact]
-    public async Task A_node_that_says_it_is_not_ready_is_tainted_so()
+    public async Task A_node_that_reports_not_ready_gets_the_not_ready_taint()
     {
         AddNodes(2);
         SetReady("n1", "False");
@@ -58,7 +58,7 @@ public sealed class NodeLifecycleTests
     }
 
     [Fact]
-    public async Task When_every_node_is_silent_it_is_we_who_are_cut_off_and_nothing_is_given_up()
+    public async Task If_all_nodes_are_unreachable_a_partition_is_assumed_and_nothing_is_evicted()
     {
         AddNodes(3);
         AddPod("p", "n0", tolerationSeconds: 0);
@@ -69,7 +69,7 @@ public sealed class NodeLifecycleTests
     }
 
     [Fact]
-    public async Task A_small_pool_of_which_most_is_silent_gives_up_none()
+    public async Task A_small_cluster_with_most_nodes_unreachable_evicts_nothing()
     {
         AddNodes(5);
         await SweepAfter(40, silent: 3);
@@ -77,30 +77,30 @@ public sealed class NodeLifecycleTests
     }
 
     [Fact]
-    public async Task When_most_of_a_large_pool_vanishes_no_pod_is_evicted_also_from_nodes_that_fell_silent_first()
+    public async Task A_partition_of_a_large_cluster_stops_eviction_even_on_the_first_unreachable_nodes()
     {
         AddNodes(100);
         for (var i = 0; i < 100; i++) AddPod($"p{i:00}", $"n{i}", tolerationSeconds: 30);
         // Leases are renewed at different times, so eviction starts on the first nodes before the others time out.
         await SweepAfter(40, silent: 5);
         await SweepAfter(1, silent: 5);
-        Assert.Equal(2, GivenUpCount());
+        Assert.Equal(2, EvictingCount());
         await SweepAfter(40, silent: 60);
-        Assert.Equal(0, GivenUpCount());
+        Assert.Equal(0, EvictingCount());
         await SweepAfter(1000, silent: 60);
         Assert.DoesNotContain(_api.All<Pod>(), pod => pod.Metadata.IsBeingDeleted);
 
         // The network recovers except for three nodes, whose toleration period restarts.
         foreach (var node in _api.All<Node>().Skip(3)) SetReady(node.Metadata.Name, "True");
         await SweepAfter(1, silent: 3);
-        Assert.Equal(1, GivenUpCount());
+        Assert.Equal(1, EvictingCount());
         Assert.DoesNotContain(_api.All<Pod>(), pod => pod.Metadata.IsBeingDeleted);
         await SweepAfter(31, silent: 3);
         Assert.Single(_api.All<Pod>(), pod => pod.Metadata.IsBeingDeleted);
     }
 
     [Fact]
-    public async Task A_taint_of_a_user_drives_pods_off_while_most_nodes_are_silent()
+    public async Task A_user_taint_still_evicts_pods_during_a_partition()
     {
         AddNodes(5);
         AddPod("p", "n4");
@@ -112,20 +112,20 @@ public sealed class NodeLifecycleTests
     }
 
     [Fact]
-    public async Task Nodes_are_given_up_at_the_rate_and_the_rate_holds_across_leaders()
+    public async Task Eviction_is_rate_limited_across_leader_changes()
     {
         AddNodes(6);
         await SweepAfter(40, silent: 3);
-        Assert.Equal(1, GivenUpCount());
+        Assert.Equal(1, EvictingCount());
         // The only state is on the nodes, so a second sweep at the same instant is equivalent to a new leader's.
         await SweepAfter(0, silent: 3);
-        Assert.Equal(1, GivenUpCount());
+        Assert.Equal(1, EvictingCount());
         await SweepAfter(1, silent: 3);
-        Assert.Equal(2, GivenUpCount());
+        Assert.Equal(2, EvictingCount());
     }
 
     [Fact]
-    public async Task Pods_leave_a_lost_node_when_their_toleration_ends()
+    public async Task Pods_are_evicted_from_an_unreachable_node_when_their_toleration_expires()
     {
         AddNodes(3);
         AddPod("patient", "n0", tolerationSeconds: null);
@@ -147,7 +147,7 @@ public sealed class NodeLifecycleTests
     }
 
     [Fact]
-    public async Task A_toleration_without_measure_holds_its_own_pod_and_nothing_else()
+    public async Task An_extreme_toleration_affects_only_its_own_pod()
     {
         AddNodes(3);
         AddPod("eternal", "n0", tolerationSeconds: long.MaxValue);
@@ -167,7 +167,7 @@ public sealed class NodeLifecycleTests
     }
 
     [Fact]
-    public void A_node_that_cannot_be_judged_is_left_out_and_told_and_the_others_are_judged()
+    public void A_node_that_fails_is_reported_and_does_not_block_the_others()
     {
         AddNodes(3);
         _time.Advance(TimeSpan.FromSeconds(50));
@@ -194,18 +194,18 @@ public sealed class NodeLifecycleTests
     private async Task<Plan> SweepAfter(int seconds, int silent)
     {
         _time.Advance(TimeSpan.FromSeconds(seconds));
-        foreach (var node in _api.All<Node>().Skip(silent)) _heard[node.Metadata.Name] = _time.GetUtcNow();
-        var plan = Sweep(name => _heard.TryGetValue(name, out var time) ? time : null);
+        foreach (var node in _api.All<Node>().Skip(silent)) _lastSeen[node.Metadata.Name] = _time.GetUtcNow();
+        var plan = Sweep(name => _lastSeen.TryGetValue(name, out var time) ? time : null);
         var outcomes = await new PlanExecutor(_api, new(_api, _time, NullLogger.Instance), "node-controller")
-            .CarryOutByObjectAsync(plan, CancellationToken.None);
-        Assert.All(outcomes, outcome => Assert.IsType<PlanOutcome.Carried>(outcome));
+            .ExecutePerObjectAsync(plan, CancellationToken.None);
+        Assert.All(outcomes, outcome => Assert.IsType<PlanOutcome.Succeeded>(outcome));
         return plan;
     }
 
-    private Plan Sweep(Func<string, DateTimeOffset?> lastHeard)
+    private Plan Sweep(Func<string, DateTimeOffset?> lastSeen)
     {
         var names = _api.All<Node>().Select(node => node.Metadata.Name).ToList();
-        return NodeLifecycle.Sweep(new ApiWorld(_api, _time.GetUtcNow()), names, names.Count, _options, lastHeard);
+        return NodeLifecycle.Sweep(new ApiWorld(_api, _time.GetUtcNow()), names, names.Count, _options, lastSeen);
     }
 
     private void AddNodes(int count)
@@ -213,7 +213,7 @@ public sealed class NodeLifecycleTests
         for (var i = 0; i < count; i++)
         {
             _api.Create(Node.Resource, Parse($$$"""{"metadata":{"name":"n{{{i}}}"},"status":{"conditions":[{"type":"Ready","status":"True","lastHeartbeatTime":"2026-01-01T00:00:00Z"}]}}"""));
-            _heard[$"n{i}"] = Start;
+            _lastSeen[$"n{i}"] = Start;
         }
     }
 
@@ -232,7 +232,7 @@ public sealed class NodeLifecycleTests
 
     private Node NodeAt(int index) => _api.All<Node>()[index];
 
-    private int GivenUpCount() => _api.All<Node>().Count(NodeTaints.IsGivenUp);
+    private int EvictingCount() => _api.All<Node>().Count(NodeTaints.IsEvicting);
 
     private static IEnumerable<string> TaintsOf(Node node) =>
         node.Spec.Taints.Select(taint => $"{taint.Key.Split('/')[^1]}:{taint.Effect}");

@@ -15,19 +15,22 @@ namespace ControlPlane.Tests.Controllers.Planning;
 public sealed class PlacementPlannerTests
 {
     [Fact]
-    public void Pods_land_where_there_is_room_and_the_rest_is_told_why_it_would_wait()
+    public void Pods_that_fit_are_placed_and_the_rest_get_a_reason()
     {
-        var plan = Plan([Given.Node("n1", cpu: 4), Given.Node("n2", cpu: 4), Given.Pod("old", Given.Asking("2", "'nodeName':'n1'"))],
-            Given.Pod("a", Given.Asking("3"), age: 1), Given.Pod("b", Given.Asking("2"), age: 2), Given.Pod("c", Given.Asking("3"), age: 3));
+        var plan = Plan([Given.Node("n1", cpu: 4), Given.Node("n2", cpu: 4),
+            Given.Pod("old", Given.Requesting("2", "'nodeName':'n1'"))],
+            Given.Pod("a", Given.Requesting("3"), age: 1), Given.Pod(
+                "b", Given.Requesting("2"), age: 2), Given.Pod("c", Given.Requesting("3"), age: 3));
         Assert.Equal(["a on n2", "b on n1", "c waits"], plan.Select(Text));
         Assert.StartsWith("0/2 nodes are available: 2 Insufficient cpu.", plan[2].Reason, StringComparison.Ordinal);
     }
 
     [Fact]
-    public void An_important_pod_names_the_pods_that_would_be_stopped_for_it()
+    public void A_high_priority_pod_lists_its_preemption_victims()
     {
-        var plan = Plan([Given.Node("n", cpu: 4), Given.Pod("old", Given.Asking("3", "'nodeName':'n'"))],
-            Given.Pod("high", Given.Asking("4", "'priority':1")), Given.Pod("low", Given.Asking("4", "'priority':-1")));
+        var plan = Plan([Given.Node("n", cpu: 4), Given.Pod("old", Given.Requesting("3", "'nodeName':'n'"))],
+            Given.Pod("high", Given.Requesting("4", "'priority':1")), Given.Pod(
+                "low", Given.Requesting("4", "'priority':-1")));
         Assert.Equal(["high on n", "low waits"], plan.Select(Text));
         Assert.Equal("old", Assert.Single(plan[0].Victims).Name);
         Assert.Empty(plan[1].Victims);
@@ -41,16 +44,17 @@ public sealed class PlacementPlannerTests
         for (var node = 0; node < 50; node++)
         {
             cluster.Add(Given.Node($"n{node}", cpu: 4));
-            cluster.Add(Given.Pod($"old{node}", Given.Asking("3", $"'nodeName':'n{node}'")));
+            cluster.Add(Given.Pod($"old{node}", Given.Requesting("3", $"'nodeName':'n{node}'")));
         }
 
-        var plan = Plan(cluster, [.. Enumerable.Range(0, 51).Select(pod => Given.Pod($"p{pod}", Given.Asking("4", "'priority':1")))]);
+        var plan = Plan(cluster,
+            [.. Enumerable.Range(0, 51).Select(pod => Given.Pod($"p{pod}", Given.Requesting("4", "'priority':1")))]);
         Assert.Equal(50, plan.Count(pod => pod.Victims.Length == 1));
         Assert.Single(plan, pod => pod.NodeName is null);
     }
 
     [Fact]
-    public async Task A_drain_moves_pods_that_are_made_anew_and_says_which_find_no_room()
+    public async Task A_drain_moves_managed_pods_and_reports_those_that_do_not_fit()
     {
         var api = new TestApi();
         const string Owner = "'ownerReferences':[{'apiVersion':'apps/v1','kind':'ReplicaSet','name':'r','uid':'u',"
@@ -75,7 +79,7 @@ public sealed class PlacementPlannerTests
     }
 
     [Fact]
-    public void Pods_that_the_scheduler_does_not_place_say_so()
+    public void Pods_that_the_scheduler_ignores_get_a_reason()
     {
         var plan = Plan([Given.Node("n")],
             Given.Pod("gated", "{'schedulingGates':[{'name':'g'}]}"), Given.Pod("other", "{'schedulerName':'mine'}"),
@@ -98,10 +102,10 @@ public sealed class PlacementPlannerTests
     [InlineData(5, "placed 2, waits w1 w2, surplus , missing x-4")]
     [InlineData(3, "placed 2, waits w1, surplus w2, missing ")]
     [InlineData(1, "placed 1, waits , surplus w1 w2, missing ")]
-    public void Pods_that_wait_already_are_not_counted_as_placed(int replicas, string expected)
+    public void Pending_pods_are_not_counted_as_placed(int replicas, string expected)
     {
         var web = Workload(Deployment.Resource, $"{{'replicas':{replicas},{Template}}}");
-        var present = PresentPods.Of(web,
+        var present = ExistingPods.Of(web,
             [Given.Pod("r1", "{'nodeName':'n1'}"), Given.Pod("w1"), Given.Pod("w2"), Given.Pod("r2", "{'nodeName':'n2'}")],
             WorkloadPods.Of(web, []));
         Assert.Equal(expected, $"placed {present.PlacedCount}, waits {Names(present.Waiting)}, surplus {Names(present.Surplus)}, "
@@ -114,7 +118,7 @@ public sealed class PlacementPlannerTests
     public void A_daemon_set_lacks_the_pods_of_nodes_without_one()
     {
         var daemon = Workload(DaemonSet.Resource, $"{{{Template}}}");
-        var present = PresentPods.Of(daemon, [Given.Pod("x-abc", "{'nodeName':'n2'}")],
+        var present = ExistingPods.Of(daemon, [Given.Pod("x-abc", "{'nodeName':'n2'}")],
             WorkloadPods.Of(daemon, [Given.Node("n1"), Given.Node("n2"), Given.Node("n3")]));
         Assert.Equal(["x-n1", "x-n3"], present.Missing.Select(pod => pod["metadata"]!["name"]!.ToString()));
         Assert.Equal(1, present.PlacedCount);

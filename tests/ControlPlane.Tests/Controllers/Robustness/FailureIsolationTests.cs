@@ -70,7 +70,8 @@ public sealed class FailureIsolationTests : IAsyncDisposable
         await UntilFailed("unreadable");
 
         _api.Create(ReplicaSet.Resource, Given.Parse("{'metadata':{'name':'web'},'spec':{'selector':{'matchLabels':"
-            + "{'app':'web'}},'template':{'metadata':{'labels':{'app':'web'}},'spec':" + Given.Asking("1m") + "}}}"));
+            + "{'app':'web'}},'template':{'metadata':{'labels':{'app':'web'}},'spec':"
+            + Given.Requesting("1m") + "}}}"));
         await _api.Until(
             () => _api.All<Pod>().FirstOrDefault(pod => pod is { IsBound: true, Metadata.ControllerRef: not null }),
             "the ReplicaSet's pod is bound");
@@ -118,7 +119,7 @@ public sealed class FailureIsolationTests : IAsyncDisposable
     public async Task A_namespace_whose_content_cannot_be_deleted_reports_why()
     {
         var map = _api.Create(ConfigMap.Resource, Given.Parse("{'metadata':{'name':'stuck'}}"));
-        _api.Refuse = (verb, key) => verb == "delete" && key == map.Key ? ApiErrors.Internal("planted") : null;
+        _api.Reject = (verb, key) => verb == "delete" && key == map.Key ? ApiErrors.Internal("planted") : null;
         Start(_api);
         _api.Delete(new(Namespace.Resource, null, "ns"));
         var status = await _api.Until(
@@ -128,7 +129,7 @@ public sealed class FailureIsolationTests : IAsyncDisposable
             status.Conditions.Find("NamespaceDeletionContentFailure")!.Message);
         Assert.True(status.Conditions.IsTrue("NamespaceContentRemaining"));
 
-        _api.Refuse = (_, _) => null;
+        _api.Reject = (_, _) => null;
         await _api.Until(() => _api.Find<Namespace>(null, "ns") is null ? _api : null, "the namespace is gone");
     }
 
@@ -162,7 +163,7 @@ public sealed class FailureIsolationTests : IAsyncDisposable
     }
 
     private void AddPod(string name, string more = "") =>
-        _api.Create(Pod.Resource, Given.PodDocument(name, Given.Asking("1m", more)));
+        _api.Create(Pod.Resource, Given.PodDocument(name, Given.Requesting("1m", more)));
 
     private Task<Pod> UntilBound(string name) =>
         _api.Until(() => _api.Find<Pod>("ns", name) is { IsBound: true } pod ? pod : null, $"{name} is bound");
@@ -172,7 +173,7 @@ public sealed class FailureIsolationTests : IAsyncDisposable
             && item.InvolvedObject.Name == name), $"an event on {name}");
 
     /// <summary>Delivers the pod "unreadable" with a field of the wrong type.</summary>
-    private sealed class CorruptingClient(TestApi api) : ApiGate(api), IResourceClient
+    private sealed class CorruptingClient(TestApi api) : FaultInjectingClient(api), IResourceClient
     {
         async IAsyncEnumerable<WatchEvent> IResourceClient.WatchAsync(ResourceDescriptor resource, ListQuery query,
             long afterRevision, [EnumeratorCancellation] CancellationToken cancellationToken)

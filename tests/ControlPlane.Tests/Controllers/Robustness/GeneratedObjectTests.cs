@@ -58,7 +58,7 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
         var events = new EventRecorder(_api, time, logger);
         _informers = new(_api, time, logger) { Events = events };
         var context = new ControllerContext(_api, _informers, events, time, logger);
-        _controllers = [.. BuiltIns.For(context, new()), new SchedulingLoop(context)];
+        _controllers = [.. BuiltInControllers.For(context, new()), new SchedulingLoop(context)];
         _running = Task.WhenAll([
             _informers.RunAsync(_stop.Token), events.RunAsync(_stop.Token),
             .. _controllers.Select(controller => controller.RunAsync(_stop.Token))]);
@@ -124,7 +124,7 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
             }
         }
 
-        await SettleAsync();
+        await ConvergeAsync();
         TestContext.Current.TestOutputHelper!.WriteLine($"{kind}: {accepted} of {tried} variants accepted");
         Assert.True(_failures.IsEmpty, $"seed {seed}:\n{string.Join("\n\n", _failures.Distinct().Take(5))}");
         Assert.True(accepted >= tried / 5, $"only {accepted} of {tried} variants were valid; extend the generator");
@@ -212,7 +212,7 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
     }
 
     // Three generations of children: Deployment, ReplicaSet, Pod.
-    private async Task SettleAsync()
+    private async Task ConvergeAsync()
     {
         using var deadline = new CancellationTokenSource(TimeSpan.FromSeconds(120));
         for (var generation = 0; generation < 3; generation++)
@@ -236,7 +236,8 @@ public sealed class GeneratedObjectTests : IAsyncDisposable
     // Uses a separate namespace, because the variants' quotas and limit ranges could reject the probe.
     private async Task ScheduleProbeAsync(string name)
     {
-        var pod = Given.PodDocument(name, Given.Asking("1m", "'nodeSelector':{'kubernetes.io/hostname':'n1-00001'}"),
+        var pod = Given.PodDocument(
+            name, Given.Requesting("1m", "'nodeSelector':{'kubernetes.io/hostname':'n1-00001'}"),
             labels: "{'probe':'yes'}");
         pod.Metadata()["namespace"] = "default";
         _api.Create(Pod.Resource, pod);

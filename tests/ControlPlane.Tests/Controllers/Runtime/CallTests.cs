@@ -14,7 +14,7 @@ namespace ControlPlane.Tests.Controllers.Runtime;
 /// </summary>
 public sealed class CallTests : IAsyncLifetime
 {
-    private static readonly ConcurrentQueue<string> Asked = [];
+    private static readonly ConcurrentQueue<string> Calls = [];
 
     private readonly TestApi _api = new(TimeProvider.System);
     private readonly CancellationTokenSource _leadership = new();
@@ -22,7 +22,7 @@ public sealed class CallTests : IAsyncLifetime
 
     public ValueTask InitializeAsync()
     {
-        Asked.Clear();
+        Calls.Clear();
         _running = new ControllerRuntime(
             _api, others: context => new ReconcilerController<ConfigMap, Hosts>(context, new(), 2))
             .RunAsync(_leadership.Token);
@@ -37,17 +37,17 @@ public sealed class CallTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_world_outside_is_asked_once_for_each_input_and_again_when_it_failed()
+    public async Task An_external_call_runs_once_per_input_and_is_retried_on_failure()
     {
         var site = _api.Create(ConfigMap.Resource, Parse("""{"metadata":{"name":"call"},"data":{"host":"a"}}"""));
         await Until("address of a");
         _api.Patch(site.Key, Parse("""{"data":{"other":"x"}}"""));
         await Until("address of a, x");
-        Assert.Equal(["a"], Asked);
+        Assert.Equal(["a"], Calls);
 
         _api.Patch(site.Key, Parse("""{"data":{"host":"fails once"}}"""));
         await Until("address of fails once, x");
-        Assert.Equal(["a", "fails once", "fails once"], Asked);
+        Assert.Equal(["a", "fails once", "fails once"], Calls);
     }
 
     private Task Until(string text) => _api.Until(
@@ -61,14 +61,14 @@ public sealed class CallTests : IAsyncLifetime
     {
         public static string Name => "hosts-controller";
 
-        public static Interest Interest => Interest.In<ConfigMap>().AndOwned<Secret>();
+        public static Interest Interest => Interest.For<ConfigMap>().Owns<Secret>();
 
         public Plan Reconcile(ConfigMap site, World world)
         {
             if (site.Metadata.Name != "call") return new();
             var host = site.Data!["host"];
             var plan = new Plan().Call("address", host, _ => AddressOf(host));
-            if (world.Answer("address", host) is not { } address) return plan;
+            if (world.CallResult("address", host) is not { } address) return plan;
             var text = site.Data.TryGetValue("other", out var other) ? $"{address}, {other}" : address;
             return plan.Own(site, new Secret
             {
@@ -78,8 +78,8 @@ public sealed class CallTests : IAsyncLifetime
 
         private static Task<string> AddressOf(string host)
         {
-            var isFirst = !Asked.Contains(host);
-            Asked.Enqueue(host);
+            var isFirst = !Calls.Contains(host);
+            Calls.Enqueue(host);
             return host == "fails once" && isFirst
                 ? throw new IOException("no answer")
                 : Task.FromResult($"address of {host}");

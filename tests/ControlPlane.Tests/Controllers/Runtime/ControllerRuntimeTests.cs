@@ -37,7 +37,7 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Jobs_run_to_completion_and_no_pod_is_made_twice()
+    public async Task Jobs_run_to_completion_and_no_pod_is_created_twice()
     {
         Start();
         _ = RunPodsAsync();
@@ -48,7 +48,7 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_background_deletion_takes_the_pods_along()
+    public async Task Background_deletion_deletes_the_pods()
     {
         var job = await RunningJob();
         _api.Delete(job, new(DeletePropagation.Background));
@@ -56,13 +56,13 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_foreground_deletion_ends_with_the_owner()
+    public async Task Foreground_deletion_deletes_the_owner_last()
     {
         var job = await RunningJob();
-        _api.TakeChanges();
+        _api.DrainChanges();
         _api.Delete(job, new(DeletePropagation.Foreground));
         await _api.Until(() => _api.Find(job) is null ? _api : null, "the job is gone");
-        Assert.Equal(["Pod", "Job"], _api.TakeChanges().Where(change => change.Type == WatchEventType.Deleted)
+        Assert.Equal(["Pod", "Job"], _api.DrainChanges().Where(change => change.Type == WatchEventType.Deleted)
             .Select(change => change.Object!.Resource.Kind.Kind));
     }
 
@@ -75,7 +75,7 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_object_whose_owner_never_was_is_garbage_and_one_with_another_owner_only_forgets_it()
+    public async Task An_object_with_a_missing_owner_is_deleted_unless_it_has_another_owner()
     {
         var owner = _api.Create(ConfigMap.Resource, Parse("""{"metadata":{"name":"owner"}}""")).Uid;
         _api.Create(ConfigMap.Resource, Parse("""{"metadata":{"name":"lost","ownerReferences":[{"apiVersion":"v1","kind":"ConfigMap","name":"never","uid":"u0"}]}}"""));
@@ -87,7 +87,7 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_namespace_gets_its_defaults_and_is_emptied_before_it_goes()
+    public async Task A_namespace_gets_its_defaults_and_is_emptied_before_removal()
     {
         Start(new() { CaCertificate = "PEM" });
         _api.Create(Namespace.Resource, Parse("""{"metadata":{"name":"team"},"spec":{"finalizers":["kubernetes"]},"status":{"phase":"Active"}}"""));
@@ -106,9 +106,9 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_reconciler_that_throws_is_told_retried_and_harms_nobody_else()
+    public async Task A_reconciler_that_throws_is_logged_and_retried_without_affecting_others()
     {
-        Start(null, context => new ReconcilerController<ConfigMap, Grumpy>(context, new(), 1));
+        Start(null, context => new ReconcilerController<ConfigMap, Throwing>(context, new(), 1));
         _api.Create(ConfigMap.Resource, Parse("""{"metadata":{"name":"bad"}}"""));
         _api.Create(ConfigMap.Resource, Parse("""{"metadata":{"name":"good"}}"""));
         await _api.Until(() => _api.Find<ConfigMap>("ns", "good")!.Metadata.Annotations?.ContainsKey("seen") == true ? _api : null, "the good one is worked on");
@@ -118,25 +118,26 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_refused_create_is_retried_until_it_is_allowed()
+    public async Task A_rejected_create_is_retried_until_it_is_allowed()
     {
-        _api.Refuse = (verb, key) => verb == "create" && key.Resource.Kind == Pod.Resource.Kind ? ApiErrors.Forbidden(Pod.Resource, key.Name, "exceeded quota") : null;
+        _api.Reject = (verb, key) => verb == "create" && key.Resource.Kind == Pod.Resource.Kind
+            ? ApiErrors.Forbidden(Pod.Resource, key.Name, "exceeded quota") : null;
         Start();
         _api.Create(Job.Resource, Parse(OneJob));
         await _api.Until(() => _api.All<Event>().FirstOrDefault(item => item.Reason == "FailedCreate"), "the refusal is told");
         await _api.Until(() => _api.All<Job>()[0].Status.StartTime is null ? null : _api, "the status is written all the same");
-        _api.Refuse = (_, _) => null;
+        _api.Reject = (_, _) => null;
         await _api.Until(() => _api.All<Pod>().FirstOrDefault(), "the pod");
     }
 
     [Fact]
     public async Task A_reconciler_that_creates_while_creates_are_held_waits_longer_each_time()
     {
-        _api.Refuse = (verb, key) => verb == "create" && key.Resource == Pod.Resource
+        _api.Reject = (verb, key) => verb == "create" && key.Resource == Pod.Resource
             ? ApiErrors.Forbidden(Pod.Resource, key.Name, "exceeded quota")
             : null;
-        var deaf = new Deaf();
-        Start(null, context => new ReconcilerController<ConfigMap, Deaf>(context, deaf, 1));
+        var deaf = new AlwaysCreating();
+        Start(null, context => new ReconcilerController<ConfigMap, AlwaysCreating>(context, deaf, 1));
         _api.Create(ConfigMap.Resource, Parse("""{"metadata":{"name":"any"}}"""));
         var taken = await deaf.NineAttempts.WaitAsync(TimeSpan.FromSeconds(30), TestContext.Current.CancellationToken);
 
@@ -145,7 +146,7 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Leadership_lost_ends_every_task()
+    public async Task Losing_leadership_stops_every_task()
     {
         await RunningJob();
         await _leadership.CancelAsync();
@@ -181,7 +182,7 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
     private static JsonObject Parse(string json) => (JsonObject)JsonNode.Parse(json)!;
 
     /// <summary>A reconciler that ignores <c>MayCreate</c>.</summary>
-    private sealed class Deaf : IReconciler<ConfigMap>
+    private sealed class AlwaysCreating : IReconciler<ConfigMap>
     {
         private readonly TaskCompletionSource<TimeSpan> _nine = new(TaskCreationOptions.RunContinuationsAsynchronously);
         private int _attemptCount;
@@ -189,7 +190,7 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
 
         public static string Name => "deaf";
 
-        public static Interest Interest => Interest.In<ConfigMap>();
+        public static Interest Interest => Interest.For<ConfigMap>();
 
         /// <summary>The time from the first attempt to the ninth.</summary>
         public Task<TimeSpan> NineAttempts => _nine.Task;
@@ -202,11 +203,11 @@ public sealed class ControllerRuntimeTests : IAsyncLifetime
         }
     }
 
-    private sealed class Grumpy : IReconciler<ConfigMap>
+    private sealed class Throwing : IReconciler<ConfigMap>
     {
         public static string Name => "grumpy";
 
-        public static Interest Interest => Interest.In<ConfigMap>();
+        public static Interest Interest => Interest.For<ConfigMap>();
 
         public Plan Reconcile(ConfigMap resource, World world)
         {

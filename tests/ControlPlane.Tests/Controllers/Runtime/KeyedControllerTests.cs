@@ -10,23 +10,23 @@ public sealed class KeyedControllerTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_key_whose_work_failed_comes_back_whether_or_not_anybody_asks_for_the_delay(bool asks)
+    public async Task A_failed_key_is_requeued_with_or_without_a_delay_callback(bool hasCallback)
     {
         var api = new TestApi(TimeProvider.System);
         var context = new ControllerContext(api, new(api, TimeProvider.System, NullLogger.Instance),
             new(api, TimeProvider.System, NullLogger.Instance), TimeProvider.System, NullLogger.Instance);
-        var controller = new Stubborn(context, failures: 3, asks);
+        var controller = new FailingController(context, failures: 3, hasCallback);
         using var stop = new CancellationTokenSource();
         controller.Wake("key");
         var running = controller.RunAsync(stop.Token);
         await controller.Succeeded.WaitAsync(TimeSpan.FromSeconds(30), TestContext.Current.CancellationToken);
         Assert.Equal(4, controller.Attempts);
-        Assert.Equal(asks ? 3 : 0, controller.Delays.Count);
+        Assert.Equal(hasCallback ? 3 : 0, controller.Delays.Count);
         await stop.CancelAsync();
         await running;
     }
 
-    private sealed class Stubborn(ControllerContext context, int failures, bool asks)
+    private sealed class FailingController(ControllerContext context, int failures, bool hasCallback)
         : KeyedController<string>(context, "stubborn", workers: 1)
     {
         private readonly TaskCompletionSource _succeeded = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -41,15 +41,15 @@ public sealed class KeyedControllerTests
 
         protected override Task WhenReadyAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-        protected override Task<Verdict> WorkOnAsync(string key, CancellationToken cancellationToken)
+        protected override Task<SyncResult> SyncAsync(string key, CancellationToken cancellationToken)
         {
             if (++Attempts <= failures)
             {
-                return Task.FromResult(asks ? Verdict.Failed(Delays.Enqueue) : Verdict.Failed());
+                return Task.FromResult(hasCallback ? SyncResult.Failed(Delays.Enqueue) : SyncResult.Failed());
             }
 
             _succeeded.SetResult();
-            return Task.FromResult(Verdict.Done());
+            return Task.FromResult(SyncResult.Done());
         }
     }
 }

@@ -19,14 +19,14 @@ namespace ControlPlane.Tests.Controllers.Runtime;
 public sealed class OwnedChildrenTests : IAsyncLifetime
 {
     private readonly TestApi _api = new(TimeProvider.System);
-    private readonly TaskCompletionSource _refused = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _rejected = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _leadership = new();
     private Task _running = Task.CompletedTask;
 
     public ValueTask InitializeAsync()
     {
         _running = new ControllerRuntime(
-            _api, logger: new LineLogger(Hear),
+            _api, logger: new LineLogger(OnLogLine),
             others: context => new ReconcilerController<ConfigMap, Site>(context, new(), 2))
             .RunAsync(_leadership.Token);
         return ValueTask.CompletedTask;
@@ -60,7 +60,7 @@ public sealed class OwnedChildrenTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_field_that_is_named_no_more_is_removed()
+    public async Task A_field_that_is_no_longer_declared_is_removed()
     {
         var site = Make("""{"secret":"s","extra":"e"}""");
         await _api.Until(() => Data("extra") == "e" ? _api : null, "both fields");
@@ -70,7 +70,7 @@ public sealed class OwnedChildrenTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_child_that_is_named_no_more_is_deleted_and_the_others_stay()
+    public async Task A_child_that_is_no_longer_declared_is_deleted_and_the_others_stay()
     {
         var site = Make("""{"image":"web:1","secret":"s"}""");
         await _api.Until(() => _api.Find<Pod>("ns", "site") is null ? null : Stored(), "both children");
@@ -98,28 +98,28 @@ public sealed class OwnedChildrenTests : IAsyncLifetime
         var site = Make("""{"image":"web:1","port":"1"}""");
         var first = await _api.Until(() => _api.Find<Pod>("ns", "site"), "the pod");
         _api.Patch(site.Key, Parse("""{"data":{"image":""}}"""));
-        await _refused.Task.WaitAsync(TimeSpan.FromSeconds(60), TestContext.Current.CancellationToken);
+        await _rejected.Task.WaitAsync(TimeSpan.FromSeconds(60), TestContext.Current.CancellationToken);
         Assert.Equal(first.Metadata.Uid, _api.Find<Pod>("ns", "site")!.Metadata.Uid);
     }
 
     [Fact]
-    public async Task A_strangers_namesake_is_not_touched_and_the_owner_hears_of_it()
+    public async Task An_unowned_object_with_the_same_name_is_left_alone_and_reported()
     {
         _api.Create(Secret.Resource, Parse("""{"metadata":{"name":"site"},"data":{"token":"eA=="}}"""));
         Make("""{"image":"web:1","secret":"s"}""");
-        var told = await _api.Until(
+        var reported = await _api.Until(
             () => _api.All<Event>().FirstOrDefault(item => item.Reason == "CannotOwn"), "the event");
         Assert.Equal(
             "Secret \"site\" exists and is not owned by ConfigMap \"site\": delete it, or give the child"
                 + " another name",
-            told.Message);
+            reported.Message);
         await _api.Until(() => _api.Find<Pod>("ns", "site"), "the pod all the same");
         Assert.Equal("x", Data("token"));
     }
 
-    private void Hear(string line)
+    private void OnLogLine(string line)
     {
-        if (line.Contains("pods/ns/site was rejected")) _refused.TrySetResult();
+        if (line.Contains("pods/ns/site was rejected")) _rejected.TrySetResult();
     }
 
     private ResourceObject Make(string data) =>
@@ -136,7 +136,7 @@ public sealed class OwnedChildrenTests : IAsyncLifetime
     {
         public static string Name => "site-controller";
 
-        public static Interest Interest => Interest.In<ConfigMap>().AndOwned<Pod>().AndOwned<Secret>();
+        public static Interest Interest => Interest.For<ConfigMap>().Owns<Pod>().Owns<Secret>();
 
         public Plan Reconcile(ConfigMap site, World world)
         {

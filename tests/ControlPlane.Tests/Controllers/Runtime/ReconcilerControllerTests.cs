@@ -16,16 +16,16 @@ public sealed class ReconcilerControllerTests
     [Fact]
     public async Task A_reconciler_that_sees_a_new_version_of_an_object_also_sees_the_children_from_before_it()
     {
-        using var patience = new CancellationTokenSource(TimeSpan.FromMinutes(1));
-        var (api, looks) = (new TestApi(), Channel.CreateUnbounded<Look>());
+        using var timeout = new CancellationTokenSource(TimeSpan.FromMinutes(1));
+        var (api, observations) = (new TestApi(), Channel.CreateUnbounded<Observation>());
         var job = api.Create(Job.Resource, Given.Parse("{'metadata':{'name':'j'},'spec':{" + Template + "}}"));
         var runtime = new ControllerRuntime(api, null, null, null,
-            context => new ReconcilerController<Job, Watcher>(context, new(looks.Writer), workers: 1))
+            context => new ReconcilerController<Job, Watcher>(context, new(observations.Writer), workers: 1))
         {
             HasBuiltIns = false,
         };
-        var running = runtime.RunAsync(patience.Token);
-        Assert.Equal(new(null, 0), await looks.Reader.ReadAsync(patience.Token));
+        var running = runtime.RunAsync(timeout.Token);
+        Assert.Equal(new(null, 0), await observations.Reader.ReadAsync(timeout.Token));
 
         // The pod is created before the label is set, and its watch is delayed.
         var late = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -36,26 +36,27 @@ public sealed class ReconcilerControllerTests
         api.Patch(job.Key, Given.Parse("{'metadata':{'labels':{'seen':'yes'}}}"));
 
         // The controller either waits for the pod cache or reconciles without the pod, which is the bug.
-        var look = looks.Reader.ReadAsync(patience.Token).AsTask();
-        await Task.WhenAny(look, api.Questions.Reader.ReadAsync(patience.Token).AsTask());
+        var observation = observations.Reader.ReadAsync(timeout.Token).AsTask();
+        await Task.WhenAny(observation, api.BookmarkRequests.Reader.ReadAsync(timeout.Token).AsTask());
         late.SetResult();
-        Assert.Equal(new("yes", 1), await look);
-        await patience.CancelAsync();
+        Assert.Equal(new("yes", 1), await observation);
+        await timeout.CancelAsync();
         await running;
     }
 
-    private sealed record Look(string? Label, int PodCount);
+    private sealed record Observation(string? Label, int PodCount);
 
     /// <summary>Records what it observes and changes nothing.</summary>
-    private sealed class Watcher(ChannelWriter<Look> looks) : IReconciler<Job>
+    private sealed class Watcher(ChannelWriter<Observation> observations) : IReconciler<Job>
     {
         public static string Name => "watcher";
 
-        public static Interest Interest => Interest.In<Job>().AndOwned<Pod>();
+        public static Interest Interest => Interest.For<Job>().Owns<Pod>();
 
         public Plan Reconcile(Job resource, World world)
         {
-            looks.TryWrite(new(resource.Metadata.Labels?.GetValueOrDefault("seen"), world.OwnedBy<Pod>(resource).Count()));
+            observations.TryWrite(
+                new(resource.Metadata.Labels?.GetValueOrDefault("seen"), world.OwnedBy<Pod>(resource).Count()));
             return new();
         }
     }

@@ -16,75 +16,76 @@ public sealed class ClusterStateTests
     public void An_assumed_binding_is_not_taken_twice_when_the_watch_confirms_it()
     {
         Add(Given.Node("n", cpu: 4));
-        var pod = Add(Given.Pod("a", Given.Asking("1")));
+        var pod = Add(Given.Pod("a", Given.Requesting("1")));
         PlaceAll();
         Assert.Equal(3000, FreeCpu("n"));
-        var bound = Given.Pod("a", Given.Asking("1", "'nodeName':'n'"));
+        var bound = Given.Pod("a", Given.Requesting("1", "'nodeName':'n'"));
         _state.Apply(Given.Changed(pod, bound));
         Assert.Equal(3000, FreeCpu("n"));
-        _state.Apply(Given.Changed(bound, Given.Pod("a", Given.Asking("1", "'nodeName':'n'"), phase: "Running")));
+        _state.Apply(Given.Changed(bound, Given.Pod("a", Given.Requesting("1", "'nodeName':'n'"), phase: "Running")));
         Assert.Equal(3000, FreeCpu("n"));
         Assert.Empty(_state.Waiting);
     }
 
     [Fact]
-    public void A_pod_that_was_bound_elsewhere_after_all_takes_room_there_and_gives_ours_back()
+    public void A_pod_bound_to_another_node_moves_its_allocation_there()
     {
         Add(Given.Node("n", cpu: 2));
-        var pod = Add(Given.Pod("a", Given.Asking("1")));
+        var pod = Add(Given.Pod("a", Given.Requesting("1")));
         PlaceAll();
         Add(Given.Node("m", cpu: 4));
-        _state.Apply(Given.Changed(pod, Given.Pod("a", Given.Asking("1", "'nodeName':'m'"))));
+        _state.Apply(Given.Changed(pod, Given.Pod("a", Given.Requesting("1", "'nodeName':'m'"))));
         Assert.Equal((2000, 3000), (FreeCpu("n"), FreeCpu("m")));
     }
 
     [Fact]
-    public void A_refused_binding_gives_its_room_back_and_the_pod_waits_again()
+    public void A_rejected_binding_frees_its_resources_and_the_pod_is_pending_again()
     {
         Add(Given.Node("n", cpu: 4));
-        Add(Given.Pod("a", Given.Asking("1")));
+        Add(Given.Pod("a", Given.Requesting("1")));
         var pod = PlaceAll().Single();
-        var room = _state.Nodes.RoomVersion;
+        var capacity = _state.Nodes.AvailabilityVersion;
         Assert.Equal(SchedulingPhase.Assumed, pod.Phase);
-        _state.Settle(pod, SchedulingPhase.Waiting);
+        _state.FinishBinding(pod, SchedulingPhase.Waiting);
         Assert.Equal(SchedulingPhase.Waiting, pod.Phase);
         Assert.Equal((4000, 1), (FreeCpu("n"), _state.Waiting.Count()));
-        Assert.True(_state.Nodes.RoomVersion > room);
+        Assert.True(_state.Nodes.AvailabilityVersion > capacity);
     }
 
     [Theory]
     [InlineData("{'nodeName':'n','containers':[{'resources':{'requests':{'cpu':'1'}}}]}", 3000, 0)]
     [InlineData("{'containers':[{'resources':{'requests':{'cpu':'1'}}}]}", 4000, 1)]
     [InlineData(null, 4000, 0)]
-    public void A_binding_in_doubt_keeps_its_room_until_the_server_tells(string? spec, long freeCpuMilli, int waitingCount)
+    public void A_conflicting_binding_keeps_its_resources_until_the_pod_is_reread(
+        string? spec, long freeCpuMilli, int waitingCount)
     {
         Add(Given.Node("n", cpu: 4));
-        var before = Add(Given.Pod("a", Given.Asking("1")));
+        var before = Add(Given.Pod("a", Given.Requesting("1")));
         var pod = PlaceAll().Single();
-        _state.Settle(pod, SchedulingPhase.Doubted);
+        _state.FinishBinding(pod, SchedulingPhase.Conflicted);
         // A change from before the binding arrives late. The binding may still have been stored.
-        _state.Apply(Given.Changed(before, Given.Pod("a", Given.Asking("1"), revision: 2)));
+        _state.Apply(Given.Changed(before, Given.Pod("a", Given.Requesting("1"), revision: 2)));
         Assert.Equal((3000, 0), (FreeCpu("n"), _state.Waiting.Count()));
 
-        _state.SettleDoubt(pod, spec is null ? null : Given.Pod("a", spec, revision: 4));
+        _state.ResolveConflict(pod, spec is null ? null : Given.Pod("a", spec, revision: 4));
         Assert.Equal((freeCpuMilli, waitingCount), (FreeCpu("n"), _state.Waiting.Count()));
         // A change that the watch delivers afterward is older than the live read.
-        if (spec is not null) _state.Apply(Given.Changed(before, Given.Pod("a", Given.Asking("1"), revision: 3)));
+        if (spec is not null) _state.Apply(Given.Changed(before, Given.Pod("a", Given.Requesting("1"), revision: 3)));
         Assert.Equal((freeCpuMilli, waitingCount), (FreeCpu("n"), _state.Waiting.Count()));
     }
 
     [Fact]
-    public void A_binding_in_doubt_that_the_watch_confirms_needs_no_answer()
+    public void A_conflicting_binding_that_the_watch_confirms_needs_no_reread()
     {
         Add(Given.Node("n", cpu: 4));
-        var before = Add(Given.Pod("a", Given.Asking("1")));
+        var before = Add(Given.Pod("a", Given.Requesting("1")));
         var pod = PlaceAll().Single();
-        _state.Settle(pod, SchedulingPhase.Unanswered);
-        _state.Settle(pod, SchedulingPhase.Doubted);
-        _state.Apply(Given.Changed(before, Given.Pod("a", Given.Asking("1", "'nodeName':'n'"), revision: 3)));
-        _state.SettleDoubt(pod, Given.Pod("a", Given.Asking("1"), revision: 2));
+        _state.FinishBinding(pod, SchedulingPhase.Unacknowledged);
+        _state.FinishBinding(pod, SchedulingPhase.Conflicted);
+        _state.Apply(Given.Changed(before, Given.Pod("a", Given.Requesting("1", "'nodeName':'n'"), revision: 3)));
+        _state.ResolveConflict(pod, Given.Pod("a", Given.Requesting("1"), revision: 2));
         Assert.Equal((SchedulingPhase.Bound, 3000), (pod.Phase, FreeCpu("n")));
-        Assert.Empty(_state.Unsettled(SchedulingPhase.Doubted));
+        Assert.Empty(_state.InFlight(SchedulingPhase.Conflicted));
     }
 
     [Fact]
@@ -92,8 +93,8 @@ public sealed class ClusterStateTests
     {
         Add(Given.Node("n", cpu: 4));
         Add(Given.Queue("small", "{'limit':{'cpu':'1'}}"));
-        Add(Given.Pod("a", Given.Asking("1"), @namespace: "late"));
-        Add(Given.Pod("b", Given.Asking("1"), @namespace: "late"));
+        Add(Given.Pod("a", Given.Requesting("1"), @namespace: "late"));
+        Add(Given.Pod("b", Given.Requesting("1"), @namespace: "late"));
         Assert.Empty(PlaceAll());
         Add(Given.Namespace("late", "small"));
         Assert.Equal("a", PlaceAll().Single().Pod.Name);
@@ -119,45 +120,46 @@ public sealed class ClusterStateTests
     [InlineData("Succeeded")]
     [InlineData("Failed")]
     [InlineData(null)]
-    public void A_finished_or_deleted_pod_gives_its_room_back_once(string? phase)
+    public void A_finished_or_deleted_pod_frees_its_resources_once(string? phase)
     {
         Add(Given.Node("n", cpu: 4));
-        var running = Add(Given.Pod("a", Given.Asking("1", "'nodeName':'n'"), phase: "Running"));
+        var running = Add(Given.Pod("a", Given.Requesting("1", "'nodeName':'n'"), phase: "Running"));
         Assert.Equal(3000, FreeCpu("n"));
-        var room = _state.Nodes.RoomVersion;
-        if (phase is not null) _state.Apply(Given.Changed(running, running = Given.Pod("a", Given.Asking("1", "'nodeName':'n'"), phase: phase)));
+        var capacity = _state.Nodes.AvailabilityVersion;
+        if (phase is not null) _state.Apply(
+            Given.Changed(running, running = Given.Pod("a", Given.Requesting("1", "'nodeName':'n'"), phase: phase)));
         _state.Apply(Given.Deleted(running));
         Assert.Equal(4000, FreeCpu("n"));
-        Assert.True(_state.Nodes.RoomVersion > room);
+        Assert.True(_state.Nodes.AvailabilityVersion > capacity);
     }
 
     [Fact]
-    public void A_node_that_goes_and_comes_back_still_holds_its_pods()
+    public void A_recreated_node_still_holds_its_pods()
     {
         var node = Add(Given.Node("n", cpu: 4));
-        var first = Add(Given.Pod("a", Given.Asking("1", "'nodeName':'n'")));
-        Add(Given.Pod("b", Given.Asking("2", "'nodeName':'n'")));
+        var first = Add(Given.Pod("a", Given.Requesting("1", "'nodeName':'n'")));
+        Add(Given.Pod("b", Given.Requesting("2", "'nodeName':'n'")));
         _state.Apply(Given.Deleted(node));
         _state.Apply(Given.Deleted(first));
-        Add(Given.Pod("c", Given.Asking("500m", "'nodeName':'n'")));
+        Add(Given.Pod("c", Given.Requesting("500m", "'nodeName':'n'")));
         Add(Given.Node("n", cpu: 8, uid: "another"));
         Assert.Equal(5500, FreeCpu("n"));
     }
 
     [Fact]
-    public void A_pod_bound_before_its_node_is_known_takes_room_when_the_node_appears()
+    public void A_pod_bound_to_an_unknown_node_is_allocated_when_the_node_appears()
     {
-        Add(Given.Pod("a", Given.Asking("1", "'nodeName':'n'")));
+        Add(Given.Pod("a", Given.Requesting("1", "'nodeName':'n'")));
         Add(Given.Node("n", cpu: 4));
         Assert.Equal(3000, FreeCpu("n"));
     }
 
     [Fact]
-    public void A_name_that_was_deleted_and_made_anew_between_two_looks_is_two_pods()
+    public void A_pod_recreated_between_two_observations_is_a_different_pod()
     {
         Add(Given.Node("n", cpu: 4));
-        var old = Add(Given.Pod("a", Given.Asking("1", "'nodeName':'n'"), uid: "1"));
-        _state.Apply(Given.Changed(old, Given.Pod("a", Given.Asking("2"), uid: "2")));
+        var old = Add(Given.Pod("a", Given.Requesting("1", "'nodeName':'n'"), uid: "1"));
+        _state.Apply(Given.Changed(old, Given.Pod("a", Given.Requesting("2"), uid: "2")));
         Assert.Equal((4000, 1), (FreeCpu("n"), _state.Waiting.Count()));
         Assert.Equal("2", PlaceAll().Single().Pod.Uid);
         Assert.Equal(2000, FreeCpu("n"));
@@ -167,24 +169,25 @@ public sealed class ClusterStateTests
     public void An_update_from_before_the_binding_does_not_make_the_pod_wait_again()
     {
         Add(Given.Node("n", cpu: 4));
-        var pod = Add(Given.Pod("a", Given.Asking("1")));
+        var pod = Add(Given.Pod("a", Given.Requesting("1")));
         PlaceAll();
-        _state.Apply(Given.Changed(pod, Given.Pod("a", Given.Asking("1", "'terminationGracePeriodSeconds':1"))));
+        _state.Apply(Given.Changed(pod, Given.Pod("a", Given.Requesting("1", "'terminationGracePeriodSeconds':1"))));
         Assert.Equal((3000, 0), (FreeCpu("n"), _state.Waiting.Count()));
     }
 
     [Fact]
     public void Gated_pods_and_those_of_other_schedulers_do_not_wait()
     {
-        Add(Given.Pod("other", Given.Asking("1", "'schedulerName':'mine'")));
-        var gated = Add(Given.Pod("gated", Given.Asking("1", "'schedulingGates':[{'name':'g'}]")));
+        Add(Given.Pod("other", Given.Requesting("1", "'schedulerName':'mine'")));
+        var gated = Add(Given.Pod("gated", Given.Requesting("1", "'schedulingGates':[{'name':'g'}]")));
         Assert.Empty(_state.Waiting);
-        _state.Apply(Given.Changed(gated, Given.Pod("gated", Given.Asking("1", "'schedulerName':'default-scheduler'"))));
+        _state.Apply(
+            Given.Changed(gated, Given.Pod("gated", Given.Requesting("1", "'schedulerName':'default-scheduler'"))));
         Assert.Single(_state.Waiting);
     }
 
     [Fact]
-    public void Who_waits_is_asked_by_priority_then_age_then_name()
+    public void Pending_pods_are_ordered_by_priority_then_age_then_name()
     {
         Add(Given.Namespace("early"));
         Add(Given.Pod("young", age: 9));
@@ -197,22 +200,22 @@ public sealed class ClusterStateTests
     }
 
     [Fact]
-    public void Only_news_that_could_give_room_wake_those_who_found_none()
+    public void Unschedulable_pods_are_retried_only_after_changes_that_could_free_capacity()
     {
         var node = Add(Given.Node("n", cpu: 4));
-        var room = _state.Nodes.RoomVersion;
+        var capacity = _state.Nodes.AvailabilityVersion;
         _state.Apply(Given.Changed(node, Given.Node("n", cpu: 4, revision: 2)));
-        Add(Given.Pod("a", Given.Asking("1", "'nodeName':'n'")));
-        Assert.Equal(room, _state.Nodes.RoomVersion);
+        Add(Given.Pod("a", Given.Requesting("1", "'nodeName':'n'")));
+        Assert.Equal(capacity, _state.Nodes.AvailabilityVersion);
         _state.Apply(Given.Changed(node, node = Given.Node("n", cpu: 5)));
-        Assert.True(_state.Nodes.RoomVersion > room);
-        room = _state.Nodes.RoomVersion;
+        Assert.True(_state.Nodes.AvailabilityVersion > capacity);
+        capacity = _state.Nodes.AvailabilityVersion;
         _state.Apply(Given.Changed(node, Given.Node("n", cpu: 5, labels: "{'a':'b'}")));
-        Assert.True(_state.Nodes.RoomVersion > room);
+        Assert.True(_state.Nodes.AvailabilityVersion > capacity);
     }
 
     [Fact]
-    public void A_host_port_is_on_every_node_once()
+    public void A_host_port_is_allocated_once_per_node()
     {
         const string Web = "{'containers':[{'ports':[{'hostPort':80}]}]}";
         Add(Given.Node("n"));
@@ -229,32 +232,34 @@ public sealed class ClusterStateTests
     }
 
     [Fact]
-    public void A_node_that_is_being_emptied_takes_no_pods_though_they_tolerate_that_for_a_while()
+    public void A_node_under_eviction_accepts_no_pods_despite_their_default_toleration()
     {
         var spec = "{'taints':[{'key':'node.kubernetes.io/not-ready','effect':'NoExecute'}]}";
         var node = Given.NodeDocument("n", spec: spec);
         node["status"]!["conditions"]![0]!["status"] = "False";
         node["metadata"]!["uid"] = "u";
         Add(new ResourceObject(ControlPlane.Api.Kinds.Nodes.Node.Resource, null, "n", "u", 1, System.Text.Encoding.UTF8.GetBytes(node.ToJsonString())));
-        Add(Given.Pod("a", Given.Asking("1", "'tolerations':[{'key':'node.kubernetes.io/not-ready','operator':'Exists','effect':'NoExecute','tolerationSeconds':300}]")));
+        Add(Given.Pod("a",
+            Given.Requesting("1",
+                "'tolerations':[{'key':'node.kubernetes.io/not-ready','operator':'Exists','effect':'NoExecute','tolerationSeconds':300}]")));
         Assert.Empty(PlaceAll());
     }
 
     [Fact]
-    public void A_pod_goes_to_the_node_that_another_program_has_nominated_if_that_has_room()
+    public void A_pod_is_placed_on_an_externally_nominated_node_if_it_fits()
     {
         Add(Given.Node("a", cpu: 2));
         Add(Given.Node("b", cpu: 4));
         foreach (var name in (string[])["first", "second"])
         {
-            var pod = Given.Pod(name, Given.Asking("3")).ToDocument();
+            var pod = Given.Pod(name, Given.Requesting("3")).ToDocument();
             pod["status"]!["nominatedNodeName"] = name == "first" ? "b" : "a";
             Add(new ResourceObject(ControlPlane.Api.Kinds.Pods.Pod.Resource, "ns", name, name, 1,
                 System.Text.Encoding.UTF8.GetBytes(pod.ToJsonString())));
         }
 
         // Best fit alone would choose the smaller node.
-        var small = Given.Pod("small", Given.Asking("1")).ToDocument();
+        var small = Given.Pod("small", Given.Requesting("1")).ToDocument();
         small["status"]!["nominatedNodeName"] = "b";
         Add(new ResourceObject(ControlPlane.Api.Kinds.Pods.Pod.Resource, "ns", "small", "small", 1,
             System.Text.Encoding.UTF8.GetBytes(small.ToJsonString())));
@@ -311,7 +316,7 @@ public sealed class ClusterStateTests
 
     // A new leader must read the same GPU assignment that the previous one bound.
     [Fact]
-    public void A_part_of_a_gpu_is_of_the_gpu_that_the_binding_names()
+    public void A_gpu_fraction_is_allocated_on_the_gpu_named_in_the_binding()
     {
         Add(GpuNode("n", 2));
         Add(Given.Pod("a", Part(400)));
@@ -340,7 +345,7 @@ public sealed class ClusterStateTests
     }
 
     [Fact]
-    public void A_pod_for_which_others_leave_takes_the_gpus_that_they_had()
+    public void A_preempting_pod_gets_the_gpus_of_its_victims()
     {
         Add(GpuNode("n", 2));
         Add(Given.Pod("a", Part(600)));
@@ -352,47 +357,47 @@ public sealed class ClusterStateTests
         _state.Nominate(whole, _state.Nodes.RowOf("n"));
         foreach (var pod in _state.PodsOn("n").Where(pod => pod != whole)) _state.SetVictim(pod, true);
         // Repeated checks must not look like new capacity, or the loop would never become idle.
-        var room = _state.Nodes.RoomVersion;
-        Assert.Empty(_state.TakeNominated());
-        Assert.Equal(room, _state.Nodes.RoomVersion);
+        var capacity = _state.Nodes.AvailabilityVersion;
+        Assert.Empty(_state.PromoteNominated());
+        Assert.Equal(capacity, _state.Nodes.AvailabilityVersion);
         foreach (var pod in _state.PodsOn("n").Where(pod => pod.Pod.Name == "a").ToList()) _state.Apply(Given.Deleted(pod.Pod));
-        Assert.Same(whole, _state.TakeNominated().Single());
+        Assert.Same(whole, _state.PromoteNominated().Single());
         Assert.NotEqual(whole.Gpus, _state.PodsOn("n").Single(pod => pod.Pod.Name == "b").Gpus);
     }
 
     [Fact]
-    public void Room_that_others_leave_for_a_pod_is_kept_for_it_until_they_are_gone()
+    public void Capacity_is_reserved_for_a_preempting_pod_until_its_victims_terminate()
     {
         Add(Given.Node("n", cpu: 4));
-        var old = Add(Given.Pod("old", Given.Asking("3", "'nodeName':'n'")));
-        Add(Given.Pod("high", Given.Asking("4", "'priority':1")));
+        var old = Add(Given.Pod("old", Given.Requesting("3", "'nodeName':'n'")));
+        Add(Given.Pod("high", Given.Requesting("4", "'priority':1")));
         Assert.Empty(PlaceAll());
         _state.PodsOn("n").Single().IsVictim = true;
         var high = _state.Waiting.Single();
         _state.Nominate(high, _state.Nodes.RowOf("n"));
-        Assert.Empty(_state.TakeNominated());
-        Add(Given.Pod("small", Given.Asking("1")));
+        Assert.Empty(_state.PromoteNominated());
+        Add(Given.Pod("small", Given.Requesting("1")));
         Assert.Empty(PlaceAll());
         _state.Apply(Given.Deleted(old));
-        Assert.Same(high, _state.TakeNominated().Single());
+        Assert.Same(high, _state.PromoteNominated().Single());
         Assert.Equal((SchedulingPhase.Assumed, 0), (high.Phase, FreeCpu("n")));
     }
 
     [Fact]
-    public void A_nominated_pod_whose_node_goes_or_stays_full_waits_for_any_node_again()
+    public void A_nominated_pod_returns_to_pending_if_its_node_is_deleted_or_stays_full()
     {
         var node = Add(Given.Node("n", cpu: 4));
-        Add(Given.Pod("old", Given.Asking("3", "'nodeName':'n'")));
-        Add(Given.Pod("high", Given.Asking("4", "'priority':1")));
+        Add(Given.Pod("old", Given.Requesting("3", "'nodeName':'n'")));
+        Add(Given.Pod("high", Given.Requesting("4", "'priority':1")));
         PlaceAll();
         var high = _state.Waiting.Single();
         _state.Nominate(high, _state.Nodes.RowOf("n"));
-        Assert.Empty(_state.TakeNominated());
+        Assert.Empty(_state.PromoteNominated());
         Assert.Equal(SchedulingPhase.Waiting, high.Phase);
         _state.PodsOn("n").Single().IsVictim = true;
         _state.Nominate(high, _state.Nodes.RowOf("n"));
         _state.Apply(Given.Deleted(node));
-        Assert.Empty(_state.TakeNominated());
+        Assert.Empty(_state.PromoteNominated());
         Assert.Equal(SchedulingPhase.Waiting, high.Phase);
     }
 

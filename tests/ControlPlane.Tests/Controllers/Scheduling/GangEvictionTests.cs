@@ -18,30 +18,30 @@ public sealed class GangEvictionTests
     [Theory]
     [InlineData(false, "g-0")]
     [InlineData(true, "g-0 g-1")]
-    public void All_pods_of_a_group_that_ends_as_a_whole_make_room_for_one(bool endsTogether, string expected)
+    public void A_group_disrupted_as_a_whole_is_preempted_entirely_for_one_pod(bool endsTogether, string expected)
     {
         AddGroup("g", endsTogether, "a", "b");
-        Add(Given.Pod("high", Given.Asking("2", "'priority':1")));
+        Add(Given.Pod("high", Given.Requesting("2", "'priority':1")));
         Assert.Equal(expected, Victims());
     }
 
     [Fact]
-    public void A_pod_that_ends_alone_is_stopped_before_a_group_that_ends_as_a_whole()
+    public void A_single_pod_is_preempted_before_a_group_disrupted_as_a_whole()
     {
         AddGroup("g", true, "a");
-        Add(Given.Pod("alone", Given.Asking("2", "'nodeName':'b'")));
+        Add(Given.Pod("alone", Given.Requesting("2", "'nodeName':'b'")));
         Add(Member("g", 1, "c", cpu: 1));
-        Add(Given.Pod("high", Given.Asking("2", "'priority':1")));
+        Add(Given.Pod("high", Given.Requesting("2", "'priority':1")));
         Assert.Equal("alone", Victims());
     }
 
     // One of the group's pods has the same priority as the pending pod, or is protected by a budget.
     [Fact]
-    public void A_group_that_ends_as_a_whole_stays_when_one_of_its_pods_must()
+    public void A_group_disrupted_as_a_whole_is_spared_if_any_of_its_pods_is_protected()
     {
         AddGroup("g", true, "a");
         Add(Member("g", 1, "b", priority: 1));
-        Add(Given.Pod("high", Given.Asking("2", "'priority':1")));
+        Add(Given.Pod("high", Given.Requesting("2", "'priority':1")));
         Assert.Equal("", Victims());
     }
 
@@ -52,18 +52,18 @@ public sealed class GangEvictionTests
         Add(Member("g", 0, "a", cpu: 1));
         Add(Member("g", 1, "a", cpu: 1));
         Add(Member("g", 2, "b", cpu: 2));
-        Add(Given.Pod("high", Given.Asking("2", "'priority':1")));
-        Add(Given.Pod("high-too", Given.Asking("2", "'priority':1")));
+        Add(Given.Pod("high", Given.Requesting("2", "'priority':1")));
+        Add(Given.Pod("high-too", Given.Requesting("2", "'priority':1")));
         // The second pod fits in the capacity that the first one's preemption freed.
         Assert.Equal("g-0 g-1 g-2", Victims());
-        Assert.Equal(2, _state.Unsettled(SchedulingPhase.Nominated).Count);
+        Assert.Equal(2, _state.InFlight(SchedulingPhase.Nominated).Count);
     }
 
     private string Victims()
     {
         _state.Refresh();
         Assert.Empty(_state.Place(100) ?? []);
-        var chosen = new EvictionChooser(new FakeTimeProvider()).Choose(_state);
+        var chosen = new VictimSelector(new FakeTimeProvider()).Choose(_state);
         return string.Join(' ', chosen.SelectMany(freed => freed.Victims).Select(pod => pod.Pod.Name).Order());
     }
 
@@ -74,7 +74,7 @@ public sealed class GangEvictionTests
     }
 
     private static ResourceObject Member(string group, int number, string node, int cpu = 2, int priority = 0) =>
-        Given.Pod($"{group}-{number}", Given.Asking($"{cpu}", $"'schedulingGroup':{{'podGroupName':'{group}'}},"
+        Given.Pod($"{group}-{number}", Given.Requesting($"{cpu}", $"'schedulingGroup':{{'podGroupName':'{group}'}},"
             + $"'nodeName':'{node}','priority':{priority}"), age: number);
 
     private void Add(ResourceObject item) => _state.Apply(Given.Added(item));

@@ -8,16 +8,16 @@ public sealed class GangTests
 {
     private readonly FakeTimeProvider _time = new();
     private readonly ClusterState _state = new();
-    private readonly GangKeeper _keeper;
+    private readonly GangReservation _reservation;
 
     public GangTests()
     {
-        _keeper = new(_time);
+        _reservation = new(_time);
         Add(Given.Namespace("ns"));
     }
 
     [Fact]
-    public void A_gang_starts_as_a_whole_or_not_at_all_and_others_use_the_room()
+    public void A_gang_starts_entirely_or_not_at_all_and_other_pods_use_the_capacity()
     {
         Add(Given.Node("a", cpu: 2));
         Add(Given.Node("b", cpu: 2));
@@ -32,7 +32,7 @@ public sealed class GangTests
 
         AddGang("h", minCount: 2, podCount: 2);
         Add(Given.Node("c", cpu: 1));
-        Add(Given.Pod("small", Given.Asking("1"), age: 9));
+        Add(Given.Pod("small", Given.Requesting("1"), age: 9));
         Assert.Equal("small", PlaceAll());
     }
 
@@ -47,28 +47,28 @@ public sealed class GangTests
     }
 
     [Fact]
-    public void Room_that_comes_free_is_kept_for_a_gang_and_small_pods_fill_the_gaps()
+    public void Freed_capacity_is_reserved_for_a_gang_and_small_pods_backfill()
     {
         Add(Given.Node("a", cpu: 3));
         Add(Given.Node("b", cpu: 2));
-        var first = Add(Given.Pod("first", Given.Asking("2", "'nodeName':'a'")));
-        var second = Add(Given.Pod("second", Given.Asking("2", "'nodeName':'b'")));
+        var first = Add(Given.Pod("first", Given.Requesting("2", "'nodeName':'a'")));
+        var second = Add(Given.Pod("second", Given.Requesting("2", "'nodeName':'b'")));
         AddGang("g", minCount: 2, podCount: 2, cpu: 2);
         Assert.Equal("", PlaceAll());
-        Assert.True(Keep());
-        Assert.False(Keep());
+        Assert.True(UpdateReservation());
+        Assert.False(UpdateReservation());
         _state.Apply(Given.Deleted(first));
-        Assert.Empty(_state.TakeKept());
+        Assert.Empty(_state.PromoteReserved());
         // One core of the first node is available for backfill. The others are reserved.
-        Add(Given.Pod("small", Given.Asking("1")));
-        Add(Given.Pod("other", Given.Asking("1")));
+        Add(Given.Pod("small", Given.Requesting("1")));
+        Add(Given.Pod("other", Given.Requesting("1")));
         Assert.Equal("other", PlaceAll());
         _state.Apply(Given.Deleted(second));
-        Assert.Equal(["g-0", "g-1"], _state.TakeKept().Select(pod => pod.Pod.Name));
+        Assert.Equal(["g-0", "g-1"], _state.PromoteReserved().Select(pod => pod.Pod.Name));
     }
 
     [Fact]
-    public void A_gang_stays_in_one_rack_and_a_pod_that_is_made_again_returns_to_it()
+    public void A_gang_stays_in_one_rack_and_a_recreated_pod_returns_to_it()
     {
         foreach (var (name, rack) in (IEnumerable<(string, string)>)[("a", "1"), ("b", "2"), ("c", "2"), ("d", "3")])
         {
@@ -82,8 +82,8 @@ public sealed class GangTests
         var nodes = _state.PodsOn("b").Concat(_state.PodsOn("c")).ToList();
         Assert.Equal(3, nodes.Count);
         _state.Apply(Given.Deleted(nodes[0].Pod));
-        Add(Given.Pod("full", Given.Asking("1", "'nodeName':'b'")));
-        Add(Given.Pod("full-too", Given.Asking("1", "'nodeName':'c'")));
+        Add(Given.Pod("full", Given.Requesting("1", "'nodeName':'b'")));
+        Add(Given.Pod("full-too", Given.Requesting("1", "'nodeName':'c'")));
         Add(Member("g", 3, cpu: 1));
         Assert.Equal("", PlaceAll());
 
@@ -91,39 +91,39 @@ public sealed class GangTests
         Add(Given.PodGroup("h", minCount: 5, topology: "rack"));
         for (var pod = 0; pod < 5; pod++) Add(Member("h", pod, cpu: 1));
         Assert.Equal("", PlaceAll());
-        Assert.False(Keep());
+        Assert.False(UpdateReservation());
     }
 
     [Fact]
-    public void After_a_while_it_is_the_turn_of_others()
+    public void A_reservation_expires_so_that_others_can_run()
     {
         Add(Given.Node("a", cpu: 4));
-        Add(Given.Pod("endless", Given.Asking("1", "'nodeName':'a'")));
+        Add(Given.Pod("endless", Given.Requesting("1", "'nodeName':'a'")));
         AddGang("g", minCount: 2, podCount: 2, cpu: 2);
         AddGang("h", minCount: 4, podCount: 4);
         Assert.Equal("", PlaceAll());
-        Assert.True(Keep());
-        Assert.Equal(2, Kept("g"));
-        Add(Given.Pod("small", Given.Asking("1")));
+        Assert.True(UpdateReservation());
+        Assert.Equal(2, ReservedCount("g"));
+        Add(Given.Pod("small", Given.Requesting("1")));
         Assert.Equal("", PlaceAll());
-        _time.Advance(GangKeeper.KeepingMax);
-        Assert.True(Keep());
+        _time.Advance(GangReservation.ReservationTimeout);
+        Assert.True(UpdateReservation());
         Assert.Equal("small", PlaceAll());
-        Assert.True(Keep());
-        Assert.Equal((0, 4), (Kept("g"), Kept("h")));
+        Assert.True(UpdateReservation());
+        Assert.Equal((0, 4), (ReservedCount("g"), ReservedCount("h")));
     }
 
     [Fact]
-    public void An_important_pod_of_the_queue_goes_before_a_gang_that_waits()
+    public void A_higher_priority_pod_in_the_queue_precedes_a_pending_gang()
     {
         Add(Given.Node("a", cpu: 4));
-        Add(Given.Pod("endless", Given.Asking("1", "'nodeName':'a'")));
+        Add(Given.Pod("endless", Given.Requesting("1", "'nodeName':'a'")));
         AddGang("g", minCount: 2, podCount: 2, cpu: 2);
         PlaceAll();
-        Assert.True(Keep());
-        Add(Given.Pod("high", Given.Asking("3", "'priority':1")));
+        Assert.True(UpdateReservation());
+        Add(Given.Pod("high", Given.Requesting("3", "'priority':1")));
         Assert.Equal("", PlaceAll());
-        Assert.True(Keep());
+        Assert.True(UpdateReservation());
         Assert.Equal("high", PlaceAll());
     }
 
@@ -132,47 +132,48 @@ public sealed class GangTests
     /// so there is no deadlock.
     /// </summary>
     [Fact]
-    public void No_gang_runs_in_part_and_none_waits_for_ever()
+    public void No_gang_runs_partially_or_starves()
     {
-        for (var seed = 0; seed < 300; seed++) new GangTests().Live(new Random(seed), seed);
+        for (var seed = 0; seed < 300; seed++) new GangTests().Simulate(new Random(seed), seed);
     }
 
-    private void Live(Random chance, int seed)
+    private void Simulate(Random random, int seed)
     {
-        var nodeCount = chance.Next(1, 5);
+        var nodeCount = random.Next(1, 5);
         for (var node = 0; node < nodeCount; node++) Add(Given.Node($"n{node}", cpu: 4));
         var running = new List<ScheduledPod>();
         var started = new HashSet<Gang>();
         for (var step = 0; step < 30; step++)
         {
-            if (chance.Next(3) == 0)
+            if (random.Next(3) == 0)
             {
-                var size = chance.Next(1, nodeCount + 2);
-                AddGang($"g{step}", size, size, cpu: chance.Next(1, size > nodeCount ? 3 : 5), age: step);
+                var size = random.Next(1, nodeCount + 2);
+                AddGang($"g{step}", size, size, cpu: random.Next(1, size > nodeCount ? 3 : 5), age: step);
             }
             else
             {
-                Add(Given.Pod($"p{step}", Given.Asking($"{chance.Next(1, 5)}"), age: step));
+                Add(Given.Pod($"p{step}", Given.Requesting($"{random.Next(1, 5)}"), age: step));
             }
 
-            Settle(running);
+            Schedule(running);
             Check();
-            if (running.Count > 0 && chance.Next(2) == 0) End(running, chance);
+            if (running.Count > 0 && random.Next(2) == 0) FinishRandomPod(running, random);
         }
 
-        for (var left = 0; running.Count > 0 || _state.Waiting.Any() || _state.Gangs.All.Any(gang => gang.Kept.Count > 0);)
+        for (var left = 0; running.Count > 0 || _state.Waiting.Any()
+            || _state.Gangs.All.Any(gang => gang.Reserved.Count > 0);)
         {
             Assert.True(++left < 1_000, $"seed {seed}: {string.Join(' ', _state.Waiting.Select(pod => pod.Pod.Name))} wait");
-            if (running.Count > 0) End(running, chance);
-            Settle(running);
+            if (running.Count > 0) FinishRandomPod(running, random);
+            Schedule(running);
             Check();
         }
 
         void Check()
         {
-            foreach (var gang in _state.Gangs.All.Where(gang => gang.HolderCount > 0 && started.Add(gang)))
+            foreach (var gang in _state.Gangs.All.Where(gang => gang.AssignedCount > 0 && started.Add(gang)))
             {
-                Assert.True(gang.HolderCount >= gang.MinCount, $"seed {seed}: {gang.Name} starts in part");
+                Assert.True(gang.AssignedCount >= gang.MinCount, $"seed {seed}: {gang.Name} starts in part");
             }
 
             foreach (var node in running.GroupBy(pod => pod.NodeName))
@@ -183,7 +184,7 @@ public sealed class GangTests
     }
 
     [Fact]
-    public void Groups_of_a_group_find_one_zone_and_a_rack_each_in_whatever_order_they_are_made()
+    public void Child_groups_get_one_zone_and_a_rack_each_in_any_creation_order()
     {
         // Zone a has enough capacity in total, but not per rack.
         (string Rack, int Cpu)[] racks = [("a1", 3), ("a2", 1), ("a3", 1), ("b1", 3), ("b2", 2)];
@@ -199,14 +200,14 @@ public sealed class GangTests
         for (var seed = 0; seed < 200; seed++)
         {
             new Random(seed).Shuffle(items);
-            var (state, keeper, running) = (new ClusterState(), new GangKeeper(_time), new List<ScheduledPod>());
+            var (state, shim, running) = (new ClusterState(), new GangReservation(_time), new List<ScheduledPod>());
             foreach (var item in items.Prepend(Given.Namespace("ns")))
             {
                 state.Apply(Given.Added(item));
                 state.Refresh();
-                running.AddRange(state.TakeKept());
+                running.AddRange(state.PromoteReserved());
                 while (state.Place(1000) is { } placed) running.AddRange(placed);
-                keeper.Keep(state, _ => false);
+                shim.Update(state, _ => false);
                 Assert.True(running.Count is 0 or 5, $"seed {seed}: {running.Count} of 5 pods run");
             }
 
@@ -232,23 +233,23 @@ public sealed class GangTests
     }
 
     [Fact]
-    public void Room_is_kept_for_all_groups_of_a_group_until_one_of_them_is_deleted()
+    public void Capacity_is_reserved_for_all_child_groups_until_one_is_deleted()
     {
         Add(Given.Node("a", cpu: 4));
-        Add(Given.Pod("first", Given.Asking("1", "'nodeName':'a'")));
+        Add(Given.Pod("first", Given.Requesting("1", "'nodeName':'a'")));
         Add(Given.Composite("run", 2));
         var part = AddPart("g", 2);
         AddPart("h", 2);
         Assert.Equal("", PlaceAll());
-        Assert.True(Keep());
-        Add(Given.Pod("small", Given.Asking("1"), age: 9));
-        Assert.Equal(("", 4), (PlaceAll(), Kept("run")));
+        Assert.True(UpdateReservation());
+        Add(Given.Pod("small", Given.Requesting("1"), age: 9));
+        Assert.Equal(("", 4), (PlaceAll(), ReservedCount("run")));
         _state.Apply(Given.Deleted(part));
-        Assert.Equal(("small", 0), (PlaceAll(), Kept("run")));
+        Assert.Equal(("small", 0), (PlaceAll(), ReservedCount("run")));
     }
 
     [Fact]
-    public void Pods_below_a_circle_of_groups_wait_until_it_is_opened()
+    public void Pods_under_a_cycle_of_groups_stay_pending_until_it_is_broken()
     {
         Add(Given.Node("a", cpu: 4));
         AddPart("g", 1);
@@ -262,7 +263,7 @@ public sealed class GangTests
     }
 
     [Fact]
-    public void A_gang_too_deep_in_its_tree_waits_and_says_so()
+    public void A_gang_nested_too_deeply_stays_pending_with_that_reason()
     {
         Add(Given.Node("a", cpu: 4));
         AddPart("g", 2);
@@ -282,27 +283,27 @@ public sealed class GangTests
     }
 
     // Mirrors the scheduling loop.
-    private void Settle(List<ScheduledPod> running)
+    private void Schedule(List<ScheduledPod> running)
     {
         _state.Refresh();
         do
         {
-            running.AddRange(_state.TakeKept());
+            running.AddRange(_state.PromoteReserved());
             while (_state.Place(1000) is { } placed) running.AddRange(placed);
         }
-        while (Keep());
+        while (UpdateReservation());
     }
 
-    private void End(List<ScheduledPod> running, Random chance)
+    private void FinishRandomPod(List<ScheduledPod> running, Random random)
     {
-        var pod = running[chance.Next(running.Count)];
+        var pod = running[random.Next(running.Count)];
         running.Remove(pod);
         _state.Apply(Given.Deleted(pod.Pod));
     }
 
-    private bool Keep() => _keeper.Keep(_state, _ => false);
+    private bool UpdateReservation() => _reservation.Update(_state, _ => false);
 
-    private int Kept(string gang) => _state.Gangs.All.Single(one => one.Name == gang).Kept.Count;
+    private int ReservedCount(string gang) => _state.Gangs.All.Single(one => one.Name == gang).Reserved.Count;
 
     private void AddGang(string name, int minCount, int podCount, int cpu = 1, int age = 0)
     {
@@ -311,7 +312,7 @@ public sealed class GangTests
     }
 
     private static ResourceObject Member(string gang, int number, int cpu, int age = 0) => Given.Pod(
-        $"{gang}-{number}", Given.Asking($"{cpu}", $"'schedulingGroup':{{'podGroupName':'{gang}'}}"), age: age);
+        $"{gang}-{number}", Given.Requesting($"{cpu}", $"'schedulingGroup':{{'podGroupName':'{gang}'}}"), age: age);
 
     private ResourceObject Add(ResourceObject item)
     {

@@ -75,7 +75,8 @@ internal static class Given
     };
 
     /// <summary>Returns the spec of a pod with one container that requests this much CPU.</summary>
-    public static string Asking(string cpu, string more = "") => $"{{'containers':[{{'name':'c','image':'i','resources':{{'requests':{{'cpu':'{cpu}'}}}}}}]{(more.Length == 0 ? "" : ",")}{more}}}";
+    public static string Requesting(string cpu, string more = "") =>
+        $"{{'containers':[{{'name':'c','image':'i','resources':{{'requests':{{'cpu':'{cpu}'}}}}}}]{(more.Length == 0 ? "" : ",")}{more}}}";
 
     public static CacheChange Added(ResourceObject item) => new(null, item);
 

@@ -54,9 +54,9 @@ public sealed class PlacementFieldTests
         state.Apply(Given.Added(Given.Node("a", labels: "{'host':'a'}")));
         state.Apply(Given.Added(Given.Node("b", labels: "{'host':'b'}", spec: Json($"taints: [{taints}]"))));
         state.Apply(Given.Added(Given.Pod(
-            "old", Given.Asking("1", "'nodeName':'a'"), labels: "{'app':'web','rev':'1','tier':'x'}")));
+            "old", Given.Requesting("1", "'nodeName':'a'"), labels: "{'app':'web','rev':'1','tier':'x'}")));
         state.Apply(Given.Added(Given.Pod(
-            "new", Given.Asking("1", Json(fields)[1..^1]), labels: "{'app':'web','rev':'2','tier':'x'}")));
+            "new", Given.Requesting("1", Json(fields)[1..^1]), labels: "{'app':'web','rev':'2','tier':'x'}")));
         state.Refresh();
         return state.Place(1)?.Select(pod => pod.NodeName).SingleOrDefault() ?? "";
     }

@@ -17,29 +17,29 @@ public sealed class PodClassesTests
     [InlineData("the order of labels",
         "{'containers':[{'resources':{'requests':{'memory':'1Gi','cpu':'1'}}}],'nodeSelector':{'b':'2','a':'1'}}")]
     [InlineData("priority, which orders pods and chooses no node", "{'priority':7,'containers':[{'resources':{'requests':{'cpu':'1','memory':'1Gi'}}}],'nodeSelector':{'a':'1','b':'2'}}")]
-    public void Pods_that_differ_in_nothing_the_scheduler_looks_at_are_one_class(string difference, string spec) =>
+    public void Pods_with_equal_scheduling_inputs_share_a_class(string difference, string spec) =>
         Assert.True(ReferenceEquals(ClassOf(Plain), ClassOf(spec)), difference);
 
     [Fact]
-    public void Pods_that_differ_in_anything_the_scheduler_looks_at_are_classes_of_their_own()
+    public void Pods_that_differ_in_any_scheduling_input_get_separate_classes()
     {
         string[] specs =
         [
             "{}",
-            Given.Asking("1"),
-            Given.Asking("2"),
-            Given.Asking("1", "'overhead':{'cpu':'1m'}"),
-            Given.Asking("1", "'nodeSelector':{'a':'1'}"),
-            Given.Asking("1", "'nodeSelector':{'a':'2'}"),
-            Given.Asking("1", "'nodeSelector':{'a':'1','b':'1'}"),
-            Given.Asking("1", "'tolerations':[{'key':'a','operator':'Exists'}]"),
-            Given.Asking("1", "'tolerations':[{'key':'b','operator':'Exists'}]"),
-            Given.Asking("1", "'tolerations':[{'key':'a','value':'v'}]"),
-            Given.Asking("1", "'tolerations':[{'key':'a','operator':'Exists','effect':'NoSchedule'}]"),
-            Given.Asking("1", Affinity("In", "'x'")),
-            Given.Asking("1", Affinity("In", "'y'")),
-            Given.Asking("1", Affinity("NotIn", "'x'")),
-            Given.Asking("1",
+            Given.Requesting("1"),
+            Given.Requesting("2"),
+            Given.Requesting("1", "'overhead':{'cpu':'1m'}"),
+            Given.Requesting("1", "'nodeSelector':{'a':'1'}"),
+            Given.Requesting("1", "'nodeSelector':{'a':'2'}"),
+            Given.Requesting("1", "'nodeSelector':{'a':'1','b':'1'}"),
+            Given.Requesting("1", "'tolerations':[{'key':'a','operator':'Exists'}]"),
+            Given.Requesting("1", "'tolerations':[{'key':'b','operator':'Exists'}]"),
+            Given.Requesting("1", "'tolerations':[{'key':'a','value':'v'}]"),
+            Given.Requesting("1", "'tolerations':[{'key':'a','operator':'Exists','effect':'NoSchedule'}]"),
+            Given.Requesting("1", Affinity("In", "'x'")),
+            Given.Requesting("1", Affinity("In", "'y'")),
+            Given.Requesting("1", Affinity("NotIn", "'x'")),
+            Given.Requesting("1",
                 "'topologySpreadConstraints':[{'maxSkew':1,'topologyKey':'z','whenUnsatisfiable':'DoNotSchedule'}]"),
             "{'containers':[{'ports':[{'hostPort':80}],'resources':{'requests':{'cpu':'1'}}}]}",
             "{'containers':[{'ports':[{'hostPort':81}],'resources':{'requests':{'cpu':'1'}}}]}",
@@ -49,10 +49,10 @@ public sealed class PodClassesTests
     }
 
     [Fact]
-    public void Only_pods_that_ask_for_neither_cpu_nor_memory_are_spread()
+    public void Only_pods_that_request_neither_cpu_nor_memory_are_spread()
     {
         Assert.True(ClassOf("{'containers':[{}]}").IsSpreading);
-        Assert.False(ClassOf(Given.Asking("1m")).IsSpreading);
+        Assert.False(ClassOf(Given.Requesting("1m")).IsSpreading);
         Assert.False(ClassOf("{'containers':[{'resources':{'requests':{'memory':'1'}}}]}").IsSpreading);
     }
 

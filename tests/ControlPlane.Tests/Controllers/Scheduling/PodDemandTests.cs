@@ -41,7 +41,7 @@ public sealed class PodDemandTests
         "{'containers':[{'resources':{'limits':{'nvidia.com/gpu':'1','controlplane.dev/gpu-milli':'1'}}}]}", "nvidia.com/gpu=2000 pods=1")]
     [InlineData("amounts that no node has are capped, so that sums stay sums",
         "{'containers':[{'resources':{'requests':{'memory':'5Ei'}}},{'resources':{'requests':{'memory':'5Ei'}}}]}", "memory=9007199254740992 pods=1")]
-    public void A_pod_takes_what_it_needs_at_its_greediest(string claim, string spec, string demand) =>
+    public void A_pod_demands_its_peak_requests(string claim, string spec, string demand) =>
         Assert.True(
             demand == string.Join(' ', PodDemand.Of(Given.Spec(spec)).Select(amount => $"{amount.Key}={amount.Value}")),
             claim);

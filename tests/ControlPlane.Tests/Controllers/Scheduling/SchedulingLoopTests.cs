@@ -35,11 +35,11 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
 
     // The messages are those of a real kube-scheduler, without its sentence about preemption.
     [Fact]
-    public async Task Pods_that_cannot_be_scheduled_say_why_and_are_bound_once_they_can()
+    public async Task Unschedulable_pods_report_why_and_are_bound_once_they_fit()
     {
         for (var node = 0; node < 5; node++) AddNode($"fake-{node}");
         Start();
-        AddPod("big", Given.Asking("100"));
+        AddPod("big", Given.Requesting("100"));
         AddPod("sel", "{'nodeSelector':{'late':'1'},'containers':[{'name':'c','image':'i'}]}");
         AddPod("gated", "{'schedulingGates':[{'name':'ex.com/g'}],'containers':[{'name':'c','image':'i'}]}");
         AddPod("port", "{'affinity':{'podAntiAffinity':{'requiredDuringSchedulingIgnoredDuringExecution':"
@@ -47,21 +47,21 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
             + "'topologyKey':'nozone','whenUnsatisfiable':'DoNotSchedule','labelSelector':{}}],'containers':[{'name':'c','image':'i'}]}");
         const string Big = "0/5 nodes are available: 5 Insufficient cpu. "
             + "It would run on fake-0 with cpu 4 (requests 100, the largest node has 4).";
-        await UntilRefused("big", Big);
-        await UntilRefused("sel", "0/5 nodes are available: 5 node(s) didn't match Pod's node affinity/selector. "
+        await UntilRejected("big", Big);
+        await UntilRejected("sel", "0/5 nodes are available: 5 node(s) didn't match Pod's node affinity/selector. "
             + "fake-0 has enough capacity but didn't match Pod's node affinity/selector.");
-        await UntilRefused("port", "0/5 nodes are available: "
+        await UntilRejected("port", "0/5 nodes are available: "
             + "5 node(s) didn't match pod topology spread constraints (missing required label). "
             + "fake-0 has enough capacity but didn't match pod topology spread constraints (missing required label).");
-        await UntilTold("big", "Warning", "FailedScheduling", Big);
+        await UntilEvent("big", "Warning", "FailedScheduling", Big);
 
         Patch("gated", new() { ["spec"] = new JsonObject { ["schedulingGates"] = new JsonArray() } });
         var gated = await UntilBound("gated");
-        await UntilTold("gated", "Normal", "Scheduled", $"Successfully assigned ns/gated to {gated.Spec.NodeName}");
+        await UntilEvent("gated", "Normal", "Scheduled", $"Successfully assigned ns/gated to {gated.Spec.NodeName}");
 
         _api.Patch(new(Node.Resource, null, "fake-2"), new() { ["metadata"] = new JsonObject { ["labels"] = new JsonObject { ["late"] = "1" } } });
         Assert.Equal("fake-2", (await UntilBound("sel")).Spec.NodeName);
-        await UntilTold("sel", "Normal", "Scheduled", "Successfully assigned ns/sel to fake-2");
+        await UntilEvent("sel", "Normal", "Scheduled", "Successfully assigned ns/sel to fake-2");
         AddNode("huge", cpu: 128);
         Assert.Equal("huge", (await UntilBound("big")).Spec.NodeName);
         Assert.False(_api.Find<Pod>("ns", "port")!.IsBound);
@@ -78,83 +78,85 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
         AddPod("p3", Web);
         Start();
         Assert.NotEqual((await UntilBound("p1")).Spec.NodeName, (await UntilBound("p2")).Spec.NodeName);
-        await UntilRefused("p3",
+        await UntilRejected("p3",
             "0/2 nodes are available: 2 node(s) didn't have free ports for the requested pod ports. "
             + "a has enough capacity but didn't have free ports for the requested pod ports.");
     }
 
     [Fact]
-    public async Task A_refused_binding_is_tried_again_after_a_pause_and_holds_no_room_meanwhile()
+    public async Task A_rejected_binding_is_retried_after_a_delay_and_holds_no_resources_meanwhile()
     {
         AddNode("n", cpu: 1);
-        var refusalsLeft = 2;
-        _api.Refuse = (verb, key) => verb == "bind" && refusalsLeft-- > 0 ? ApiErrors.Forbidden(Pod.Resource, key.Name, "not now") : null;
-        AddPod("p", Given.Asking("1"));
+        var rejectionsLeft = 2;
+        _api.Reject = (verb, key) => verb == "bind" && rejectionsLeft-- > 0
+            ? ApiErrors.Forbidden(Pod.Resource, key.Name, "not now") : null;
+        AddPod("p", Given.Requesting("1"));
         Start();
-        await UntilAsked("bind pods/ns/p to n", 1);
+        await UntilRequested("bind pods/ns/p to n", 1);
         // No retry happens until the clock advances.
         AddPod("gated", "{'schedulingGates':[{'name':'g'}],'containers':[{'name':'c','image':'i'}]}");
-        Assert.Equal(1, AskedCount("bind"));
-        await WhileTimePasses(() => _api.Find<Pod>("ns", "p")!.IsBound);
-        Assert.Equal(3, AskedCount("bind pods/ns/p to n"));
+        Assert.Equal(1, RequestCount("bind"));
+        await AdvanceUntil(() => _api.Find<Pod>("ns", "p")!.IsBound);
+        Assert.Equal(3, RequestCount("bind pods/ns/p to n"));
     }
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Bindings_without_an_answer_are_asked_for_again_as_they_were(bool wereWritten)
+    public async Task Unacknowledged_bindings_are_retried_unchanged(bool wereWritten)
     {
         AddNode("n", cpu: 1);
         AddNode("m", cpu: 1);
         var failuresLeft = 1;
         _api.FailBindings = isWritten => isWritten == wereWritten && failuresLeft-- > 0 ? ApiErrors.Internal("nobody knows") : null;
-        for (var pod = 0; pod < 3; pod++) AddPod($"p{pod}", Given.Asking("1"));
+        for (var pod = 0; pod < 3; pod++) AddPod($"p{pod}", Given.Requesting("1"));
         Start();
-        await WhileTimePasses(() => MessageOf(_api.Find<Pod>("ns", "p2")!) == "0/2 nodes are available: 2 Insufficient cpu.");
+        await AdvanceUntil(
+            () => MessageOf(_api.Find<Pod>("ns", "p2")!) == "0/2 nodes are available: 2 Insufficient cpu.");
         Assert.Equal(["m", "n"], _api.All<Pod>().Where(pod => pod.IsBound).Select(pod => pod.Spec.NodeName).Order());
     }
 
     [Fact]
-    public async Task A_pod_deleted_while_it_is_bound_leaves_its_room_to_the_next()
+    public async Task A_pod_deleted_during_binding_frees_its_resources()
     {
         AddNode("n", cpu: 1);
-        AddPod("gone", Given.Asking("1"));
-        _api.Refuse = (verb, key) =>
+        AddPod("gone", Given.Requesting("1"));
+        _api.Reject = (verb, key) =>
         {
             if (verb == "bind" && key.Name == "gone") _api.Delete(key, new());
             return null;
         };
         Start();
         _api.Create(PriorityClass.Resource, Given.Parse("{'metadata':{'name':'low'},'value':-1}"));
-        AddPod("next", Given.Asking("1", "'priorityClassName':'low'"));
+        AddPod("next", Given.Requesting("1", "'priorityClassName':'low'"));
         await UntilBound("next");
         Assert.Null(_api.Find<Pod>("ns", "gone"));
     }
 
     [Fact]
-    public async Task Queues_say_what_they_use_what_they_are_entitled_to_and_what_waits()
+    public async Task Queues_report_usage_entitlement_and_pending_demand()
     {
         AddNode("n", cpu: 4);
         AddQueue("production", "{'tier':'production','guarantee':{'cpu':'1'}}", "shop");
         AddQueue("development", "{'limit':{'cpu':'1500m'}}", "try");
         for (var pod = 0; pod < 3; pod++)
         {
-            _api.Create(Pod.Resource, Of("shop", Given.PodDocument($"web-{pod}", Given.Asking("1"))));
-            _api.Create(Pod.Resource, Of("try", Given.PodDocument($"build-{pod}", Given.Asking("1"))));
+            _api.Create(Pod.Resource, Of("shop", Given.PodDocument($"web-{pod}", Given.Requesting("1"))));
+            _api.Create(Pod.Resource, Of("try", Given.PodDocument($"build-{pod}", Given.Requesting("1"))));
         }
 
         _api.Create(Namespace.Resource, Given.NamespaceDocument("lost", queue: "gone"));
-        _api.Create(Pod.Resource, Of("lost", Given.PodDocument("a", Given.Asking("1"))));
+        _api.Create(Pod.Resource, Of("lost", Given.PodDocument("a", Given.Requesting("1"))));
         Start();
         const string Development =
             """{"used":{"cpu":"1","pods":"1"},"waiting":{"cpu":"2","pods":"2"},"share":"25%","entitlement":"25%","""
             + "\"heldBack\":{\"cpu\":\"2\",\"pods\":\"2\"}}";
-        await WhileTimePasses(() => StatusOf("development") == Development);
+        await AdvanceUntil(() => StatusOf("development") == Development);
         const string Production = """{"used":{"cpu":"3","pods":"3"},"waiting":{},"share":"75%","entitlement":"75%"}""";
-        await WhileTimePasses(() => StatusOf("production") == Production);
-        await WhileTimePasses(() => MessageOf(_api.Find<Pod>("try", "build-2")!)
+        await AdvanceUntil(() => StatusOf("production") == Production);
+        await AdvanceUntil(() => MessageOf(_api.Find<Pod>("try", "build-2")!)
             == "queue \"development\" has reached its limit of cpu: 1500m. It uses 1, and the pod requests 1.");
-        await WhileTimePasses(() => MessageOf(_api.Find<Pod>("lost", "a")!)
+        await AdvanceUntil(() => MessageOf(_api.Find<Pod>("lost", "a")!)
             == "namespace \"lost\" belongs to queue \"gone\", which does not exist. "
                 + "Create the queue, or change the namespace's label controlplane.dev/queue.");
 
@@ -164,65 +166,65 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
 
     // As on a real cluster: a non-preempting pod stays pending, and a preempting one evicts the lowest-priority pod.
     [Fact]
-    public async Task A_polite_pod_waits_and_a_more_important_one_takes_the_place_of_the_least()
+    public async Task A_non_preempting_pod_waits_and_a_preempting_one_evicts_the_lowest_priority_pod()
     {
         AddNode("fake-4", cpu: 8);
         AddPriority("polite", 1000, "Never");
         AddPriority("high", 1001);
-        AddPod("low", Given.Asking("6"));
+        AddPod("low", Given.Requesting("6"));
         Start();
         await UntilBound("low");
-        AddPod("polite", Given.Asking("5", "'priorityClassName':'polite'"));
+        AddPod("polite", Given.Requesting("5", "'priorityClassName':'polite'"));
         await _api.Until(() => MessageOf(_api.Find<Pod>("ns", "polite")!), "polite told why it waits");
         Assert.True(_api.Find<Pod>("ns", "low")!.IsAlive);
-        AddPod("high", Given.Asking("5", "'priorityClassName':'high'"));
-        await UntilEnded("low");
+        AddPod("high", Given.Requesting("5", "'priorityClassName':'high'"));
+        await UntilTerminated("low");
         var high = await UntilBound("high");
         Assert.Equal("fake-4", high.Status.NominatedNodeName);
         Assert.Null(_api.Find<Pod>("ns", "low"));
         Assert.False(_api.Find<Pod>("ns", "polite")!.IsBound);
-        await UntilTold("low", "Normal", "Preempted", $"Preempted by pod {high.Metadata.Uid} on node fake-4");
-        await UntilTold("high", "Warning", "FailedScheduling", "0/1 nodes are available: 1 Insufficient cpu.");
+        await UntilEvent("low", "Normal", "Preempted", $"Preempted by pod {high.Metadata.Uid} on node fake-4");
+        await UntilEvent("high", "Warning", "FailedScheduling", "0/1 nodes are available: 1 Insufficient cpu.");
     }
 
     [Fact]
-    public async Task Production_takes_back_the_room_that_development_borrows_and_both_are_told()
+    public async Task Production_reclaims_capacity_from_development_and_both_get_events()
     {
         AddNode("n", cpu: 4);
         AddQueue("production", "{'tier':'production'}", "shop");
         AddQueue("development", "{}", "try");
         for (var pod = 0; pod < 5; pod++)
         {
-            _api.Create(Pod.Resource, Of("try", Given.PodDocument($"build-{pod}", Given.Asking("1"))));
+            _api.Create(Pod.Resource, Of("try", Given.PodDocument($"build-{pod}", Given.Requesting("1"))));
         }
 
         Start();
         await _api.Until(() => _api.All<Pod>().Count(pod => pod.IsBound) == 4 ? "" : null, "the node is full");
         var last = _api.All<Pod>().Where(pod => pod.IsBound).Max(pod => pod.Metadata.Name)!;
-        _api.Create(Pod.Resource, Of("shop", Given.PodDocument("web", Given.Asking("1"))));
-        await WhileTimePasses(() => _api.Find<Pod>("try", last)!.Metadata.IsBeingDeleted);
+        _api.Create(Pod.Resource, Of("shop", Given.PodDocument("web", Given.Requesting("1"))));
+        await AdvanceUntil(() => _api.Find<Pod>("try", last)!.Metadata.IsBeingDeleted);
         Assert.Equal("default-scheduler: preempting to accommodate a pod of queue \"production\"",
             _api.Find<Pod>("try", last)!.Status.Conditions.Find("DisruptionTarget")!.Message);
         _api.Delete(new(Pod.Resource, "try", last), new(GracePeriodSeconds: 0));
         var web = await _api.Until(
             () => _api.Find<Pod>("shop", "web") is { IsBound: true } bound ? bound : null, "web bound");
-        await UntilTold(last, "Normal", "Preempted", $"Preempted by pod {web.Metadata.Uid} on node n: "
+        await UntilEvent(last, "Normal", "Preempted", $"Preempted by pod {web.Metadata.Uid} on node n: "
             + "queue \"development\" uses more than its share, and queue \"production\" less");
-        await WhileTimePasses(() => _api.All<Pod>().Any(pod => MessageOf(pod)?.EndsWith(
+        await AdvanceUntil(() => _api.All<Pod>().Any(pod => MessageOf(pod)?.EndsWith(
             "Queue \"development\" has its share of the cluster, and other queues need the rest.")
             == true));
         Assert.Equal(4, _api.All<Pod>().Count(pod => pod is { IsBound: true, Metadata.IsBeingDeleted: false }));
     }
 
     [Fact]
-    public async Task A_disruption_budget_chooses_who_is_stopped()
+    public async Task Disruption_budgets_determine_the_victims()
     {
         AddNode("n", cpu: 2);
         AddPriority("high", 1);
         AddPriority("higher", 2);
         foreach (var app in (string[])["kept", "spare"])
         {
-            var pod = Given.PodDocument(app, Given.Asking("1"), labels: $"{{'app':'{app}'}}");
+            var pod = Given.PodDocument(app, Given.Requesting("1"), labels: $"{{'app':'{app}'}}");
             _api.Create(Pod.Resource, pod);
         }
 
@@ -232,10 +234,10 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
         Start();
         await UntilBound("kept");
         await UntilBound("spare");
-        AddPod("high", Given.Asking("1", "'priorityClassName':'high'"));
-        await UntilEnded("spare");
+        AddPod("high", Given.Requesting("1", "'priorityClassName':'high'"));
+        await UntilTerminated("spare");
         await UntilBound("high");
-        AddPod("higher", Given.Asking("2", "'priorityClassName':'higher'"));
+        AddPod("higher", Given.Requesting("2", "'priorityClassName':'higher'"));
         await _api.Until(() => MessageOf(_api.Find<Pod>("ns", "higher")!), "higher told why it waits");
         Assert.True(_api.Find<Pod>("ns", "kept")!.IsAlive);
         Assert.True(_api.Find<Pod>("ns", "high")!.IsAlive);
@@ -246,21 +248,21 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
     {
         for (var node = 0; node < 200; node++) AddNode($"n{node:d3}", cpu: 4);
         // 2,000 pods that request a quarter or half of a core: 750 of 800 cores.
-        for (var pod = 0; pod < 2000; pod++) AddPod($"p{pod:d4}", Given.Asking($"{250 + 250 * (pod % 2)}m"));
+        for (var pod = 0; pod < 2000; pod++) AddPod($"p{pod:d4}", Given.Requesting($"{250 + 250 * (pod % 2)}m"));
         Start();
         await _api.Until(() => _api.All<Pod>().All(pod => pod.IsBound) ? "" : null, "every pod bound");
         var used = _api.All<Pod>().GroupBy(pod => pod.Spec.NodeName).Select(node => node.Sum(pod => PodDemand.Of(pod.Spec)["cpu"])).ToList();
         Assert.All(used, cpuMilli => Assert.InRange(cpuMilli, 1, 4000));
-        Assert.Equal(2000, AskedCount("bind"));
+        Assert.Equal(2000, RequestCount("bind"));
     }
 
     [Fact]
-    public async Task Pods_that_find_no_room_are_told_once_and_again_when_the_reason_has_changed_for_a_while()
+    public async Task Unschedulable_pods_are_reported_once_and_changed_reasons_are_rate_limited()
     {
         AddNode("n", cpu: 1);
-        for (var pod = 0; pod < 150; pod++) AddPod($"p{pod:d3}", Given.Asking("2"));
+        for (var pod = 0; pod < 150; pod++) AddPod($"p{pod:d3}", Given.Requesting("2"));
         Start();
-        for (var pod = 0; pod < 150; pod++) await UntilRefused($"p{pod:d3}",
+        for (var pod = 0; pod < 150; pod++) await UntilRejected($"p{pod:d3}",
             "0/1 nodes are available: 1 Insufficient cpu. "
             + "It would run on n with cpu 1 (requests 2, the largest node has 1).");
         for (var node = 0; node < 3; node++)
@@ -268,15 +270,15 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
             AddNode($"m{node}", cpu: 1);
             // A binding proves that the loop has seen the node. It may have seen the pod first and reported it as
             // pending too.
-            AddPod($"small{node}", Given.Asking("1"));
+            AddPod($"small{node}", Given.Requesting("1"));
             await UntilBound($"small{node}");
         }
 
-        Assert.Equal(150, AskedCount("patch status of pods/ns/p"));
+        Assert.Equal(150, RequestCount("patch status of pods/ns/p"));
         // Nothing else changes, so the timer must trigger the update.
-        await WhileTimePasses(() => _api.All<Pod>().Count(pod =>
+        await AdvanceUntil(() => _api.All<Pod>().Count(pod =>
             MessageOf(pod)?.StartsWith("0/4 nodes are available: 4 Insufficient cpu.") == true) == 150);
-        Assert.Equal(300, AskedCount("patch status of pods/ns/p"));
+        Assert.Equal(300, RequestCount("patch status of pods/ns/p"));
     }
 
     [Fact]
@@ -284,9 +286,9 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
     {
         AddNode("n", cpu: 4);
         Start();
-        AddPod("large", Given.Asking("4"));
+        AddPod("large", Given.Requesting("4"));
         await UntilBound("large");
-        AddPod("next", Given.Asking("3"));
+        AddPod("next", Given.Requesting("3"));
         await _api.Until(() => MessageOf(_api.Find<Pod>("ns", "next")!), "next does not fit");
         var resized = _api.Find(new(Pod.Resource, "ns", "large"))!.ToDocument();
         resized["spec"]!["containers"]![0]!["resources"]!["requests"]!["cpu"] = "1";
@@ -328,26 +330,28 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
 
     private Task<Pod> UntilBound(string pod) => _api.Until(() => _api.Find<Pod>("ns", pod) is { IsBound: true } bound ? bound : null, $"{pod} bound");
 
-    private Task<Pod> UntilRefused(string pod, string message) => _api.Until(
+    private Task<Pod> UntilRejected(string pod, string message) => _api.Until(
         () => _api.Find<Pod>("ns", pod) is { } found && MessageOf(found) == message && found.Status.Conditions.Find("PodScheduled") is { Status: "False", Reason: "Unschedulable" } ? found : null,
         $"{pod}: {message}");
 
-    private Task<Event> UntilTold(string pod, string type, string reason, string message) => _api.Until(
-        () => _api.All<Event>().FirstOrDefault(told => told.InvolvedObject.Name == pod && told.Type == type && told.Reason == reason && told.Message == message),
+    private Task<Event> UntilEvent(string pod, string type, string reason, string message) => _api.Until(
+        () => _api.All<Event>().FirstOrDefault(reported => reported.InvolvedObject.Name == pod
+            && reported.Type == type && reported.Reason == reason && reported.Message == message),
         $"event {type} {reason} of {pod}: {message}");
 
     /// <summary>Waits until a pod is terminating and removes it, as its agent would.</summary>
-    private async Task UntilEnded(string pod)
+    private async Task UntilTerminated(string pod)
     {
         await _api.Until(
             () => _api.Find<Pod>("ns", pod) is { Metadata.IsBeingDeleted: true } found ? found : null, $"{pod} stopped");
         _api.Delete(new(Pod.Resource, "ns", pod), new(GracePeriodSeconds: 0));
     }
 
-    private Task<string> UntilAsked(string words, int count) => _api.Until(() => AskedCount(words) >= count ? "" : null, $"asked: {words}");
+    private Task<string> UntilRequested(string words, int count) =>
+        _api.Until(() => RequestCount(words) >= count ? "" : null, $"asked: {words}");
 
     /// <summary>Advances the clock by one retry interval at a time until a condition holds.</summary>
-    private async Task WhileTimePasses(Func<bool> holds)
+    private async Task AdvanceUntil(Func<bool> holds)
     {
         using var deadline = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         while (!holds())
@@ -358,7 +362,8 @@ public sealed class SchedulingLoopTests : IAsyncDisposable
         }
     }
 
-    private int AskedCount(string words) => _api.Asked.Count(asked => asked.StartsWith(words, StringComparison.Ordinal));
+    private int RequestCount(string words) =>
+        _api.AttemptedWrites.Count(asked => asked.StartsWith(words, StringComparison.Ordinal));
 
     private static string? MessageOf(Pod pod) => pod.Status.Conditions.Find("PodScheduled")?.Message;
 }

@@ -15,16 +15,16 @@ namespace ControlPlane.Tests.Etcd.Client;
 /// </remarks>
 public sealed class DifferentialTests
 {
-    private const int StepsUsual = 200;
+    private const int DefaultSteps = 200;
 
     private static readonly KeyLayout Layout = new("/controlplane/");
 
     [Fact]
-    public async Task Random_commands_get_the_same_answers_from_the_store_and_from_etcd()
+    public async Task Random_commands_have_the_same_results_on_the_store_and_on_etcd()
     {
         if (EtcdServer.Binary is null) Assert.Skip("etcd is not on the PATH");
         var seed = int.Parse(Environment.GetEnvironmentVariable("ETCD_DIFFERENTIAL_SEED") ?? "1");
-        var steps = int.Parse(Environment.GetEnvironmentVariable("ETCD_DIFFERENTIAL_STEPS") ?? $"{StepsUsual}");
+        var steps = int.Parse(Environment.GetEnvironmentVariable("ETCD_DIFFERENTIAL_STEPS") ?? $"{DefaultSteps}");
         using var scratch = new Scratch();
         await using var etcd = await EtcdServer.StartAsync(scratch["etcd"]);
         await using var store = await EtcdStore.OpenAsync(
@@ -36,9 +36,9 @@ public sealed class DifferentialTests
         for (var step = 0; step < steps; step++)
         {
             var command = commands.Next(model.View);
-            var expected = Spelling.Of(model.Apply(command));
-            var actual = Spelling.Of(await store.ProposeAsync(command, CancellationToken.None));
-            Same(expected, actual, $"the answer to {Spelling.Of(command)}");
+            var expected = ResultFormatter.Of(model.Apply(command));
+            var actual = ResultFormatter.Of(await store.ProposeAsync(command, CancellationToken.None));
+            Same(expected, actual, $"the answer to {ResultFormatter.Of(command)}");
             Same(
                 $"{model.View.Revision}", $"{(await store.ReadAsync(CancellationToken.None)).Revision}",
                 "the revision");
@@ -53,13 +53,13 @@ public sealed class DifferentialTests
         {
             var (ours, copy) = (model.View, store.Latest);
             Same(
-                Spelling.Of(ours.Range(default, null)), Spelling.Of(copy.Range(default, null)),
+                ResultFormatter.Of(ours.Range(default, null)), ResultFormatter.Of(copy.Range(default, null)),
                 $"the state after step {step}");
             Same(Leases(ours), Leases(copy), "the leases");
             Same($"{ours.StateHash:x}", $"{copy.StateHash:x}", "the hash of the state");
             Same(At(ours, revision), At(copy, revision), $"the state at {revision}");
             Same(
-                Spelling.Of(ours.ReadChanges(revision, 5)), Spelling.Of(copy.ReadChanges(revision, 5)),
+                ResultFormatter.Of(ours.ReadChanges(revision, 5)), ResultFormatter.Of(copy.ReadChanges(revision, 5)),
                 $"the changes after {revision}");
             Same(At(ours, revision), await AtAsync(direct, revision), $"etcd's own state at {revision}");
             // For the compaction revision itself, etcd reports only puts (etcd-io/etcd#19179).
@@ -67,7 +67,7 @@ public sealed class DifferentialTests
                 && ours.ReadChanges(revision, int.MaxValue) is ChangesOutcome.Read { Changes.Count: > 0 } read)
             {
                 Same(
-                    Spelling.Of(read), await ChangesAsync(direct, revision, read.Through),
+                    ResultFormatter.Of(read), await ChangesAsync(direct, revision, read.Through),
                     $"etcd's own watch after {revision}");
             }
         }
@@ -77,17 +77,17 @@ public sealed class DifferentialTests
         string.Join(", ", view.Leases.Select(lease => $"{lease.Id} for {lease.TimeToLiveSeconds} s"));
 
     private static string At(StoreView view, Revision revision) =>
-        view.At(revision) is { } then ? Spelling.Of(then.Range(default, null)) : "gone, or not there yet";
+        view.At(revision) is { } then ? ResultFormatter.Of(then.Range(default, null)) : "gone, or not there yet";
 
     private static async Task<string> AtAsync(EtcdConnection etcd, Revision revision)
     {
         try
         {
             var range = await etcd.Keys.RangeAsync(
-                new RangeRequest { Key = Layout.InEtcd([]), RangeEnd = Layout.DataEnd, Revision = revision.Value });
-            return Spelling.Of(range.Kvs.Select(Layout.ToRecord));
+                new RangeRequest { Key = Layout.ToEtcdKey([]), RangeEnd = Layout.DataEnd, Revision = revision.Value });
+            return ResultFormatter.Of(range.Kvs.Select(Layout.ToRecord));
         }
-        catch (RpcException refused) when (refused.StatusCode == StatusCode.OutOfRange)
+        catch (RpcException rejected) when (rejected.StatusCode == StatusCode.OutOfRange)
         {
             return "gone, or not there yet";
         }
@@ -95,12 +95,12 @@ public sealed class DifferentialTests
 
     private static async Task<string> ChangesAsync(EtcdConnection etcd, Revision after, Revision through)
     {
-        using var call = etcd.Watches.Watch(deadline: Calls.Deadline(TimeSpan.FromSeconds(10)));
+        using var call = etcd.Watches.Watch(deadline: EtcdDeadlines.Deadline(TimeSpan.FromSeconds(10)));
         await call.RequestStream.WriteAsync(new WatchRequest
         {
             CreateRequest = new WatchCreateRequest
             {
-                Key = Layout.InEtcd([]),
+                Key = Layout.ToEtcdKey([]),
                 RangeEnd = Layout.DataEnd,
                 StartRevision = after.Value + 1,
                 PrevKv = true,
@@ -121,6 +121,6 @@ public sealed class DifferentialTests
             }
         }
 
-        return Spelling.Of(new ChangesOutcome.Read(changes, through));
+        return ResultFormatter.Of(new ChangesOutcome.Read(changes, through));
     }
 }

@@ -15,7 +15,7 @@ public sealed class EtcdStoreTests
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(20);
 
     [Fact]
-    public async Task A_watch_that_was_cut_goes_on_without_gap_or_repeat()
+    public async Task An_interrupted_watch_resumes_without_gaps_or_duplicates()
     {
         await using var etcd = await FakeEtcd.StartAsync();
         await using var store = await OpenAsync(etcd);
@@ -34,7 +34,7 @@ public sealed class EtcdStoreTests
     }
 
     [Fact]
-    public async Task Followers_learn_that_history_is_gone_when_etcd_was_compacted_past_the_watch()
+    public async Task Watchers_get_a_compaction_error_when_etcd_was_compacted_past_the_watch()
     {
         await using var etcd = await FakeEtcd.StartAsync();
         await using var store = await OpenAsync(etcd);
@@ -52,7 +52,7 @@ public sealed class EtcdStoreTests
     }
 
     [Fact]
-    public async Task An_event_that_a_watch_lost_is_noticed_at_the_keys_next_and_everything_is_loaded_again()
+    public async Task A_lost_event_is_detected_at_the_next_change_of_its_key_and_reloads_the_mirror()
     {
         await using var etcd = await FakeEtcd.StartAsync();
         var notices = new List<string>();
@@ -70,11 +70,11 @@ public sealed class EtcdStoreTests
     }
 
     [Fact]
-    public async Task A_write_without_an_answer_is_unknown_and_may_show_later()
+    public async Task A_write_without_a_response_is_unknown_and_may_appear_later()
     {
         await using var etcd = await FakeEtcd.StartAsync();
         await using var store = await OpenAsync(etcd);
-        etcd.EndNextWrite(new Status(StatusCode.Unavailable, "etcdserver: request timed out"), isCarriedOut: true);
+        etcd.FailNextWrite(new Status(StatusCode.Unavailable, "etcdserver: request timed out"), isExecuted: true);
         Assert.IsType<ProposalOutcome.Unknown>(await ProposeAsync(store, "a", "1"));
         Assert.Equal("1", Text((await store.ReadAsync(CancellationToken.None)).Get("a"u8)!.Value));
     }
@@ -84,24 +84,24 @@ public sealed class EtcdStoreTests
     {
         await using var etcd = await FakeEtcd.StartAsync();
         await using var store = await OpenAsync(etcd);
-        etcd.EndNextWrite(
-            new Status(StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded"), isCarriedOut: true);
+        etcd.FailNextWrite(
+            new Status(StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded"), isExecuted: true);
         var unknown = Assert.IsType<ProposalOutcome.Unknown>(await ProposeAsync(store, "a", "1"));
         Assert.Contains("quota-backend-bytes", unknown.Reason);
     }
 
     [Fact]
-    public async Task A_write_that_was_never_taken_may_be_tried_again()
+    public async Task A_write_that_was_not_executed_can_be_retried()
     {
         await using var etcd = await FakeEtcd.StartAsync();
         await using var store = await OpenAsync(etcd);
-        etcd.EndNextWrite(new Status(StatusCode.Unavailable, "etcdserver: no leader"), isCarriedOut: false);
+        etcd.FailNextWrite(new Status(StatusCode.Unavailable, "etcdserver: no leader"), isExecuted: false);
         Assert.IsType<ProposalOutcome.NotLeader>(await ProposeAsync(store, "a", "1"));
         await PutAsync(store, "a", "1");
     }
 
     [Fact]
-    public async Task A_refused_connection_is_no_unknown_outcome_and_the_next_member_takes_over()
+    public async Task A_failed_connect_has_a_definite_outcome_and_fails_over()
     {
         await using var etcd = await FakeEtcd.StartAsync();
         await using var store = await EtcdStore.OpenAsync(
@@ -123,7 +123,7 @@ public sealed class EtcdStoreTests
     [Theory]
     [InlineData("3.5.9", 0)]
     [InlineData("3.4.23", 1)]
-    public async Task Revisions_of_others_are_reached_by_asking_for_progress_or_where_that_cannot_be_trusted_by_a_write(
+    public async Task Foreign_revisions_are_reached_by_a_progress_request_or_else_by_a_marker_write(
         string version, int writes)
     {
         await using var etcd = await FakeEtcd.StartAsync(version);
@@ -159,8 +159,8 @@ public sealed class EtcdStoreTests
 
     private static async Task ReachAsync(EtcdStore store, FakeEtcd etcd)
     {
-        using var patience = new CancellationTokenSource(Deadline);
-        await store.WaitForChangeAsync(new Revision(etcd.View.Revision.Value - 1), patience.Token);
+        using var timeout = new CancellationTokenSource(Deadline);
+        await store.WaitForChangeAsync(new Revision(etcd.View.Revision.Value - 1), timeout.Token);
     }
 
     private static string Text(ReadOnlyMemory<byte> bytes) => Encoding.UTF8.GetString(bytes.Span);

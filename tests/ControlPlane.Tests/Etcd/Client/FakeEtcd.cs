@@ -25,63 +25,63 @@ namespace ControlPlane.Tests.Etcd.Client;
 internal sealed class FakeEtcd : IAsyncDisposable
 {
     private readonly WebApplication _app;
-    private readonly Brain _brain;
+    private readonly ServerState _state;
 
-    private FakeEtcd(WebApplication app, Brain brain) => (_app, _brain) = (app, brain);
+    private FakeEtcd(WebApplication app, ServerState state) => (_app, _state) = (app, state);
 
     public Uri Url => new(_app.Urls.First());
 
-    public StoreView View => _brain.Store.Latest;
+    public StoreView View => _state.Store.Latest;
 
     /// <summary>The number of writes received.</summary>
-    public int WriteCount => _brain.WriteCount;
+    public int WriteCount => _state.WriteCount;
 
     public static async Task<FakeEtcd> StartAsync(string version = "3.5.9")
     {
-        var brain = new Brain(version);
+        var state = new ServerState(version);
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
         builder.WebHost.ConfigureKestrel(
             kestrel => kestrel.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http2));
         builder.Services.AddGrpc();
-        builder.Services.AddSingleton(brain);
+        builder.Services.AddSingleton(state);
         var app = builder.Build();
         app.MapGrpcService<Keys>();
         app.MapGrpcService<Watches>();
         app.MapGrpcService<Health>();
         await app.StartAsync();
-        return new FakeEtcd(app, brain);
+        return new FakeEtcd(app, state);
     }
 
     /// <summary>Writes a key outside the prefix, as another etcd user would.</summary>
-    public Task WriteElsewhereAsync() => _brain.PutAsync("elsewhere"u8.ToArray(), "x"u8.ToArray());
+    public Task WriteElsewhereAsync() => _state.PutAsync("elsewhere"u8.ToArray(), "x"u8.ToArray());
 
     /// <summary>Writes a store key, as another server with the same prefix would.</summary>
-    public Task WriteAsync(string key, string value) => _brain.PutAsync(
-        new KeyLayout("/controlplane/").InEtcd(System.Text.Encoding.UTF8.GetBytes(key)).ToByteArray(),
+    public Task WriteAsync(string key, string value) => _state.PutAsync(
+        new KeyLayout("/controlplane/").ToEtcdKey(System.Text.Encoding.UTF8.GetBytes(key)).ToByteArray(),
         System.Text.Encoding.UTF8.GetBytes(value));
 
-    public Task CompactAsync(Revision floor) => _brain.Store.ProposeAsync(new Compact(floor), CancellationToken.None);
+    public Task CompactAsync(Revision floor) => _state.Store.ProposeAsync(new Compact(floor), CancellationToken.None);
 
     /// <summary>Closes all watches, and rejects new ones until <see cref="AllowWatches"/>.</summary>
-    public void CutWatches() => _brain.CutWatches();
+    public void CutWatches() => _state.CutWatches();
 
-    public void AllowWatches() => _brain.AllowWatches();
+    public void AllowWatches() => _state.AllowWatches();
 
     /// <summary>Drops the next event from every watch.</summary>
-    public void LoseNextEvent() => _brain.LosesNextEvent = true;
+    public void LoseNextEvent() => _state.LosesNextEvent = true;
 
     /// <summary>Fails the next write with this status, with or without executing it.</summary>
-    public void EndNextWrite(Status status, bool isCarriedOut) => _brain.NextEnd = (status, isCarriedOut);
+    public void FailNextWrite(Status status, bool isExecuted) => _state.NextFailure = (status, isExecuted);
 
     public async ValueTask DisposeAsync()
     {
-        _brain.CutWatches();
+        _state.CutWatches();
         await _app.StopAsync(new CancellationToken(canceled: true));
         await _app.DisposeAsync();
     }
 
-    private sealed class Brain(string version)
+    private sealed class ServerState(string version)
     {
         private readonly Lock _gate = new();
         private CancellationTokenSource _cut = new();
@@ -94,7 +94,7 @@ internal sealed class FakeEtcd : IAsyncDisposable
 
         public volatile bool LosesNextEvent;
 
-        public (Status Status, bool IsCarriedOut)? NextEnd { get; set; }
+        public (Status Status, bool IsCarriedOut)? NextFailure { get; set; }
 
         public bool AcceptsWatches { get; private set; } = true;
 
@@ -132,9 +132,9 @@ internal sealed class FakeEtcd : IAsyncDisposable
         public async Task<TransactionResult> WriteAsync(Transaction transaction)
         {
             Interlocked.Increment(ref WriteCount);
-            var end = NextEnd;
-            NextEnd = null;
-            if (end is { IsCarriedOut: false } refused) throw new RpcException(refused.Status);
+            var end = NextFailure;
+            NextFailure = null;
+            if (end is { IsCarriedOut: false } rejected) throw new RpcException(rejected.Status);
             var outcome = (ProposalOutcome.Committed)await Store.ProposeAsync(transaction, CancellationToken.None);
             if (end is { } failed) throw new RpcException(failed.Status);
             return (TransactionResult)outcome.Result;
@@ -151,54 +151,55 @@ internal sealed class FakeEtcd : IAsyncDisposable
         };
     }
 
-    private sealed class Keys(Brain brain) : KV.KVBase
+    private sealed class Keys(ServerState state) : KV.KVBase
     {
         public override Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
         {
-            var view = brain.Store.Latest;
+            var view = state.Store.Latest;
             var records = request.RangeEnd.IsEmpty ? view.Get(request.Key.Span) is { } one ? [one] : [] : view.Range(
                 request.Key.Memory, request.RangeEnd.Memory).ToList();
-            var response = new RangeResponse { Header = brain.Header(view.Revision), Count = records.Count };
-            if (!request.CountOnly) response.Kvs.AddRange(records.Select(Brain.Message));
+            var response = new RangeResponse { Header = state.Header(view.Revision), Count = records.Count };
+            if (!request.CountOnly) response.Kvs.AddRange(records.Select(ServerState.Message));
             return Task.FromResult(response);
         }
 
         public override async Task<PutResponse> Put(PutRequest request, ServerCallContext context)
         {
-            var result = await brain.WriteAsync(
+            var result = await state.WriteAsync(
                 new Transaction([], [new Operation.Put(request.Key.Memory, request.Value.Memory, LeaseId.None)], []));
-            return new PutResponse { Header = brain.Header(result.Revision) };
+            return new PutResponse { Header = state.Header(result.Revision) };
         }
 
         /// <summary>Supports only puts without comparisons.</summary>
         public override async Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
         {
             var puts = request.Success.Select(operation => operation.RequestPut).OfType<PutRequest>();
-            var result = await brain.WriteAsync(
+            var result = await state.WriteAsync(
                 new Transaction(
                     [], [.. puts.Select(put => new Operation.Put(put.Key.Memory, put.Value.Memory, LeaseId.None))],
                     []));
-            var response = new TxnResponse { Header = brain.Header(result.Revision), Succeeded = true };
+            var response = new TxnResponse { Header = state.Header(result.Revision), Succeeded = true };
             response.Responses.AddRange(result.Operations.OfType<OperationResult.Put>().Select(put => new ResponseOp
             {
-                ResponsePut = new PutResponse { PrevKv = put.Previous is null ? null : Brain.Message(put.Previous) },
+                ResponsePut = new PutResponse { PrevKv = put.Previous is null ? null
+                    : ServerState.Message(put.Previous) },
             }));
             return response;
         }
     }
 
-    private sealed class Watches(Brain brain) : Watch.WatchBase
+    private sealed class Watches(ServerState state) : Watch.WatchBase
     {
         public override async Task Watch(
             IAsyncStreamReader<WatchRequest> requests, IServerStreamWriter<WatchResponse> responses,
             ServerCallContext context)
         {
-            if (!brain.AcceptsWatches)
+            if (!state.AcceptsWatches)
             {
                 throw new RpcException(new Status(StatusCode.Unavailable, "etcdserver: no leader"));
             }
 
-            var cut = brain.Cut;
+            var cut = state.Cut;
             using var ending = CancellationTokenSource.CreateLinkedTokenSource(cut, context.CancellationToken);
             await requests.MoveNext(ending.Token);
             var create = requests.Current.CreateRequest;
@@ -207,19 +208,19 @@ internal sealed class FakeEtcd : IAsyncDisposable
             {
                 while (await requests.MoveNext(ending.Token)) asked.Writer.TryWrite(true);
             });
-            await responses.WriteAsync(new WatchResponse { Header = brain.Header(), Created = true }, ending.Token);
+            await responses.WriteAsync(new WatchResponse { Header = state.Header(), Created = true }, ending.Token);
             var after = new Revision(create.StartRevision - 1);
             try
             {
                 while (true)
                 {
-                    var view = brain.Store.Latest;
+                    var view = state.Store.Latest;
                     if (view.ReadChanges(after, int.MaxValue) is not ChangesOutcome.Read read)
                     {
                         await responses.WriteAsync(
                             new WatchResponse
                             {
-                                Header = brain.Header(),
+                                Header = state.Header(),
                                 Canceled = true,
                                 CompactRevision = view.Floor.Value,
                             },
@@ -228,7 +229,7 @@ internal sealed class FakeEtcd : IAsyncDisposable
                     }
 
                     after = read.Through;
-                    var response = new WatchResponse { Header = brain.Header(view.Revision) };
+                    var response = new WatchResponse { Header = state.Header(view.Revision) };
                     foreach (var change in read.Changes)
                     {
                         if (change.Key.Span.SequenceCompareTo(create.Key.Span) < 0
@@ -237,9 +238,9 @@ internal sealed class FakeEtcd : IAsyncDisposable
                             continue;
                         }
 
-                        if (brain.LosesNextEvent)
+                        if (state.LosesNextEvent)
                         {
-                            brain.LosesNextEvent = false;
+                            state.LosesNextEvent = false;
                             continue;
                         }
 
@@ -252,7 +253,7 @@ internal sealed class FakeEtcd : IAsyncDisposable
                                     Key = ByteString.CopyFrom(change.Key.Span),
                                     ModRevision = change.Revision.Value,
                                 }
-                                : Brain.Message(change.Current),
+                                : ServerState.Message(change.Current),
                         });
                     }
 
@@ -260,10 +261,10 @@ internal sealed class FakeEtcd : IAsyncDisposable
                     if (asked.Reader.TryRead(out _))
                     {
                         await responses.WriteAsync(
-                            new WatchResponse { Header = brain.Header(after), WatchId = -1 }, ending.Token);
+                            new WatchResponse { Header = state.Header(after), WatchId = -1 }, ending.Token);
                     }
 
-                    var next = brain.Store.WaitForChangeAsync(after, ending.Token).AsTask();
+                    var next = state.Store.WaitForChangeAsync(after, ending.Token).AsTask();
                     await Task.WhenAny(next, asked.Reader.WaitToReadAsync(ending.Token).AsTask(), asking);
                     ending.Token.ThrowIfCancellationRequested();
                 }
@@ -275,9 +276,9 @@ internal sealed class FakeEtcd : IAsyncDisposable
         }
     }
 
-    private sealed class Health(Brain brain) : Maintenance.MaintenanceBase
+    private sealed class Health(ServerState state) : Maintenance.MaintenanceBase
     {
         public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context) =>
-            Task.FromResult(new StatusResponse { Header = brain.Header(), Version = brain.Version });
+            Task.FromResult(new StatusResponse { Header = state.Header(), Version = state.Version });
     }
 }

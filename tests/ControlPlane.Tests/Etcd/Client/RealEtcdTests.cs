@@ -52,7 +52,7 @@ public sealed class RealEtcdTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_leader_that_etcd_does_not_answer_leads_no_longer_and_leads_again_when_it_does()
+    public async Task A_leader_steps_down_while_etcd_is_unresponsive_and_leads_again_afterward()
     {
         await using var store = await OpenAsync("s1");
         var before = await LeadershipAsync(store, leadership => leadership.IsLeader);
@@ -65,7 +65,7 @@ public sealed class RealEtcdTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_etcd_that_was_killed_and_restarted_is_followed_again_and_the_operator_is_told_once()
+    public async Task The_watch_resumes_after_an_etcd_restart_and_logs_it_once()
     {
         var notices = new List<string>();
         await using var store = await OpenAsync(null, notice: line =>
@@ -85,14 +85,14 @@ public sealed class RealEtcdTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_lease_of_another_client_is_known_with_its_time_and_forgotten_when_it_ends()
+    public async Task A_lease_of_another_client_is_tracked_with_its_ttl_and_removed_when_it_expires()
     {
         await using var store = await OpenAsync(null);
         using var other = new EtcdConnection(new Uri(_etcd!.Url), null);
         var layout = new KeyLayout("/controlplane/");
         await other.Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = 77, TTL = 600 });
         await other.Keys.PutAsync(
-            new PutRequest { Key = layout.InEtcd("k"u8), Value = ByteString.CopyFromUtf8("v"), Lease = 77 });
+            new PutRequest { Key = layout.ToEtcdKey("k"u8), Value = ByteString.CopyFromUtf8("v"), Lease = 77 });
 
         await UntilAsync(store, view => view.GetLease(new LeaseId(77))?.TimeToLiveSeconds == 600);
         Assert.InRange(store.LeaseRemaining(new LeaseId(77))!.Value.TotalSeconds, 500, 601);
@@ -101,7 +101,7 @@ public sealed class RealEtcdTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_lease_that_nobody_renews_ends_here_after_it_has_ended_in_etcd()
+    public async Task An_unrenewed_lease_expires_locally_after_it_expires_in_etcd()
     {
         await using var store = await OpenAsync(null);
         var lease = new LeaseId(5);
@@ -115,7 +115,7 @@ public sealed class RealEtcdTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_batch_of_independent_writes_is_answered_one_by_one_in_its_order()
+    public async Task A_batch_of_independent_writes_returns_one_result_each_in_order()
     {
         await using var store = await OpenAsync(null);
         var transactions = Enumerable.Range(0, 200)
@@ -131,7 +131,7 @@ public sealed class RealEtcdTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task What_the_leader_lets_etcd_forget_every_server_forgets()
+    public async Task Compaction_by_the_leader_reaches_every_server()
     {
         await using var store = await OpenAsync("s1", history: TimeSpan.FromMilliseconds(400));
         await using var other = await OpenAsync("s2", history: TimeSpan.FromMilliseconds(400));
@@ -162,22 +162,22 @@ public sealed class RealEtcdTests : IAsyncLifetime
 
     private static async Task<Leadership> LeadershipAsync(EtcdStore store, Func<Leadership, bool> isWanted)
     {
-        using var patience = new CancellationTokenSource(Deadline);
+        using var timeout = new CancellationTokenSource(Deadline);
         var leadership = store.Leadership;
-        while (!isWanted(leadership)) leadership = await store.WaitForLeadershipChangeAsync(leadership, patience.Token);
+        while (!isWanted(leadership)) leadership = await store.WaitForLeadershipChangeAsync(leadership, timeout.Token);
         return leadership;
     }
 
     private static async Task MembersAsync(EtcdStore store, int count)
     {
-        using var patience = new CancellationTokenSource(Deadline);
-        while (store.Members.Count != count) await store.WaitForChangeAsync(store.Latest.Revision, patience.Token);
+        using var timeout = new CancellationTokenSource(Deadline);
+        while (store.Members.Count != count) await store.WaitForChangeAsync(store.Latest.Revision, timeout.Token);
     }
 
     private static async Task UntilAsync(EtcdStore store, Func<StoreView, bool> isReached)
     {
-        using var patience = new CancellationTokenSource(Deadline);
+        using var timeout = new CancellationTokenSource(Deadline);
         // Leases change without a revision, so poll. The round trip to etcd is delay enough.
-        while (!isReached(store.Latest)) await store.ReadAsync(patience.Token);
+        while (!isReached(store.Latest)) await store.ReadAsync(timeout.Token);
     }
 }

@@ -18,34 +18,34 @@ public sealed class WatchBatchTests
     public WatchBatchTests() => _mirror.Load(new Revision(10), []);
 
     [Fact]
-    public void A_revision_that_is_cut_into_fragments_is_adopted_whole()
+    public void A_fragmented_revision_is_applied_atomically()
     {
         var batch = new WatchBatch(_mirror);
-        batch.Take(Response(12, isFragment: true, Put("a", 11), Put("b", 12)));
+        batch.Add(Response(12, isFragment: true, Put("a", 11), Put("b", 12)));
         Assert.Equal(new Revision(10), _mirror.Revision);
-        batch.Take(Response(12, isFragment: false, Put("c", 12)));
+        batch.Add(Response(12, isFragment: false, Put("c", 12)));
         Assert.Equal(new Revision(12), _mirror.Revision);
         Assert.Equal(3, _mirror.View.Value.KeyCount);
     }
 
     [Fact]
-    public void The_header_of_events_does_not_say_how_far_the_watch_is_and_progress_does()
+    public void Only_progress_responses_advance_the_mirror_to_the_header_revision()
     {
         var batch = new WatchBatch(_mirror);
-        batch.Take(Response(50, isFragment: false, Put("a", 11)));
+        batch.Add(Response(50, isFragment: false, Put("a", 11)));
         Assert.Equal(new Revision(11), _mirror.Revision);
-        batch.Take(Response(50, isFragment: false));
+        batch.Add(Response(50, isFragment: false));
         Assert.Equal(new Revision(50), _mirror.Revision);
         Assert.Equal(1, _mirror.View.Value.At(new Revision(30))!.KeyCount);
         Assert.Equal(0, _mirror.View.Value.At(new Revision(10))!.KeyCount);
     }
 
     [Fact]
-    public void Events_that_are_known_already_are_passed_over()
+    public void Duplicate_events_are_ignored()
     {
         var batch = new WatchBatch(_mirror);
-        batch.Take(Response(11, isFragment: false, Put("a", 11)));
-        batch.Take(Response(11, isFragment: false, Put("a", 11)));
+        batch.Add(Response(11, isFragment: false, Put("a", 11)));
+        batch.Add(Response(11, isFragment: false, Put("a", 11)));
         Assert.Equal(1, _mirror.View.Value.Get("a"u8)!.Version);
     }
 
@@ -56,17 +56,17 @@ public sealed class WatchBatchTests
     [InlineData("3.5.8", true)]
     [InlineData("3.6.0-rc.1", true)]
     [InlineData("nonsense", false)]
-    public void Progress_is_trusted_from_the_versions_on_that_tell_it_in_order(string version, bool isTrusted) =>
-        Assert.Equal(isTrusted, EtcdVersion.TellsProgressInOrder(version));
+    public void Progress_is_trusted_only_from_versions_that_send_it_in_order(string version, bool isTrusted) =>
+        Assert.Equal(isTrusted, EtcdVersion.SendsProgressInOrder(version));
 
     [Fact]
-    public void A_batch_is_cut_where_a_transaction_touches_what_an_earlier_one_does_and_around_ranges()
+    public void A_batch_is_split_at_overlapping_keys_and_around_ranges()
     {
         ImmutableArray<Transaction> batch = [
             PutOf("a"), PutOf("b"), PutOf("a"), new([], [new Operation.Delete("x"u8.ToArray(), "y"u8.ToArray())], []),
             PutOf("c"), PutOf("d")];
-        Assert.Equal([0..2, 2..3, 3..4, 4..6], BatchWaves.Of(batch));
-        Assert.Empty(BatchWaves.Of([]));
+        Assert.Equal([0..2, 2..3, 3..4, 4..6], BatchPartitioner.Of(batch));
+        Assert.Empty(BatchPartitioner.Of([]));
     }
 
     private static Transaction PutOf(string key) =>
@@ -76,7 +76,7 @@ public sealed class WatchBatchTests
     {
         Kv = new KeyValue
         {
-            Key = Layout.InEtcd(Encoding.UTF8.GetBytes(key)),
+            Key = Layout.ToEtcdKey(Encoding.UTF8.GetBytes(key)),
             Value = ByteString.CopyFromUtf8("v"),
             CreateRevision = revision,
             ModRevision = revision,

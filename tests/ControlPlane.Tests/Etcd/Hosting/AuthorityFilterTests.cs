@@ -38,7 +38,7 @@ public sealed class AuthorityFilterTests
     }
 
     [Fact]
-    public async Task What_is_no_header_block_passes_as_it_is()
+    public async Task Anything_but_a_header_block_passes_unchanged()
     {
         byte[] all = [
             .. Opening, .. Frame(1, 4, [0x41, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF]), .. Frame(1, 0, [0x41]), 1, 2];
@@ -46,17 +46,17 @@ public sealed class AuthorityFilterTests
     }
 
     [Fact]
-    public async Task A_frame_that_is_longer_than_allowed_is_not_collected()
+    public async Task An_oversized_frame_is_not_buffered()
     {
         var pipe = new Pipe();
         var filter = new AuthorityFilter(pipe.Reader);
         byte[] head = [0, 0x40, 1, 1, 4, 0, 0, 0, 1, 0x41];
         await pipe.Writer.WriteAsync((byte[])[.. Opening, .. head]);
 
-        using var patience = new CancellationTokenSource(Face.Deadline);
+        using var timeout = new CancellationTokenSource(TestEndpoint.Deadline);
         for (var left = Opening.Length + head.Length; left > 0;)
         {
-            var read = await filter.ReadAsync(patience.Token);
+            var read = await filter.ReadAsync(timeout.Token);
             left -= (int)read.Buffer.Length;
             filter.AdvanceTo(read.Buffer.End);
         }
@@ -68,7 +68,7 @@ public sealed class AuthorityFilterTests
     private static byte[] Frame(byte kind, byte flags, byte[] content) =>
         [0, (byte)(content.Length >> 8), (byte)content.Length, kind, flags, 0, 0, 0, 1, .. content];
 
-    private static async Task<byte[]> PassAsync(params byte[][] pieces)
+    private static async Task<byte[]> PassAsync(params byte[][] chunks)
     {
         var pipe = new Pipe();
         var filter = new AuthorityFilter(pipe.Reader);
@@ -85,14 +85,14 @@ public sealed class AuthorityFilterTests
                 if (read.IsCompleted && taken.Length == read.Buffer.Length) return;
             }
         });
-        foreach (var piece in pieces)
+        foreach (var piece in chunks)
         {
             await pipe.Writer.WriteAsync(piece);
             await Task.Yield();
         }
 
         await pipe.Writer.CompleteAsync();
-        await reading.WaitAsync(Face.Deadline);
+        await reading.WaitAsync(TestEndpoint.Deadline);
         return [.. passed];
     }
 }

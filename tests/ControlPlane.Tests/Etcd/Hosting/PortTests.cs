@@ -10,7 +10,7 @@ using ControlPlane.Replica;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Microsoft.Extensions.Time.Testing;
-using static ControlPlane.Tests.Etcd.Face;
+using static ControlPlane.Tests.Etcd.TestEndpoint;
 
 namespace ControlPlane.Tests.Etcd.Hosting;
 
@@ -23,10 +23,10 @@ public sealed class PortTests
     [InlineData("/readyz", "ok")]
     [InlineData("/version", "\"etcdserver\":\"3.5.")]
     [InlineData("/metrics", "\nprocess_resident_memory_bytes ")]
-    public async Task Plain_http_is_answered_on_the_port_of_grpc(string path, string expected)
+    public async Task Plain_http_is_served_on_the_grpc_port(string path, string expected)
     {
-        await using var face = await StartAsync();
-        await face.PutAsync("a", "1");
+        await using var endpoint = await StartAsync();
+        await endpoint.PutAsync("a", "1");
         foreach (var version in new[] { HttpVersion.Version11, HttpVersion.Version20 })
         {
             using var client = new HttpClient
@@ -34,16 +34,16 @@ public sealed class PortTests
                 DefaultRequestVersion = version,
                 DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
             };
-            Assert.Contains(expected, await client.GetStringAsync(new Uri(face.Url, path)));
+            Assert.Contains(expected, await client.GetStringAsync(new Uri(endpoint.Url, path)));
         }
     }
 
     [Fact]
-    public async Task A_connection_whose_opening_comes_byte_by_byte_is_served_all_the_same()
+    public async Task A_preface_that_arrives_byte_by_byte_is_served()
     {
-        await using var face = await StartAsync();
+        await using var endpoint = await StartAsync();
         using var socket = new TcpClient { NoDelay = true };
-        await socket.ConnectAsync(IPAddress.Loopback, face.Url.Port);
+        await socket.ConnectAsync(IPAddress.Loopback, endpoint.Url.Port);
         var stream = socket.GetStream();
         foreach (var one in "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\u0004\0\0\0\0\0"u8.ToArray())
         {
@@ -55,7 +55,7 @@ public sealed class PortTests
         Assert.Equal(4, header[3]); // A SETTINGS frame, so this is HTTP/2.
 
         using var plain = new TcpClient { NoDelay = true };
-        await plain.ConnectAsync(IPAddress.Loopback, face.Url.Port);
+        await plain.ConnectAsync(IPAddress.Loopback, endpoint.Url.Port);
         foreach (var one in "PUT /version HTTP/1.1\r\nHost: x\r\nContent-Length: 0\r\n\r\n"u8.ToArray())
         {
             await plain.GetStream().WriteAsync(new[] { one });
@@ -68,12 +68,12 @@ public sealed class PortTests
     [Theory]
     [InlineData("")]
     [InlineData("PRI * HT")]
-    public async Task A_connection_that_does_not_say_what_it_speaks_is_closed(string opening)
+    public async Task A_connection_without_a_complete_preface_times_out(string opening)
     {
         var time = new FakeTimeProvider();
-        await using var face = await StartAsync(options => options with { TimeProvider = time });
+        await using var endpoint = await StartAsync(options => options with { TimeProvider = time });
         using var socket = new TcpClient { NoDelay = true };
-        await socket.ConnectAsync(IPAddress.Loopback, face.Url.Port);
+        await socket.ConnectAsync(IPAddress.Loopback, endpoint.Url.Port);
         await socket.GetStream().WriteAsync(Encoding.ASCII.GetBytes(opening));
         var closed = EndAsync(socket.GetStream());
         // The server may accept the connection only after some of that time has passed.
@@ -100,9 +100,10 @@ public sealed class PortTests
     [Fact]
     public async Task A_taken_port_is_an_error_and_nothing_is_left_running()
     {
-        await using var face = await StartAsync();
+        await using var endpoint = await StartAsync();
         await Assert.ThrowsAsync<IOException>(
-            () => StartAsync(options => options with { Listen = new IPEndPoint(IPAddress.Loopback, face.Url.Port) }));
+            () =>
+                StartAsync(options => options with { Listen = new IPEndPoint(IPAddress.Loopback, endpoint.Url.Port) }));
     }
 
     [Fact]

@@ -3,7 +3,7 @@ using ControlPlane.Etcd.Leases;
 using ControlPlane.Etcd.Protocol;
 using ControlPlane.Store;
 using Grpc.Core;
-using static ControlPlane.Tests.Etcd.Face;
+using static ControlPlane.Tests.Etcd.TestEndpoint;
 
 namespace ControlPlane.Tests.Etcd.Leases;
 
@@ -11,80 +11,80 @@ namespace ControlPlane.Tests.Etcd.Leases;
 public sealed class RenewalStreamTests : IDisposable
 {
     private readonly Channel<LeaseKeepAliveRequest> _requests = Channel.CreateUnbounded<LeaseKeepAliveRequest>();
-    private readonly Channel<long> _answers = Channel.CreateUnbounded<long>();
+    private readonly Channel<long> _responses = Channel.CreateUnbounded<long>();
     private readonly Channel<Renewal> _renewals = Channel.CreateUnbounded<Renewal>();
     private readonly CancellationTokenSource _ending = new(Deadline);
 
     public void Dispose() => _ending.Dispose();
 
     [Fact]
-    public async Task Renewals_of_one_stream_are_under_way_together_and_answered_in_order()
+    public async Task Renewals_of_one_stream_run_concurrently_and_respond_in_order()
     {
         var running = RunAsync();
-        Ask(1, 2, 3);
+        Send(1, 2, 3);
         var renewals = new[] { await NextAsync(), await NextAsync(), await NextAsync() };
 
-        foreach (var renewal in renewals.Reverse()) renewal.End();
+        foreach (var renewal in renewals.Reverse()) renewal.Complete();
         _requests.Writer.Complete();
         await running;
 
-        Assert.Equal([1, 2, 3], await AnswersAsync());
+        Assert.Equal([1, 2, 3], await ResponsesAsync());
     }
 
     [Fact]
-    public async Task A_client_that_asks_for_more_than_the_bound_is_read_on_when_a_renewal_ends()
+    public async Task Reading_pauses_at_the_in_flight_limit_until_a_renewal_completes()
     {
         var running = RunAsync();
-        Ask([.. Enumerable.Range(1, RenewalStream.OpenMax + 1).Select(id => (long)id)]);
+        Send([.. Enumerable.Range(1, RenewalStream.InFlightMax + 1).Select(id => (long)id)]);
         var open = new Queue<Renewal>();
-        while (open.Count < RenewalStream.OpenMax) open.Enqueue(await NextAsync());
+        while (open.Count < RenewalStream.InFlightMax) open.Enqueue(await NextAsync());
         Assert.False(_renewals.Reader.TryRead(out _));
 
-        open.Dequeue().End();
-        (await NextAsync()).End();
-        foreach (var renewal in open) renewal.End();
+        open.Dequeue().Complete();
+        (await NextAsync()).Complete();
+        foreach (var renewal in open) renewal.Complete();
         _requests.Writer.Complete();
         await running;
 
-        Assert.Equal(RenewalStream.OpenMax + 1, (await AnswersAsync()).Count);
+        Assert.Equal(RenewalStream.InFlightMax + 1, (await ResponsesAsync()).Count);
     }
 
     [Fact]
-    public async Task The_client_hears_why_a_renewal_failed()
+    public async Task A_failed_renewal_is_reported_to_the_client()
     {
         var running = RunAsync();
-        Ask(1, 2);
-        (await NextAsync()).Answer.SetException(new RpcException(new Status(StatusCode.Unavailable, "no leader")));
+        Send(1, 2);
+        (await NextAsync()).Response.SetException(new RpcException(new Status(StatusCode.Unavailable, "no leader")));
 
         Assert.Equal("no leader", (await Assert.ThrowsAsync<RpcException>(() => running)).Status.Detail);
     }
 
     private Task RunAsync() =>
-        RenewalStream.RunAsync(new Requests(_requests.Reader), new Answers(_answers.Writer), lease =>
+        RenewalStream.RunAsync(new Requests(_requests.Reader), new Responses(_responses.Writer), lease =>
     {
         var renewal = new Renewal(
             lease,
             new TaskCompletionSource<LeaseKeepAliveResponse>(TaskCreationOptions.RunContinuationsAsynchronously));
         Assert.True(_renewals.Writer.TryWrite(renewal));
-        return renewal.Answer.Task;
+        return renewal.Response.Task;
     }, _ending);
 
-    private void Ask(params long[] leases)
+    private void Send(params long[] leases)
     {
         foreach (var lease in leases) Assert.True(_requests.Writer.TryWrite(new LeaseKeepAliveRequest { ID = lease }));
     }
 
     private ValueTask<Renewal> NextAsync() => _renewals.Reader.ReadAsync(_ending.Token);
 
-    private async Task<List<long>> AnswersAsync()
+    private async Task<List<long>> ResponsesAsync()
     {
-        _answers.Writer.Complete();
-        return await _answers.Reader.ReadAllAsync(_ending.Token).ToListAsync(_ending.Token);
+        _responses.Writer.Complete();
+        return await _responses.Reader.ReadAllAsync(_ending.Token).ToListAsync(_ending.Token);
     }
 
-    private sealed record Renewal(LeaseId Lease, TaskCompletionSource<LeaseKeepAliveResponse> Answer)
+    private sealed record Renewal(LeaseId Lease, TaskCompletionSource<LeaseKeepAliveResponse> Response)
     {
-        public void End() => Answer.SetResult(new LeaseKeepAliveResponse { ID = Lease.Value });
+        public void Complete() => Response.SetResult(new LeaseKeepAliveResponse { ID = Lease.Value });
     }
 
     private sealed class Requests(
@@ -100,10 +100,10 @@ public sealed class RenewalStreamTests : IDisposable
         }
     }
 
-    private sealed class Answers(ChannelWriter<long> answers) : IServerStreamWriter<LeaseKeepAliveResponse>
+    private sealed class Responses(ChannelWriter<long> responses) : IServerStreamWriter<LeaseKeepAliveResponse>
     {
         public WriteOptions? WriteOptions { get; set; }
 
-        public async Task WriteAsync(LeaseKeepAliveResponse message) => await answers.WriteAsync(message.ID);
+        public async Task WriteAsync(LeaseKeepAliveResponse message) => await responses.WriteAsync(message.ID);
     }
 }

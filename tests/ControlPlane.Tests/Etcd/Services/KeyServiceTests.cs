@@ -1,7 +1,7 @@
 using ControlPlane.Etcd.Protocol;
 using Google.Protobuf;
 using Grpc.Core;
-using static ControlPlane.Tests.Etcd.Face;
+using static ControlPlane.Tests.Etcd.TestEndpoint;
 
 namespace ControlPlane.Tests.Etcd.Services;
 
@@ -10,42 +10,43 @@ namespace ControlPlane.Tests.Etcd.Services;
 /// </summary>
 public sealed class KeyServiceTests : IAsyncLifetime
 {
-    private Face _face = null!;
+    private TestEndpoint _endpoint = null!;
 
-    public async ValueTask InitializeAsync() => _face = await StartAsync();
+    public async ValueTask InitializeAsync() => _endpoint = await StartAsync();
 
-    public ValueTask DisposeAsync() => _face.DisposeAsync();
+    public ValueTask DisposeAsync() => _endpoint.DisposeAsync();
 
     [Fact]
-    public async Task A_put_answers_with_its_revision_and_a_range_with_the_newest_even_of_the_past()
+    public async Task A_put_returns_its_revision_and_a_historical_range_returns_the_latest()
     {
-        Assert.Equal(1, await _face.PutAsync("a", "1"));
-        var second = await _face.Keys.PutAsync(new PutRequest { Key = Bytes("a"), Value = Bytes("2"), PrevKv = true });
+        Assert.Equal(1, await _endpoint.PutAsync("a", "1"));
+        var second = await _endpoint.Keys.PutAsync(
+            new PutRequest { Key = Bytes("a"), Value = Bytes("2"), PrevKv = true });
         Assert.Equal((2, "1"), (second.Header.Revision, second.PrevKv.Value.ToStringUtf8()));
 
-        var past = await _face.Keys.RangeAsync(new RangeRequest { Key = Bytes("a"), Revision = 1 });
+        var past = await _endpoint.Keys.RangeAsync(new RangeRequest { Key = Bytes("a"), Revision = 1 });
 
         Assert.Equal((2, "a=1", 1), (past.Header.Revision, Line(past.Kvs), past.Count));
         Assert.Equal(
             (1L, 2L, 2L),
-            (await _face.Keys.RangeAsync(new RangeRequest { Key = Bytes("a") })).Kvs.Select(
+            (await _endpoint.Keys.RangeAsync(new RangeRequest { Key = Bytes("a") })).Kvs.Select(
                 record => (record.CreateRevision, record.ModRevision, record.Version)).Single());
     }
 
     [Fact]
-    public async Task A_range_counts_what_its_limit_leaves_out()
+    public async Task A_range_count_ignores_the_limit()
     {
-        foreach (var key in new[] { "a", "b", "c", "d" }) await _face.PutAsync(key, key.ToUpperInvariant());
+        foreach (var key in new[] { "a", "b", "c", "d" }) await _endpoint.PutAsync(key, key.ToUpperInvariant());
 
-        var limited = await _face.Keys.RangeAsync(
+        var limited = await _endpoint.Keys.RangeAsync(
             new RangeRequest { Key = Bytes("b"), RangeEnd = ByteString.CopyFrom(0), Limit = 2 });
         Assert.Equal(("b=B c=C", true, 3), (Line(limited.Kvs), limited.More, limited.Count));
 
-        var exact = await _face.Keys.RangeAsync(
+        var exact = await _endpoint.Keys.RangeAsync(
             new RangeRequest { Key = Bytes("b"), RangeEnd = Bytes("d"), Limit = 2, KeysOnly = true });
         Assert.Equal(("b= c=", false, 2), (Line(exact.Kvs), exact.More, exact.Count));
 
-        var counted = await _face.Keys.RangeAsync(
+        var counted = await _endpoint.Keys.RangeAsync(
             new RangeRequest { Key = Bytes("b"), RangeEnd = ByteString.CopyFrom(0), CountOnly = true, Limit = 1 });
         Assert.Equal(("", false, 3), (Line(counted.Kvs), counted.More, counted.Count));
     }
@@ -56,15 +57,15 @@ public sealed class KeyServiceTests : IAsyncLifetime
     [InlineData(RangeRequest.Types.SortTarget.Version, RangeRequest.Types.SortOrder.Descend, "c a b")]
     [InlineData(RangeRequest.Types.SortTarget.Create, RangeRequest.Types.SortOrder.Descend, "d c b")]
     [InlineData(RangeRequest.Types.SortTarget.Mod, RangeRequest.Types.SortOrder.None, "a b d")]
-    public async Task A_range_is_sorted_before_it_is_cut(
+    public async Task A_range_is_sorted_before_the_limit_applies(
         RangeRequest.Types.SortTarget target, RangeRequest.Types.SortOrder order, string expected)
     {
         foreach (var (key, value) in new[] { ("a", "9"), ("b", "8"), ("c", "0"), ("d", "1"), ("c", "7") })
         {
-            await _face.PutAsync(key, value);
+            await _endpoint.PutAsync(key, value);
         }
 
-        var answer = await _face.Keys.RangeAsync(
+        var response = await _endpoint.Keys.RangeAsync(
             new RangeRequest
             {
                 Key = Bytes("a"),
@@ -76,7 +77,8 @@ public sealed class KeyServiceTests : IAsyncLifetime
 
         Assert.Equal(
             (expected, true, 4),
-            (string.Join(' ', answer.Kvs.Select(record => record.Key.ToStringUtf8())), answer.More, answer.Count));
+            (string.Join(' ', response.Kvs.Select(record => record.Key.ToStringUtf8())),
+                response.More, response.Count));
     }
 
     [Fact]
@@ -84,23 +86,23 @@ public sealed class KeyServiceTests : IAsyncLifetime
     {
         foreach (var (key, value) in new[] { ("a", "1"), ("b", "2"), ("c", "3"), ("a", "4") })
         {
-            await _face.PutAsync(key, value);
+            await _endpoint.PutAsync(key, value);
         }
 
         var request = From("a");
         (request.MinModRevision, request.MaxModRevision) = (3, 4);
-        Assert.Equal("a=4 c=3", Line((await _face.Keys.RangeAsync(request)).Kvs));
+        Assert.Equal("a=4 c=3", Line((await _endpoint.Keys.RangeAsync(request)).Kvs));
 
         request = From("a");
         (request.MaxCreateRevision, request.Limit) = (2, 1);
-        var answer = await _face.Keys.RangeAsync(request);
-        Assert.Equal(("a=4", true, 3), (Line(answer.Kvs), answer.More, answer.Count));
+        var response = await _endpoint.Keys.RangeAsync(request);
+        Assert.Equal(("a=4", true, 3), (Line(response.Kvs), response.More, response.Count));
     }
 
     [Fact]
     public async Task A_transaction_compares_values_only_of_keys_that_exist()
     {
-        await _face.PutAsync("a", "");
+        await _endpoint.PutAsync("a", "");
         Assert.True(
             await SucceedsAsync(
                 new Compare
@@ -141,9 +143,9 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_transaction_answers_every_operation_nested_ones_too()
+    public async Task A_transaction_returns_a_result_for_every_operation_including_nested_ones()
     {
-        await _face.PutAsync("a", "1");
+        await _endpoint.PutAsync("a", "1");
         var nested = new TxnRequest { Success = { Get(new RangeRequest { Key = Bytes("a") }), Put("c", "3") } };
         var request = new TxnRequest
         {
@@ -156,123 +158,125 @@ public sealed class KeyServiceTests : IAsyncLifetime
             },
         };
 
-        var answer = await _face.Keys.TxnAsync(request);
+        var response = await _endpoint.Keys.TxnAsync(request);
 
-        Assert.Equal((2, true), (answer.Header.Revision, answer.Succeeded));
+        Assert.Equal((2, true), (response.Header.Revision, response.Succeeded));
         Assert.Equal(
             (1, "a=1"),
-            (answer.Responses[0].ResponseRange.Header.Revision, Line(answer.Responses[0].ResponseRange.Kvs)));
-        Assert.Equal(2, answer.Responses[1].ResponsePut.Header.Revision);
-        Assert.Equal("a=1", Line(answer.Responses[2].ResponseTxn.Responses[0].ResponseRange.Kvs));
-        Assert.Equal(1, answer.Responses[3].ResponseRange.Count);
-        Assert.Equal("a=1 b=2 c=3", Line((await _face.Keys.RangeAsync(From("a"))).Kvs));
+            (response.Responses[0].ResponseRange.Header.Revision, Line(response.Responses[0].ResponseRange.Kvs)));
+        Assert.Equal(2, response.Responses[1].ResponsePut.Header.Revision);
+        Assert.Equal("a=1", Line(response.Responses[2].ResponseTxn.Responses[0].ResponseRange.Kvs));
+        Assert.Equal(1, response.Responses[3].ResponseRange.Count);
+        Assert.Equal("a=1 b=2 c=3", Line((await _endpoint.Keys.RangeAsync(From("a"))).Kvs));
     }
 
     [Fact]
-    public async Task A_delete_tells_what_it_deleted_and_one_that_deletes_nothing_makes_no_revision()
+    public async Task A_delete_returns_the_deleted_keys_and_an_empty_one_creates_no_revision()
     {
-        await _face.PutAsync("a", "1");
-        await _face.PutAsync("b", "2");
-        var answer = await _face.Keys.DeleteRangeAsync(
+        await _endpoint.PutAsync("a", "1");
+        await _endpoint.PutAsync("b", "2");
+        var response = await _endpoint.Keys.DeleteRangeAsync(
             new DeleteRangeRequest { Key = Bytes("a"), RangeEnd = ByteString.CopyFrom(0), PrevKv = true });
-        Assert.Equal((3, 2, "a=1 b=2"), (answer.Header.Revision, answer.Deleted, Line(answer.PrevKvs)));
-        Assert.Equal(3, await _face.DeleteAsync("a"));
+        Assert.Equal((3, 2, "a=1 b=2"), (response.Header.Revision, response.Deleted, Line(response.PrevKvs)));
+        Assert.Equal(3, await _endpoint.DeleteAsync("a"));
     }
 
     [Fact]
     public async Task A_large_list_and_a_large_value_arrive_whole()
     {
         var large = new string('x', 1 << 20);
-        await _face.PutAsync("a", large);
+        await _endpoint.PutAsync("a", large);
         for (var number = 0; number < 300; number++)
         {
-            await _face.PutDirectAsync($"k{number:d4}", new string('y', number * 20));
+            await _endpoint.PutDirectAsync($"k{number:d4}", new string('y', number * 20));
         }
 
-        var answer = await _face.Keys.RangeAsync(From("a"));
+        var response = await _endpoint.Keys.RangeAsync(From("a"));
 
-        Assert.Equal(301, answer.Kvs.Count);
-        Assert.Equal(large, answer.Kvs[0].Value.ToStringUtf8());
+        Assert.Equal(301, response.Kvs.Count);
+        Assert.Equal(large, response.Kvs[0].Value.ToStringUtf8());
         Assert.Equal(
             Enumerable.Range(0, 300).Select(number => number * 20),
-            answer.Kvs.Skip(1).Select(record => record.Value.Length));
+            response.Kvs.Skip(1).Select(record => record.Value.Length));
         var merged = new RangeResponse();
-        await foreach (var part in _face.Keys.RangeStream(From("a")).ResponseStream.ReadAllAsync())
+        await foreach (var part in _endpoint.Keys.RangeStream(From("a")).ResponseStream.ReadAllAsync())
         {
             merged.MergeFrom(part.RangeResponse);
         }
 
-        Assert.Equal(answer, merged);
+        Assert.Equal(response, merged);
     }
 
     [Fact]
-    public async Task Refusals_have_the_protocols_codes_and_texts()
+    public async Task Errors_have_etcds_codes_and_messages()
     {
-        await _face.PutAsync("a", "1");
-        await RefusedAsync(
-            StatusCode.InvalidArgument, "etcdserver: key is not provided", () => _face.PutAsync("", "1"));
-        await RefusedAsync(
+        await _endpoint.PutAsync("a", "1");
+        await RejectedAsync(
+            StatusCode.InvalidArgument, "etcdserver: key is not provided", () => _endpoint.PutAsync("", "1"));
+        await RejectedAsync(
             StatusCode.InvalidArgument, "etcdserver: key not found",
-            async () => await _face.Keys.PutAsync(new PutRequest { Key = Bytes("b"), IgnoreValue = true }));
-        await RefusedAsync(
+            async () => await _endpoint.Keys.PutAsync(new PutRequest { Key = Bytes("b"), IgnoreValue = true }));
+        await RejectedAsync(
             StatusCode.InvalidArgument, "etcdserver: value is provided",
             async () =>
-                await _face.Keys.PutAsync(new PutRequest { Key = Bytes("a"), Value = Bytes("2"), IgnoreValue = true }));
-        await RefusedAsync(
+                await _endpoint.Keys.PutAsync(
+                    new PutRequest { Key = Bytes("a"), Value = Bytes("2"), IgnoreValue = true }));
+        await RejectedAsync(
             StatusCode.InvalidArgument, "etcdserver: lease is provided",
-            async () => await _face.Keys.PutAsync(new PutRequest { Key = Bytes("a"), Lease = 1, IgnoreLease = true }));
-        await RefusedAsync(
-            StatusCode.NotFound, "etcdserver: requested lease not found", () => _face.PutAsync("a", "1", lease: 7));
-        await RefusedAsync(
+            async () =>
+                await _endpoint.Keys.PutAsync(new PutRequest { Key = Bytes("a"), Lease = 1, IgnoreLease = true }));
+        await RejectedAsync(
+            StatusCode.NotFound, "etcdserver: requested lease not found", () => _endpoint.PutAsync("a", "1", lease: 7));
+        await RejectedAsync(
             StatusCode.InvalidArgument, "etcdserver: request is too large",
-            () => _face.PutAsync("a", new string('x', 3 << 19)));
-        await RefusedAsync(
+            () => _endpoint.PutAsync("a", new string('x', 3 << 19)));
+        await RejectedAsync(
             StatusCode.OutOfRange, "etcdserver: mvcc: required revision is a future revision",
-            async () => await _face.Keys.RangeAsync(new RangeRequest { Key = Bytes("a"), Revision = 9 }));
-        await RefusedAsync(
+            async () => await _endpoint.Keys.RangeAsync(new RangeRequest { Key = Bytes("a"), Revision = 9 }));
+        await RejectedAsync(
             StatusCode.InvalidArgument, "etcdserver: invalid sort option",
-            async () => await _face.Keys.RangeAsync(
+            async () => await _endpoint.Keys.RangeAsync(
                 new RangeRequest { Key = Bytes("a"), SortOrder = (RangeRequest.Types.SortOrder)9 }));
-        await RefusedAsync(
+        await RejectedAsync(
             StatusCode.InvalidArgument, "etcdserver: duplicate key given in txn request",
-            async () => await _face.Keys.TxnAsync(new TxnRequest { Success = { Put("a", "1"), Put("a", "2") } }));
+            async () => await _endpoint.Keys.TxnAsync(new TxnRequest { Success = { Put("a", "1"), Put("a", "2") } }));
         var many = new TxnRequest();
         for (var number = 0; number < 129; number++) many.Failure.Add(Put($"{number}", ""));
-        await RefusedAsync(
+        await RejectedAsync(
             StatusCode.InvalidArgument, "etcdserver: too many operations in txn request",
-            async () => await _face.Keys.TxnAsync(many));
+            async () => await _endpoint.Keys.TxnAsync(many));
     }
 
     [Fact]
-    public async Task A_compaction_is_refused_twice_and_ahead_of_time_and_closes_the_past()
+    public async Task Compaction_rejects_repeated_and_future_revisions_and_discards_history()
     {
-        foreach (var value in new[] { "1", "2", "3" }) await _face.PutAsync("a", value);
-        await _face.Keys.CompactAsync(new CompactionRequest { Revision = 2 });
+        foreach (var value in new[] { "1", "2", "3" }) await _endpoint.PutAsync("a", value);
+        await _endpoint.Keys.CompactAsync(new CompactionRequest { Revision = 2 });
 
         Assert.Equal(
-            "a=2", Line((await _face.Keys.RangeAsync(new RangeRequest { Key = Bytes("a"), Revision = 2 })).Kvs));
+            "a=2", Line((await _endpoint.Keys.RangeAsync(new RangeRequest { Key = Bytes("a"), Revision = 2 })).Kvs));
         const string compacted = "etcdserver: mvcc: required revision has been compacted";
-        await RefusedAsync(
+        await RejectedAsync(
             StatusCode.OutOfRange, compacted,
-            async () => await _face.Keys.RangeAsync(new RangeRequest { Key = Bytes("a"), Revision = 1 }));
-        await RefusedAsync(
+            async () => await _endpoint.Keys.RangeAsync(new RangeRequest { Key = Bytes("a"), Revision = 1 }));
+        await RejectedAsync(
             StatusCode.OutOfRange, compacted,
-            async () => await _face.Keys.CompactAsync(new CompactionRequest { Revision = 2 }));
-        await RefusedAsync(
+            async () => await _endpoint.Keys.CompactAsync(new CompactionRequest { Revision = 2 }));
+        await RejectedAsync(
             StatusCode.OutOfRange, compacted,
-            async () => await _face.Keys.TxnAsync(
+            async () => await _endpoint.Keys.TxnAsync(
                 new TxnRequest
                 {
                     Success = { Put("b", "1"), Get(new RangeRequest { Key = Bytes("a"), Revision = 1 }) },
                 }));
-        await RefusedAsync(
+        await RejectedAsync(
             StatusCode.OutOfRange, "etcdserver: mvcc: required revision is a future revision",
-            async () => await _face.Keys.CompactAsync(new CompactionRequest { Revision = 4 }));
-        Assert.Equal(3, _face.Store.Latest.Revision.Value);
+            async () => await _endpoint.Keys.CompactAsync(new CompactionRequest { Revision = 4 }));
+        Assert.Equal(3, _endpoint.Store.Latest.Revision.Value);
     }
 
     private async Task<bool> SucceedsAsync(Compare compare) =>
-        (await _face.Keys.TxnAsync(new TxnRequest { Compare = { compare } })).Succeeded;
+        (await _endpoint.Keys.TxnAsync(new TxnRequest { Compare = { compare } })).Succeeded;
 
     private static RequestOp Put(string key, string value) => new()
     {

@@ -4,7 +4,7 @@ using ControlPlane.Store.Commands;
 using ControlPlane.Store.States;
 using Google.Protobuf;
 using Microsoft.Extensions.Time.Testing;
-using static ControlPlane.Tests.Etcd.Face;
+using static ControlPlane.Tests.Etcd.TestEndpoint;
 using WatchCall = Grpc.Core.AsyncDuplexStreamingCall<ControlPlane.Etcd.Protocol.WatchRequest, ControlPlane.Etcd.Protocol.WatchResponse>;
 
 namespace ControlPlane.Tests.Etcd.Watches;
@@ -13,40 +13,40 @@ public sealed class WatchTests : IAsyncLifetime
 {
     private readonly FakeTimeProvider _time = new();
     private readonly CancellationTokenSource _deadline = new(Deadline);
-    private Face _face = null!;
+    private TestEndpoint _endpoint = null!;
 
     public async ValueTask InitializeAsync() =>
-        _face = await StartAsync(options => options with { TimeProvider = _time });
+        _endpoint = await StartAsync(options => options with { TimeProvider = _time });
 
     public async ValueTask DisposeAsync()
     {
-        await _face.DisposeAsync();
+        await _endpoint.DisposeAsync();
         _deadline.Dispose();
     }
 
     [Fact]
     public async Task A_watch_sees_what_happens_after_it_was_created_and_a_deletion_without_value()
     {
-        await _face.PutAsync("a", "0");
-        using var call = _face.Watches.Watch();
+        await _endpoint.PutAsync("a", "0");
+        using var call = _endpoint.Watches.Watch();
         Assert.Equal((1, 0), await CreateAsync(call, new WatchCreateRequest { Key = Bytes("a"), PrevKv = true }));
 
-        await _face.PutAsync("a", "1");
-        await _face.PutAsync("b", "unwatched");
-        await _face.DeleteAsync("a");
+        await _endpoint.PutAsync("a", "1");
+        await _endpoint.PutAsync("b", "unwatched");
+        await _endpoint.DeleteAsync("a");
 
         Assert.Equal(["put a=1 @2 was 0", "delete a @4 was 1"], await EventsAsync(call, 2));
     }
 
     [Fact]
-    public async Task A_watch_from_the_past_reads_on_into_the_present_without_gap_or_repeat()
+    public async Task A_historical_watch_catches_up_without_gaps_or_duplicates()
     {
-        for (var number = 1; number <= 1500; number++) await _face.PutDirectAsync("a", $"{number}");
-        using var call = _face.Watches.Watch();
+        for (var number = 1; number <= 1500; number++) await _endpoint.PutDirectAsync("a", $"{number}");
+        using var call = _endpoint.Watches.Watch();
         await CreateAsync(call, new WatchCreateRequest { Key = Bytes("a"), StartRevision = 1 });
         var writing = Task.Run(async () =>
         {
-            for (var number = 1501; number <= 2000; number++) await _face.PutDirectAsync("a", $"{number}");
+            for (var number = 1501; number <= 2000; number++) await _endpoint.PutDirectAsync("a", $"{number}");
         });
 
         Assert.Equal(
@@ -55,18 +55,18 @@ public sealed class WatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_watch_of_the_future_begins_there()
+    public async Task A_watch_can_start_at_a_future_revision()
     {
-        using var call = _face.Watches.Watch();
+        using var call = _endpoint.Watches.Watch();
         await CreateAsync(call, new WatchCreateRequest { Key = Bytes("a"), StartRevision = 3 });
-        foreach (var value in new[] { "1", "2", "3" }) await _face.PutAsync("a", value);
+        foreach (var value in new[] { "1", "2", "3" }) await _endpoint.PutAsync("a", value);
         Assert.Equal(["put a=3 @3"], await EventsAsync(call, 1));
     }
 
     [Fact]
     public async Task Several_watches_share_a_stream_and_each_has_its_filters()
     {
-        using var call = _face.Watches.Watch();
+        using var call = _endpoint.Watches.Watch();
         Assert.Equal(
             0,
             (await CreateAsync(
@@ -89,10 +89,10 @@ public sealed class WatchTests : IAsyncLifetime
                     })).Id);
         Assert.Equal(1, (await CreateAsync(call, new WatchCreateRequest { Key = Bytes("z") })).Id);
 
-        await _face.PutAsync("a", "1");
-        await _face.PutAsync("b", "2");
-        await _face.DeleteAsync("a");
-        await _face.PutAsync("z", "end");
+        await _endpoint.PutAsync("a", "1");
+        await _endpoint.PutAsync("b", "2");
+        await _endpoint.DeleteAsync("a");
+        await _endpoint.PutAsync("z", "end");
 
         var seen = new Dictionary<long, List<string>> { [0] = [], [7] = [], [1] = [] };
         while (seen.Values.Sum(events => events.Count) < 4)
@@ -107,12 +107,12 @@ public sealed class WatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task All_events_of_a_revision_come_in_one_response_unless_fragments_are_taken()
+    public async Task A_revision_is_sent_in_one_response_unless_fragments_are_allowed()
     {
-        using var whole = _face.Watches.Watch();
+        using var whole = _endpoint.Watches.Watch();
         await CreateAsync(
             whole, new WatchCreateRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) });
-        using var split = _face.Watches.Watch();
+        using var split = _endpoint.Watches.Watch();
         await CreateAsync(
             split,
             new WatchCreateRequest
@@ -124,7 +124,8 @@ public sealed class WatchTests : IAsyncLifetime
         var large = new ReadOnlyMemory<byte>(new byte[1 << 20]);
         Operation Put(string key) => new Operation.Put(Bytes(key).Memory, large, LeaseId.None);
 
-        await _face.Store.ProposeAsync(new Transaction([], [Put("a"), Put("b"), Put("c")], []), CancellationToken.None);
+        await _endpoint.Store.ProposeAsync(
+            new Transaction([], [Put("a"), Put("b"), Put("c")], []), CancellationToken.None);
 
         var response = await NextAsync(whole);
         Assert.Equal((3, false), (response.Events.Count, response.Fragment));
@@ -137,9 +138,9 @@ public sealed class WatchTests : IAsyncLifetime
     [Fact]
     public async Task A_watch_that_starts_below_the_floor_is_created_and_cancelled_with_the_floor()
     {
-        foreach (var value in new[] { "1", "2", "3" }) await _face.PutAsync("a", value);
-        await _face.Keys.CompactAsync(new CompactionRequest { Revision = 2 });
-        using var call = _face.Watches.Watch();
+        foreach (var value in new[] { "1", "2", "3" }) await _endpoint.PutAsync("a", value);
+        await _endpoint.Keys.CompactAsync(new CompactionRequest { Revision = 2 });
+        using var call = _endpoint.Watches.Watch();
 
         await CreateAsync(call, new WatchCreateRequest { Key = Bytes("a"), StartRevision = 1 });
         var cancelled = await NextAsync(call);
@@ -151,11 +152,11 @@ public sealed class WatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_member_that_begins_with_a_snapshot_admits_that_it_does_not_know_what_led_to_it()
+    public async Task A_member_restored_from_a_snapshot_reports_its_revision_as_compacted()
     {
-        await _face.PutAsync("a", "1");
-        await _face.DeleteAsync("a");
-        var view = _face.Store.Latest;
+        await _endpoint.PutAsync("a", "1");
+        await _endpoint.DeleteAsync("a");
+        var view = _endpoint.Store.Latest;
         await using var restored = await StartAsync(state: StoreState.Restore(view.Head, view.Range(default, null)));
         using var call = restored.Watches.Watch();
 
@@ -170,9 +171,9 @@ public sealed class WatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_cancelled_watch_is_told_so_and_sees_nothing_more()
+    public async Task A_canceled_watch_is_acknowledged_and_gets_no_more_events()
     {
-        using var call = _face.Watches.Watch();
+        using var call = _endpoint.Watches.Watch();
         await CreateAsync(call, new WatchCreateRequest { Key = Bytes("a") });
         await CreateAsync(call, new WatchCreateRequest { Key = Bytes("b") });
         await call.RequestStream.WriteAsync(
@@ -180,25 +181,25 @@ public sealed class WatchTests : IAsyncLifetime
         var cancelled = await NextAsync(call);
         Assert.Equal((0, true), (cancelled.WatchId, cancelled.Canceled));
 
-        await _face.PutAsync("a", "1");
-        await _face.PutAsync("b", "2");
+        await _endpoint.PutAsync("a", "1");
+        await _endpoint.PutAsync("b", "2");
 
         Assert.Equal(["put b=2 @2"], await EventsAsync(call, 1));
     }
 
     [Fact]
-    public async Task A_watch_of_nothing_and_one_with_a_taken_id_are_refused()
+    public async Task An_empty_range_and_a_duplicate_watch_id_are_rejected()
     {
-        using var call = _face.Watches.Watch();
+        using var call = _endpoint.Watches.Watch();
         await CreateAsync(call, new WatchCreateRequest { Key = Bytes("a"), WatchId = 5 });
         await call.RequestStream.WriteAsync(
             new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("b"), WatchId = 5 } });
-        Assert.Equal((-1, "mvcc: duplicate watch ID provided on the WatchStream"), await RefusalAsync());
+        Assert.Equal((-1, "mvcc: duplicate watch ID provided on the WatchStream"), await RejectionAsync());
         await call.RequestStream.WriteAsync(
             new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Bytes("b"), RangeEnd = Bytes("a") } });
-        Assert.Equal((-1, "mvcc: watcher range is empty"), await RefusalAsync());
+        Assert.Equal((-1, "mvcc: watcher range is empty"), await RejectionAsync());
 
-        async Task<(long, string)> RefusalAsync()
+        async Task<(long, string)> RejectionAsync()
         {
             var response = await NextAsync(call);
             Assert.True(response is { Created: true, Canceled: true });
@@ -207,11 +208,11 @@ public sealed class WatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Progress_asked_for_comes_after_every_event_up_to_its_revision()
+    public async Task Requested_progress_follows_every_event_up_to_its_revision()
     {
-        using var call = _face.Watches.Watch();
+        using var call = _endpoint.Watches.Watch();
         await CreateAsync(call, new WatchCreateRequest { Key = Bytes("a") });
-        for (var number = 1; number <= 50; number++) await _face.PutAsync(number % 2 == 0 ? "a" : "b", $"{number}");
+        for (var number = 1; number <= 50; number++) await _endpoint.PutAsync(number % 2 == 0 ? "a" : "b", $"{number}");
         await call.RequestStream.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
 
         long seen = 0;
@@ -224,12 +225,12 @@ public sealed class WatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_quiet_watch_that_wants_progress_is_told_of_it_now_and_then()
+    public async Task An_idle_watch_gets_periodic_progress_notifications()
     {
-        using var call = _face.Watches.Watch();
+        using var call = _endpoint.Watches.Watch();
         await CreateAsync(call, new WatchCreateRequest { Key = Bytes("a"), ProgressNotify = true });
-        await _face.PutAsync("b", "1");
-        await _face.PutAsync("a", "2");
+        await _endpoint.PutAsync("b", "1");
+        await _endpoint.PutAsync("a", "2");
         Assert.Equal(["put a=2 @2"], await EventsAsync(call, 1));
 
         _time.Advance(TimeSpan.FromMinutes(10)); // An event was sent in this interval, so there is no notification.
@@ -241,16 +242,16 @@ public sealed class WatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_reader_that_stops_reading_loses_nothing_and_holds_up_nobody()
+    public async Task A_stalled_reader_loses_no_events_and_blocks_no_other_watch()
     {
-        using var slow = _face.Watches.Watch();
+        using var slow = _endpoint.Watches.Watch();
         await CreateAsync(slow, new WatchCreateRequest { Key = Bytes("a") });
-        using var quick = _face.Watches.Watch();
+        using var quick = _endpoint.Watches.Watch();
         await CreateAsync(quick, new WatchCreateRequest { Key = Bytes("a") });
         const int count = 3000;
         var value = new string('x', 2000);
         var reading = EventsAsync(quick, count);
-        for (var number = 0; number < count; number++) await _face.PutDirectAsync("a", value);
+        for (var number = 0; number < count; number++) await _endpoint.PutDirectAsync("a", value);
 
         Assert.Equal(count, (await reading).Count);
         // 6 MB exceeds the flow-control windows and the pending events, so the rest is read from history.
@@ -259,12 +260,12 @@ public sealed class WatchTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_client_that_comes_back_to_a_silent_store_is_told_what_happened_before()
+    public async Task A_client_that_reconnects_to_an_idle_store_gets_the_earlier_events()
     {
-        foreach (var value in new[] { "1", "2", "3" }) await _face.PutAsync("a", value);
+        foreach (var value in new[] { "1", "2", "3" }) await _endpoint.PutAsync("a", value);
         for (var time = 0; time < 3; time++)
         {
-            using var call = _face.Watches.Watch();
+            using var call = _endpoint.Watches.Watch();
             await CreateAsync(call, new WatchCreateRequest { Key = Bytes("a"), StartRevision = 1 });
             Assert.Equal(["put a=1 @1", "put a=2 @2", "put a=3 @3"], await EventsAsync(call, 3));
         }
@@ -279,7 +280,7 @@ public sealed class WatchTests : IAsyncLifetime
         // Choose the key count so that the hub's batches end at varying positions. 20 watches keep the stream's loop
         // busy meanwhile.
         const int watches = 20, keys = 300;
-        using var call = _face.Watches.Watch();
+        using var call = _endpoint.Watches.Watch();
         for (var id = 1; id <= watches; id++)
         {
             await CreateAsync(call, new WatchCreateRequest { WatchId = id, Key = Bytes("k"), RangeEnd = Bytes("l") });
@@ -290,7 +291,7 @@ public sealed class WatchTests : IAsyncLifetime
             for (var number = 1; number <= transactions; number++)
             {
                 var value = Bytes($"{number}").Memory;
-                await _face.Store.ProposeAsync(
+                await _endpoint.Store.ProposeAsync(
                     new Transaction(
                         [],
                         [

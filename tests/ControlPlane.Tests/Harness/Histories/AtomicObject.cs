@@ -11,10 +11,10 @@ internal sealed class AtomicObject(Random random)
     /// <param name="clientCount">Each has one call open at a time.</param>
     /// <param name="callCount">Of all clients together.</param>
     /// <param name="isList">Appends and reads, else reads, writes and compare-and-set.</param>
-    /// <param name="unknownChance">How often an answer is lost; half of those calls take effect, some of them much
+    /// <param name="unknownRandom">How often an answer is lost; half of those calls take effect, some of them much
     /// later.</param>
     /// <param name="valueCount">Values are drawn from so many; null: every written value is unique.</param>
-    public List<Call> History(int clientCount, int callCount, bool isList, double unknownChance, int? valueCount = null)
+    public List<Call> History(int clientCount, int callCount, bool isList, double unknownRandom, int? valueCount = null)
     {
         var planned = new List<Planned>();
         for (var client = 0; client < clientCount; client++)
@@ -25,7 +25,7 @@ internal sealed class AtomicObject(Random random)
                 var invoked = now + random.Next(1, 30);
                 var effect = invoked + random.Next(0, 60);
                 var returned = effect + random.Next(0, 60);
-                var isUnknown = random.NextDouble() < unknownChance;
+                var isUnknown = random.NextDouble() < unknownRandom;
                 var never = isUnknown && random.Next(2) == 0;
                 if (isUnknown && random.Next(2) == 0) effect += random.Next(0, 2000);
                 planned.Add(

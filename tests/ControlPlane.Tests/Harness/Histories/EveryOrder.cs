@@ -7,7 +7,7 @@ namespace ControlPlane.Tests.Harness.Histories;
 internal static class EveryOrder
 {
     public static bool Explains(IReadOnlyList<Call> calls) =>
-        Explains([.. calls.Where(call => call.Outcome is not Outcome.Refused)], []);
+        Explains([.. calls.Where(call => call.Outcome is not Outcome.Rejected)], []);
 
     private static bool Explains(List<Call> left, IReadOnlyList<string?> state)
     {

@@ -18,18 +18,18 @@ public sealed class LinearizabilityCheckerTests
 
     [Fact]
     public void A_value_that_was_overwritten_before_the_read_began_is_stale() =>
-        Refuse(Write(1, "a", 0, 10), Write(1, "b", 11, 20), Read(2, "a", 21, 30));
+        Reject(Write(1, "a", 0, 10), Write(1, "b", 11, 20), Read(2, "a", 21, 30));
 
     [Fact]
     public void Two_reads_do_not_see_time_run_backwards() =>
-        Refuse(Write(1, "a", 0, 10), Write(2, "b", 11, 50), Read(3, "b", 12, 20), Read(4, "a", 21, 30));
+        Reject(Write(1, "a", 0, 10), Write(2, "b", 11, 50), Read(3, "b", 12, 20), Read(4, "a", 21, 30));
 
     [Fact]
-    public void A_value_that_nobody_wrote_is_refused() => Refuse(Write(1, "a", 0, 10), Read(2, "z", 11, 20));
+    public void A_value_that_nobody_wrote_is_rejected() => Reject(Write(1, "a", 0, 10), Read(2, "z", 11, 20));
 
     [Fact]
-    public void A_refused_write_is_never_seen() =>
-        Refuse(new Call(1, "k", new Request.Write("a"), 0, 10, new Outcome.Refused()), Read(2, "a", 11, 20));
+    public void A_rejected_write_is_never_seen() =>
+        Reject(new Call(1, "k", new Request.Write("a"), 0, 10, new Outcome.Rejected()), Read(2, "a", 11, 20));
 
     [Fact]
     public void A_write_of_unknown_outcome_may_happen_late_or_never_but_not_twice()
@@ -37,8 +37,8 @@ public sealed class LinearizabilityCheckerTests
         var unknown = Call.Unanswered(1, "k", new Request.Write("u"), 0);
         Accept(unknown, Read(2, null, 20, 30), Write(2, "b", 31, 40), Read(2, "u", 41, 50));
         Accept(unknown, Read(2, null, 20, 30), Write(2, "b", 31, 40), Read(2, "b", 41, 50));
-        Refuse(unknown, Read(2, "u", 20, 30), Write(2, "b", 31, 40), Read(2, "b", 41, 50), Read(2, "u", 51, 60));
-        Refuse(Read(2, "u", -20, -10), unknown);
+        Reject(unknown, Read(2, "u", 20, 30), Write(2, "b", 31, 40), Read(2, "b", 41, 50), Read(2, "u", 51, 60));
+        Reject(Read(2, "u", -20, -10), unknown);
     }
 
     [Fact]
@@ -46,8 +46,8 @@ public sealed class LinearizabilityCheckerTests
     {
         Accept(Write(1, "a", 0, 10), Set(1, "a", "b", 11, 20, Done), Set(2, "a", "c", 21, 30, new Outcome.Found("b")),
             Read(2, "b", 31, 40));
-        Refuse(Write(1, "a", 0, 10), Set(1, "a", "b", 11, 20, Done), Set(2, "a", "c", 21, 30, Done));
-        Refuse(Write(1, "a", 0, 10), Set(2, "a", "c", 21, 30, new Outcome.Found("a")));
+        Reject(Write(1, "a", 0, 10), Set(1, "a", "b", 11, 20, Done), Set(2, "a", "c", 21, 30, Done));
+        Reject(Write(1, "a", 0, 10), Set(2, "a", "c", 21, 30, new Outcome.Found("a")));
         Accept(Set(1, null, "a", 0, 10, Done), Set(2, "a", null, 11, 20, Done), Set(3, null, "b", 21, 30, Done));
     }
 
@@ -55,39 +55,39 @@ public sealed class LinearizabilityCheckerTests
     public void A_list_read_must_be_a_beginning_of_every_longer_one()
     {
         Accept(Append(1, "a", 0, 10), Append(2, "b", 0, 10), List(3, "b a", 11, 20), List(3, "b a", 21, 30));
-        Refuse(Append(1, "a", 0, 10), Append(2, "b", 0, 10), List(3, "b a", 11, 20), List(3, "a b", 21, 30));
-        Refuse(Append(1, "a", 0, 10), Append(1, "b", 11, 20), List(3, "b a", 21, 30));
-        Refuse(Append(1, "a", 0, 10), List(3, "a a", 21, 30));
+        Reject(Append(1, "a", 0, 10), Append(2, "b", 0, 10), List(3, "b a", 11, 20), List(3, "a b", 21, 30));
+        Reject(Append(1, "a", 0, 10), Append(1, "b", 11, 20), List(3, "b a", 21, 30));
+        Reject(Append(1, "a", 0, 10), List(3, "a a", 21, 30));
     }
 
     [Fact]
     public void An_acknowledged_element_that_no_later_read_sees_is_lost()
     {
-        Refuse(Append(1, "a", 0, 10), Append(1, "b", 11, 20), List(2, "b", 21, 30));
-        Refuse(Append(1, "a", 0, 10), Append(1, "b", 11, 20), List(2, "a", 21, 30));
+        Reject(Append(1, "a", 0, 10), Append(1, "b", 11, 20), List(2, "b", 21, 30));
+        Reject(Append(1, "a", 0, 10), Append(1, "b", 11, 20), List(2, "a", 21, 30));
         Accept(Append(1, "a", 0, 10), Call.Unanswered(1, "k", new Request.Append("b"), 11), List(2, "a", 21, 30));
     }
 
     [Fact]
     public void The_checker_agrees_with_trying_every_order()
     {
-        var (accepted, refused) = (0, 0);
+        var (accepted, rejected) = (0, 0);
         for (var seed = 0; seed < 3000; seed++)
         {
             var random = new Random(seed);
             var calls = new AtomicObject(random)
-                .History(3, 6, isList: seed % 3 == 0, unknownChance: 0.2, valueCount: 3);
+                .History(3, 6, isList: seed % 3 == 0, unknownRandom: 0.2, valueCount: 3);
             if (random.Next(2) == 0) calls = Spoil(calls, random);
             var isExplained = EveryOrder.Explains(calls);
             var verdict = LinearizabilityChecker.Check(calls);
             Assert.True(isExplained == verdict is Verdict.Linearizable,
                 $"seed {seed}: {verdict}; every order: {isExplained}\n{string.Join('\n', calls)}");
             if (isExplained) accepted++;
-            else refused++;
+            else rejected++;
         }
 
-        Assert.True(accepted > 500 && refused > 200,
-            $"{accepted} accepted, {refused} refused: one side is hardly tried");
+        Assert.True(accepted > 500 && rejected > 200,
+            $"{accepted} accepted, {rejected} refused: one side is hardly tried");
     }
 
     [Theory]
@@ -97,7 +97,7 @@ public sealed class LinearizabilityCheckerTests
     {
         for (var seed = 0; seed < 60; seed++)
         {
-            var calls = new AtomicObject(new Random(seed)).History(8, 400, isList, unknownChance: 0.05);
+            var calls = new AtomicObject(new Random(seed)).History(8, 400, isList, unknownRandom: 0.05);
             var verdict = LinearizabilityChecker.Check(calls);
             Assert.True(verdict is Verdict.Linearizable, $"seed {seed}: {verdict}");
         }
@@ -109,7 +109,7 @@ public sealed class LinearizabilityCheckerTests
         var planted = 0;
         for (var seed = 0; seed < 40; seed++)
         {
-            var calls = new AtomicObject(new Random(seed)).History(8, 200, isList: false, unknownChance: 0.05);
+            var calls = new AtomicObject(new Random(seed)).History(8, 200, isList: false, unknownRandom: 0.05);
             if (PlantStaleRead(calls, new Random(seed)) is not { } stale) continue;
             planted++;
             var verdict = Assert.IsType<Verdict.NotLinearizable>(LinearizabilityChecker.Check(calls));
@@ -127,7 +127,7 @@ public sealed class LinearizabilityCheckerTests
         for (var seed = 0; seed < 40; seed++)
         {
             var random = new Random(seed);
-            var calls = new AtomicObject(random).History(8, 200, isList: true, unknownChance: 0.05);
+            var calls = new AtomicObject(random).History(8, 200, isList: true, unknownRandom: 0.05);
             var last = calls.Where(call => call.Outcome is Outcome.Listed).MaxBy(call => call.InvokedMicroseconds)!;
             var lost = calls.Where(call =>
                 call.Request is Request.Append && call.ReturnedMicroseconds < last.InvokedMicroseconds).ToList();
@@ -195,7 +195,7 @@ public sealed class LinearizabilityCheckerTests
     private static void Accept(params Call[] calls) =>
         Assert.IsType<Verdict.Linearizable>(LinearizabilityChecker.Check(calls));
 
-    private static void Refuse(params Call[] calls) =>
+    private static void Reject(params Call[] calls) =>
         Assert.IsType<Verdict.NotLinearizable>(LinearizabilityChecker.Check(calls));
 
     // Another answer for one call, which may or may not have an explanation.
@@ -210,7 +210,7 @@ public sealed class LinearizabilityCheckerTests
                 {
                     Outcome = new Outcome.Listed([.. listed.Elements.Take(random.Next(listed.Elements.Count + 1))]),
                 },
-            Outcome.Done => calls[at] with { Outcome = new Outcome.Refused() },
+            Outcome.Done => calls[at] with { Outcome = new Outcome.Rejected() },
             _ => calls[at],
         };
         return [.. calls.Select((call, position) => position == at ? spoiled : call)];

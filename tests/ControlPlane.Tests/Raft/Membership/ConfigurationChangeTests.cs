@@ -14,16 +14,16 @@ public sealed class ConfigurationChangeTests
                 .Select(bits => Enumerable.Range(1, 5).Where(number => (bits >> (number - 1) & 1) != 0).ToList())];
 
     [Fact]
-    public void Majorities_on_both_sides_of_every_step_meet()
+    public void Quorums_before_and_after_every_step_overlap()
     {
         foreach (var present in VoterSets.Select(ConfigurationOf))
         {
             foreach (var target in VoterSets.Select(ConfigurationOf))
             {
                 var step = ConfigurationChange.FirstStep(present, target)!;
-                AssertMeet(present, step);
-                if (step.IsJoint) AssertMeet(step, step.Left);
-                Assert.Equal(target.Voters, step.Left.Voters);
+                AssertOverlap(present, step);
+                if (step.IsJoint) AssertOverlap(step, step.AfterJoint);
+                Assert.Equal(target.Voters, step.AfterJoint.Voters);
             }
         }
     }
@@ -37,7 +37,7 @@ public sealed class ConfigurationChangeTests
     }
 
     [Fact]
-    public void There_is_no_way_from_a_joint_configuration_nor_to_one_without_voters_or_with_somebody_twice()
+    public void A_change_is_rejected_while_joint_without_voters_or_with_duplicate_members()
     {
         var present = ConfigurationOf([1, 2, 3]);
         var joint = ConfigurationOf([4, 5]) with { OutgoingVoters = present.Voters };
@@ -50,7 +50,7 @@ public sealed class ConfigurationChangeTests
     }
 
     [Fact]
-    public void A_removed_member_does_not_come_back()
+    public void A_removed_member_cannot_be_added_again()
     {
         var present = ConfigurationOf([1, 2]) with { Removed = [new ReplicaId(3)] };
         Assert.Null(
@@ -58,7 +58,7 @@ public sealed class ConfigurationChangeTests
         Assert.Null(ConfigurationChange.FirstStep(present, ConfigurationOf([1, 2, 3])));
     }
 
-    private static void AssertMeet(Configuration before, Configuration after)
+    private static void AssertOverlap(Configuration before, Configuration after)
     {
         var groups = VoterSets.Where(group => Decides(before, group)).ToList();
         foreach (var other in VoterSets.Where(group => Decides(after, group)))
@@ -68,7 +68,7 @@ public sealed class ConfigurationChangeTests
     }
 
     private static bool Decides(Configuration configuration, List<int> group) =>
-        Quorum.Decide(configuration, id => group.Contains((int)id.Value)) == Verdict.Won;
+        Quorum.Tally(configuration, id => group.Contains((int)id.Value)) == VoteResult.Won;
 
     private static Configuration ConfigurationOf(List<int> numbers) =>
         Configuration.Of(

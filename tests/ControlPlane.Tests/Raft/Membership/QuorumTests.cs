@@ -14,7 +14,7 @@ public sealed class QuorumTests
             .Select((voters, outgoing, values) => (voters, outgoing, values));
 
     [Fact]
-    public void What_is_reached_is_the_greatest_value_that_more_than_half_have() => Cases.Sample(drawn =>
+    public void The_quorum_value_is_the_greatest_that_more_than_half_have_reached() => Cases.Sample(drawn =>
     {
         var configuration = ConfigurationOf(drawn.VoterCount, drawn.OutgoingCount);
         ulong ValueOf(ReplicaId id) => drawn.Values[id.Value - 1];
@@ -24,14 +24,14 @@ public sealed class QuorumTests
     });
 
     [Fact]
-    public void A_vote_is_won_by_more_than_half_and_lost_when_that_cannot_be_any_more() => Cases.Sample(drawn =>
+    public void A_vote_is_won_by_more_than_half_and_lost_once_that_is_impossible() => Cases.Sample(drawn =>
     {
         var configuration = ConfigurationOf(drawn.VoterCount, drawn.OutgoingCount);
         bool? VoteOf(ReplicaId id) => drawn.Values[id.Value - 1] switch { < 4 => true, < 8 => false, _ => null };
         var isWon = Sets(configuration).All(set => set.Count(id => VoteOf(id) == true) * 2 > set.Count);
         var isLost = Sets(configuration).Any(set => set.Count(id => VoteOf(id) != false) * 2 <= set.Count);
-        var expected = isLost ? Verdict.Lost : isWon ? Verdict.Won : Verdict.Open;
-        Assert.Equal(expected, Quorum.Decide(configuration, VoteOf));
+        var expected = isLost ? VoteResult.Lost : isWon ? VoteResult.Won : VoteResult.Pending;
+        Assert.Equal(expected, Quorum.Tally(configuration, VoteOf));
     });
 
     [Fact]

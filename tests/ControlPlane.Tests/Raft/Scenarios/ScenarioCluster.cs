@@ -10,7 +10,7 @@ using ControlPlane.Tests.Scenarios;
 namespace ControlPlane.Tests.Raft.Scenarios;
 
 /// <summary>The members and network of a scenario, driven by its commands.</summary>
-internal sealed class ScenarioCluster : IStage
+internal sealed class ScenarioCluster : IScenarioTarget
 {
     private readonly SortedDictionary<ulong, ScenarioMember> _members = [];
     private readonly LinkedList<Message> _network = new();
@@ -37,14 +37,14 @@ internal sealed class ScenarioCluster : IStage
     /// <summary>The context of the next write or read.</summary>
     public ulong NextContext => _nextContext;
 
-    public string TakeOutput()
+    public string DrainOutput()
     {
         var output = _output.ToString();
         _output.Clear();
         return output.Length == 0 ? "ok\n" : output;
     }
 
-    public void Say(string line) => _output.Append(line).Append('\n');
+    public void Print(string line) => _output.Append(line).Append('\n');
 
     public void Send(Message message)
     {
@@ -68,10 +68,10 @@ internal sealed class ScenarioCluster : IStage
                 Create(int.Parse(words[1]), words[2..]);
                 break;
             case "patience":
-                EndPatience();
+                ExpireLeaderContact();
                 break;
             case "elect":
-                EndPatience();
+                ExpireLeaderContact();
                 Member(words[1]).Step(new Input.Campaign());
                 Deliver();
                 break;
@@ -88,10 +88,10 @@ internal sealed class ScenarioCluster : IStage
                 Read(Member(words[1]), words[2]);
                 break;
             case "ask":
-                Say($"read {Ask(Member(words[1]))} asked");
+                Print($"read {StartRead(Member(words[1]))} asked");
                 break;
             case "answer":
-                Say(AnswerOf(Member(words[1]), ulong.Parse(words[2]), words[3]));
+                Print(ResponseOf(Member(words[1]), ulong.Parse(words[2]), words[3]));
                 break;
             case "tick":
                 Tick(words[1], int.Parse(words[2]));
@@ -105,7 +105,7 @@ internal sealed class ScenarioCluster : IStage
             case "progress":
                 foreach (var member in _members.Values.Where(member => member.Id != Leader().Id))
                 {
-                    Say(Leader().ProgressOf(member.Id));
+                    Print(Leader().ProgressOf(member.Id));
                 }
 
                 break;
@@ -190,15 +190,15 @@ internal sealed class ScenarioCluster : IStage
                 Change(ConfigurationOf(words[1..]), Leader());
                 break;
             case "status":
-                foreach (var member in _members.Values) Say(member.Status());
+                foreach (var member in _members.Values) Print(member.Status());
                 break;
             case "config":
-                foreach (var member in _members.Values.Where(member => member.IsUp)) Say(member.Membership());
+                foreach (var member in _members.Values.Where(member => member.IsUp)) Print(member.Membership());
                 break;
             case "state":
                 foreach (var member in _members.Values)
                 {
-                    Say($"{member.Id}: {string.Join(' ', member.State.Select(pair => $"{pair.Key}={pair.Value}"))}");
+                    Print($"{member.Id}: {string.Join(' ', member.State.Select(pair => $"{pair.Key}={pair.Value}"))}");
                 }
 
                 break;
@@ -237,7 +237,7 @@ internal sealed class ScenarioCluster : IStage
     private void Change(Configuration next, ScenarioMember member)
     {
         member.Step(new Input.ChangeConfiguration(_nextContext, next));
-        SayRefusal(member, _nextContext++);
+        PrintRejection(member, _nextContext++);
     }
 
     // In "1 2 3 learners 4", the members before the keyword are voters and the rest are learners.
@@ -289,7 +289,7 @@ internal sealed class ScenarioCluster : IStage
 
     // Expires the last leader contact on followers by ticking for an election timeout. Drops the messages that they
     // send meanwhile.
-    private void EndPatience()
+    private void ExpireLeaderContact()
     {
         var before = _network.Count;
         foreach (var member in _members.Values.Where(member => member.Node.Role != Role.Leader))
@@ -313,7 +313,7 @@ internal sealed class ScenarioCluster : IStage
     private void Pass(Message message)
     {
         _network.Remove(message);
-        if (_isTracing) Say($"{message.From}→{message.To} {Transcript.Show(message)}");
+        if (_isTracing) Print($"{message.From}→{message.To} {Transcript.Show(message)}");
         _members[message.To.Value].Step(new Input.Receive(message));
         Deliver();
     }
@@ -346,7 +346,7 @@ internal sealed class ScenarioCluster : IStage
             _network.Remove(node);
             var isLost = _cutLinks.Contains(link) || !_members.TryGetValue(message.To.Value, out var receiver)
                 || !receiver.IsUp;
-            if (_isTracing) Say($"{message.From}→{message.To} {Transcript.Show(message)}{(isLost ? " (lost)" : "")}");
+            if (_isTracing) Print($"{message.From}→{message.To} {Transcript.Show(message)}{(isLost ? " (lost)" : "")}");
             if (!isLost) _members[message.To.Value].Step(new Input.Receive(message));
             // The snapshot transfer is lost together with its message.
             if (message is InstallSnapshot && _members.TryGetValue(message.From.Value, out var sender))
@@ -381,7 +381,7 @@ internal sealed class ScenarioCluster : IStage
     {
         var context = _nextContext++;
         member.Step(new Input.Propose([new Proposal(context, Encoding.UTF8.GetBytes(text))]));
-        SayRefusal(member, context);
+        PrintRejection(member, context);
         return context;
     }
 
@@ -389,23 +389,23 @@ internal sealed class ScenarioCluster : IStage
     {
         var context = Propose(text, member);
         Deliver();
-        if (member.Answers[context] is not Answer.Proposed proposed) return;
+        if (member.Responses[context] is not Response.Proposed proposed) return;
         var isCommitted = member.AppliedTerms.TryGetValue(proposed.Index.Value, out var term) && term == proposed.Term;
-        Say(
+        Print(
             isCommitted
                 ? $"{text} committed at {proposed.Term}/{proposed.Index}"
                 : $"{text} at {proposed.Term}/{proposed.Index}, not committed");
     }
 
-    private void SayRefusal(ScenarioMember member, ulong context)
+    private void PrintRejection(ScenarioMember member, ulong context)
     {
-        if (member.Answers.GetValueOrDefault(context) is Answer.ProposalRefused refused)
+        if (member.Responses.GetValueOrDefault(context) is Response.ProposalRejected rejected)
         {
-            Say($"refused: {refused.Reason}, leader {refused.Leader?.ToString() ?? "unknown"}");
+            Print($"refused: {rejected.Reason}, leader {rejected.Leader?.ToString() ?? "unknown"}");
         }
     }
 
-    private ulong Ask(ScenarioMember member)
+    private ulong StartRead(ScenarioMember member)
     {
         var context = _nextContext++;
         member.Step(new Input.Read([context]));
@@ -414,18 +414,19 @@ internal sealed class ScenarioCluster : IStage
 
     private void Read(ScenarioMember member, string key)
     {
-        var context = Ask(member);
+        var context = StartRead(member);
         Deliver();
-        Say(AnswerOf(member, context, key));
+        Print(ResponseOf(member, context, key));
     }
 
-    private static string AnswerOf(
-        ScenarioMember member, ulong context, string key) => member.Answers.GetValueOrDefault(context) switch
+    private static string ResponseOf(
+        ScenarioMember member, ulong context, string key) => member.Responses.GetValueOrDefault(context) switch
         {
-            Answer.ReadReady ready when ready.Index <= member.Node.Applied =>
+            Response.ReadReady ready when ready.Index <= member.Node.Applied =>
                 $"{key}={member.State.GetValueOrDefault(key, "(none)")}",
-            Answer.ReadReady ready => $"waits for index {ready.Index}",
-            Answer.ReadRefused refused => $"unavailable: not leader, leader {refused.Leader?.ToString() ?? "unknown"}",
+            Response.ReadReady ready => $"waits for index {ready.Index}",
+            Response.ReadRejected rejected =>
+                $"unavailable: not leader, leader {rejected.Leader?.ToString() ?? "unknown"}",
             _ => "unavailable: leadership not confirmed",
         };
 }

@@ -21,14 +21,14 @@ internal sealed class ScenarioMember
 
     // The disk, which survives a crash.
     private HardState _hardState = HardState.Initial;
-    private SnapshotMark _snapshot;
-    private SnapshotMark _logBase;
+    private SnapshotMetadata _snapshot;
+    private SnapshotMetadata _logBase;
     private readonly List<Entry> _log = [];
 
     public ScenarioMember(ScenarioCluster cluster, RaftOptions options, Configuration initial)
     {
         (_cluster, _options) = (cluster, options);
-        _snapshot = _logBase = new SnapshotMark(LogIndex.Zero, Term.Zero, initial);
+        _snapshot = _logBase = new SnapshotMetadata(LogIndex.Zero, Term.Zero, initial);
         Node = Start();
     }
 
@@ -48,19 +48,19 @@ internal sealed class ScenarioMember
     /// <summary>The term of each applied index.</summary>
     public Dictionary<ulong, Term> AppliedTerms { get; } = [];
 
-    public Dictionary<ulong, Answer> Answers { get; } = [];
+    public Dictionary<ulong, Response> Responses { get; } = [];
 
     public void Step(Input input)
     {
         if (!IsUp) return;
         var before = Node.Role;
         Node.Step(input, _effects);
-        CarryOut();
+        ExecuteEffects();
         if (!IsDiskHeld) FlushDisk();
-        if (Node.Role == Role.Leader && before != Role.Leader) _cluster.Say($"{Id}: leader, term {Node.Term}");
+        if (Node.Role == Role.Leader && before != Role.Leader) _cluster.Print($"{Id}: leader, term {Node.Term}");
         if (Node.Role != Role.Leader && before == Role.Leader)
         {
-            _cluster.Say($"{Id}: no longer leader, term {Node.Term}");
+            _cluster.Print($"{Id}: no longer leader, term {Node.Term}");
         }
     }
 
@@ -144,7 +144,7 @@ internal sealed class ScenarioMember
         return new RaftNode(_options, _hardState, _snapshot, _log, _logBase);
     }
 
-    private void CarryOut()
+    private void ExecuteEffects()
     {
         if (_effects.WriteNumber != 0)
         {
@@ -155,7 +155,7 @@ internal sealed class ScenarioMember
         if (_effects.Install is { } install)
         {
             State = new(_cluster.States[(install.Term, install.Index)]);
-            _cluster.Say($"{Id}: installs the snapshot at {install.Index}");
+            _cluster.Print($"{Id}: installs the snapshot at {install.Index}");
         }
 
         foreach (var message in _effects.Messages) _cluster.Send(message);
@@ -168,10 +168,10 @@ internal sealed class ScenarioMember
             State[parts[0]] = parts[1];
         }
 
-        foreach (var answer in _effects.Answers) Answers[answer.Context] = answer;
+        foreach (var response in _effects.Responses) Responses[response.Context] = response;
         _effects.Clear();
     }
 
     private sealed record Write(
-        ulong Number, HardState? HardState, SnapshotMark? Install, IReadOnlyList<Entry> Entries);
+        ulong Number, HardState? HardState, SnapshotMetadata? Install, IReadOnlyList<Entry> Entries);
 }

@@ -9,16 +9,16 @@ namespace ControlPlane.Tests.Raft.Scenarios;
 /// </summary>
 public sealed class ScenarioTests
 {
-    private const string Folder = "tests/ControlPlane.Tests/Raft/Scenarios";
+    private const string ScenarioDirectory = "tests/ControlPlane.Tests/Raft/Scenarios";
 
     public static TheoryData<string> Scenarios() =>
-        [.. Repository.Files(Folder, ".txt").Select(path => Path.GetFileNameWithoutExtension(path)!)];
+        [.. Repository.Files(ScenarioDirectory, ".txt").Select(path => Path.GetFileNameWithoutExtension(path)!)];
 
     [Theory]
     [MemberData(nameof(Scenarios))]
-    public void A_scenario_answers_as_written(string name) =>
-        Scenario.Check($"{Folder}/{name}.txt", new ScenarioCluster());
+    public void A_scenario_matches_its_expected_output(string name) =>
+        Scenario.Check($"{ScenarioDirectory}/{name}.txt", new ScenarioCluster());
 
     [Fact]
-    public void Every_scenario_says_what_it_proves() => Scenario.CheckClaims(Folder);
+    public void Every_scenario_has_a_description() => Scenario.CheckClaims(ScenarioDirectory);
 }

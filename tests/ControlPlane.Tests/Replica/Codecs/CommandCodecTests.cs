@@ -80,7 +80,7 @@ public sealed class CommandCodecTests
             .Select(
                 seen =>
                     (Command)new ExpireLeases(
-                        [.. seen.Select(one => new LeaseSighting(new LeaseId(one.Item1), one.Item2))])),
+                        [.. seen.Select(one => new ObservedLease(new LeaseId(one.Item1), one.Item2))])),
         Gen.Select(Gen.Long, Gen.Long, Gen.Long).Array[0, 3]
             .Select(
                 seen =>
@@ -88,7 +88,7 @@ public sealed class CommandCodecTests
                         [
                             .. seen.Select(
                                 one => new LeaseCheckpoint(
-                                    new LeaseSighting(new LeaseId(one.Item1), one.Item2), one.Item3))])));
+                                    new ObservedLease(new LeaseId(one.Item1), one.Item2), one.Item3))])));
 
     [Fact]
     public void The_documented_example_has_these_bytes()
@@ -149,7 +149,7 @@ public sealed class CommandCodecTests
     [InlineData("940701059105")]
     [InlineData("9407010594" + "05" + "920509")]
     [InlineData("9407010592" + "05" + "920509" + "00")]
-    public void A_payload_that_is_not_whole_is_refused(string hex) =>
+    public void A_malformed_payload_is_rejected(string hex) =>
         Assert.Throws<InvalidDataException>(() => ProposalCodec.Decode(Convert.FromHexString(hex)));
 
     [Fact]
@@ -166,7 +166,7 @@ public sealed class CommandCodecTests
     }
 
     [Fact]
-    public void Nesting_is_bounded_on_the_way_in_and_on_the_way_out()
+    public void Nesting_is_limited_when_encoding_and_decoding()
     {
         var deepest = Nest(Transaction.DepthMax);
         Assert.Equal(deepest.Depth, ((Transaction)CommandCodec.Decode(CommandCodec.Encode(deepest))).Depth);
@@ -179,14 +179,14 @@ public sealed class CommandCodecTests
     }
 
     [Fact]
-    public void What_is_written_is_read_back() => Commands.Sample(command =>
+    public void Commands_round_trip() => Commands.Sample(command =>
     {
         var bytes = CommandCodec.Encode(command);
         Assert.Equal(bytes, CommandCodec.Encode(CommandCodec.Decode(bytes)));
     });
 
     [Fact]
-    public void A_cut_command_and_one_with_a_byte_too_many_are_refused() => Commands.Sample(command =>
+    public void A_truncated_command_and_a_trailing_byte_are_rejected() => Commands.Sample(command =>
     {
         var bytes = CommandCodec.Encode(command);
         for (var length = 0; length < bytes.Length; length++)
@@ -198,7 +198,7 @@ public sealed class CommandCodecTests
     }, iter: 50);
 
     [Fact]
-    public void Damage_is_refused_or_read_as_something_else_and_never_anything_worse() =>
+    public void Corrupt_input_either_decodes_or_is_rejected_as_invalid_data() =>
         Gen.Select(Commands, Gen.Int[0, 1000], Gen.Byte).Sample((command, at, value) =>
     {
         var bytes = CommandCodec.Encode(command);
@@ -207,9 +207,9 @@ public sealed class CommandCodecTests
         {
             Assert.NotNull(CommandCodec.Decode(bytes));
         }
-        catch (InvalidDataException refusal)
+        catch (InvalidDataException rejection)
         {
-            Assert.NotEmpty(refusal.Message);
+            Assert.NotEmpty(rejection.Message);
         }
     }, iter: 2000);
 
@@ -222,12 +222,12 @@ public sealed class CommandCodecTests
     [InlineData("940190919401C6FFFFFFFFC4013100", "")]
     public void An_unknown_tag_or_a_wrong_count_is_named(string hex, string reason)
     {
-        var refusal = Assert.Throws<InvalidDataException>(() => CommandCodec.Decode(Convert.FromHexString(hex)));
-        Assert.Contains(reason, refusal.Message);
+        var rejection = Assert.Throws<InvalidDataException>(() => CommandCodec.Decode(Convert.FromHexString(hex)));
+        Assert.Contains(reason, rejection.Message);
     }
 
     [Fact]
-    public void A_value_that_is_most_of_its_entry_is_a_window_on_it_and_in_a_large_entry_it_has_its_own_bytes()
+    public void A_value_is_a_slice_of_a_small_entry_and_is_copied_from_a_large_one()
     {
         var put = new Operation.Put("key"u8.ToArray(), Encoding.UTF8.GetBytes(new string('v', 100)), LeaseId.None);
         var alone = CommandCodec.Encode(new Transaction([], [put], []));

@@ -40,7 +40,7 @@ public sealed class FrameTests
     }
 
     [Fact]
-    public async Task A_cut_or_flipped_frame_is_refused()
+    public async Task A_truncated_or_corrupt_frame_is_rejected()
     {
         var whole = new MemoryStream();
         await Frame.WriteAsync(whole, "abcdefgh"u8.ToArray(), CancellationToken.None);

@@ -38,33 +38,34 @@ public sealed class PeerCodecTests
             new AppendRejected(From, To, new Term(4), new LogIndex(9), new LogIndex(7), new Term(2)),
             new Heartbeat(From, To, new Term(4), new LogIndex(9), 17),
             new HeartbeatResponse(From, To, new Term(4), 17),
-            new InstallSnapshot(From, To, new Term(4), new SnapshotMark(new LogIndex(9), new Term(3), Members)),
+            new InstallSnapshot(From, To, new Term(4), new SnapshotMetadata(new LogIndex(9), new Term(3), Members)),
             new TimeoutNow(From, To, new Term(ulong.MaxValue)),
         }.Select(message => new PeerMessage.Consensus(message)),
         new PeerMessage.Forward(From, To, 1, [2, 3], new byte[] { 9 }),
-        new PeerMessage.ForwardRefused(From, To, 1, [2, 3]),
-        new PeerMessage.AskRead(From, To, 1, 5),
-        new PeerMessage.AnswerRead(From, To, 1, 5, new LogIndex(9)),
-        new PeerMessage.AnswerRead(From, To, 1, 5, null),
-        new PeerMessage.AskChange(From, To, 1, 6, new MembershipRequest.AddLearner("s3", "c:1")),
-        new PeerMessage.AskChange(From, To, 1, 6, new MembershipRequest.AddLearner(null, "c:1")),
-        new PeerMessage.AskChange(From, To, 1, 6, new MembershipRequest.Promote(new ReplicaId(3))),
-        new PeerMessage.AskChange(From, To, 1, 6, new MembershipRequest.Remove(new ReplicaId(3))),
-        new PeerMessage.AskChange(From, To, 1, 6, new MembershipRequest.UpdateAddress(new ReplicaId(3), "c:2")),
-        new PeerMessage.AskChange(From, To, 1, 6, new MembershipRequest.MoveLeader(new ReplicaId(3))),
-        new PeerMessage.AskChange(From, To, 1, 6, new MembershipRequest.MoveLeader(null)),
-        new PeerMessage.AnswerChange(
+        new PeerMessage.ForwardRejected(From, To, 1, [2, 3]),
+        new PeerMessage.ReadIndexRequest(From, To, 1, 5),
+        new PeerMessage.ReadIndexResponse(From, To, 1, 5, new LogIndex(9)),
+        new PeerMessage.ReadIndexResponse(From, To, 1, 5, null),
+        new PeerMessage.MembershipChangeRequest(From, To, 1, 6, new MembershipRequest.AddLearner("s3", "c:1")),
+        new PeerMessage.MembershipChangeRequest(From, To, 1, 6, new MembershipRequest.AddLearner(null, "c:1")),
+        new PeerMessage.MembershipChangeRequest(From, To, 1, 6, new MembershipRequest.Promote(new ReplicaId(3))),
+        new PeerMessage.MembershipChangeRequest(From, To, 1, 6, new MembershipRequest.Remove(new ReplicaId(3))),
+        new PeerMessage.MembershipChangeRequest(
+            From, To, 1, 6, new MembershipRequest.UpdateAddress(new ReplicaId(3), "c:2")),
+        new PeerMessage.MembershipChangeRequest(From, To, 1, 6, new MembershipRequest.MoveLeader(new ReplicaId(3))),
+        new PeerMessage.MembershipChangeRequest(From, To, 1, 6, new MembershipRequest.MoveLeader(null)),
+        new PeerMessage.MembershipChangeResponse(
             From, To, 1, 6,
             new MembershipOutcome.Done(new MemberStatus(new MemberId(3), "s3", "c:1", MemberRole.Learner, 7))),
-        new PeerMessage.AnswerChange(
-            From, To, 1, 6, new MembershipOutcome.Refused(MembershipProblem.LearnerNotReady, "it lags")),
-        new PeerMessage.AnswerChange(From, To, 1, 6, new MembershipOutcome.Unknown("who knows")),
-        new PeerMessage.AnswerChange(From, To, 1, 6, null),
+        new PeerMessage.MembershipChangeResponse(
+            From, To, 1, 6, new MembershipOutcome.Rejected(MembershipProblem.LearnerNotReady, "it lags")),
+        new PeerMessage.MembershipChangeResponse(From, To, 1, 6, new MembershipOutcome.Unknown("who knows")),
+        new PeerMessage.MembershipChangeResponse(From, To, 1, 6, null),
         new PeerMessage.Ping(From, To),
         new PeerMessage.DiskFull(From, To, "no room"),
-        new PeerMessage.AskHash(From, To, new LogIndex(9)),
-        new PeerMessage.AnswerHash(From, To, new LogIndex(9), ulong.MaxValue),
-        new PeerMessage.HashDiffers(From, To, new LogIndex(9), 17),
+        new PeerMessage.HashRequest(From, To, new LogIndex(9)),
+        new PeerMessage.HashResponse(From, To, new LogIndex(9), ulong.MaxValue),
+        new PeerMessage.HashMismatch(From, To, new LogIndex(9), 17),
     ];
 
     public static TheoryData<int> Numbers() => [.. Enumerable.Range(0, Messages.Length)];
@@ -77,7 +78,7 @@ public sealed class PeerCodecTests
 
     [Theory]
     [MemberData(nameof(Numbers))]
-    public void What_is_sent_is_received(int number)
+    public void Messages_round_trip(int number)
     {
         var bytes = PeerCodec.Encode(Messages[number]);
         var received = PeerCodec.Decode(bytes);
@@ -88,7 +89,7 @@ public sealed class PeerCodecTests
 
     [Theory]
     [MemberData(nameof(Numbers))]
-    public void A_cut_message_and_one_with_a_byte_too_many_are_refused(int number)
+    public void A_truncated_message_and_a_trailing_byte_are_rejected(int number)
     {
         var bytes = PeerCodec.Encode(Messages[number]);
         for (var length = 0; length < bytes.Length; length++)

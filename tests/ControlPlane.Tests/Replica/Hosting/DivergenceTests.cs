@@ -7,7 +7,7 @@ namespace ControlPlane.Tests.Replica.Hosting;
 public sealed class DivergenceTests
 {
     [Fact]
-    public async Task A_member_whose_state_is_not_the_others_ends_and_the_others_go_on()
+    public async Task A_diverged_member_stops_and_the_others_continue()
     {
         await using var group = await HostGroup.StartAsync(
             3, options => options with { CompareInterval = TimeSpan.FromMilliseconds(100) });
@@ -26,7 +26,7 @@ public sealed class DivergenceTests
         Assert.Empty(group[leader].Latest.Alarms);
     }
 
-    private static void Damage(ReplicaHost host, string key, string value) => host.Core.State.Damage(
+    private static void Damage(ReplicaHost host, string key, string value) => host.Core.State.Corrupt(
         new Transaction(
             [], [new Operation.Put(HostGroup.Bytes(key), HostGroup.Bytes(value), ControlPlane.Store.LeaseId.None)],
             []));

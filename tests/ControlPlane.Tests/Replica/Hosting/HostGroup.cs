@@ -14,7 +14,7 @@ internal sealed class HostGroup : IAsyncDisposable
 {
     private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
 
-    private readonly string _folder = Directory.CreateTempSubdirectory("replica-").FullName;
+    private readonly string _directory = Directory.CreateTempSubdirectory("replica-").FullName;
     private readonly List<ReplicaHost?> _hosts = [];
     private readonly List<PeerAddress> _members;
     private readonly List<PeerAddress> _initial;
@@ -40,7 +40,7 @@ internal sealed class HostGroup : IAsyncDisposable
         }
     }
 
-    public string DataDirectory(int index) => Path.Combine(_folder, $"s{index}");
+    public string DataDirectory(int index) => Path.Combine(_directory, $"s{index}");
 
     /// <param name="count">The number of members to start.</param>
     /// <param name="configure">Modifies their options.</param>
@@ -99,25 +99,25 @@ internal sealed class HostGroup : IAsyncDisposable
         this[asSeenBy].Members.Single(member => member.Name == $"s{index}");
 
     /// <summary>Adds, starts and promotes a member, and returns its index.</summary>
-    public async Task<int> GrowAsync(int asked = 0)
+    public async Task<int> GrowAsync(int via = 0)
     {
         var (name, address) = Reserve();
         var index = _members.Count - 1;
-        Assert.IsType<MembershipOutcome.Done>(await this[asked].AddLearnerAsync(name, address, CancellationToken.None));
+        Assert.IsType<MembershipOutcome.Done>(await this[via].AddLearnerAsync(name, address, CancellationToken.None));
         await StartAsync(index);
-        await PromoteWhenReadyAsync(asked, index);
+        await PromoteWhenReadyAsync(via, index);
         return index;
     }
 
     /// <summary>Promotes a learner, retrying while the leader reports that it is not ready.</summary>
-    public async Task PromoteWhenReadyAsync(int asked, int index)
+    public async Task PromoteWhenReadyAsync(int via, int index)
     {
-        var id = Member(index, asked).Id;
+        var id = Member(index, via).Id;
         MembershipOutcome outcome = new MembershipOutcome.Unknown("not asked");
         await UntilAsync($"s{index} to be promoted ({outcome})", () =>
         {
-            outcome = this[asked].PromoteAsync(id, CancellationToken.None).GetAwaiter().GetResult();
-            return outcome is not MembershipOutcome.Refused { Problem: MembershipProblem.LearnerNotReady };
+            outcome = this[via].PromoteAsync(id, CancellationToken.None).GetAwaiter().GetResult();
+            return outcome is not MembershipOutcome.Rejected { Problem: MembershipProblem.LearnerNotReady };
         });
         Assert.True(outcome is MembershipOutcome.Done, outcome.ToString());
     }
@@ -125,15 +125,15 @@ internal sealed class HostGroup : IAsyncDisposable
     /// <summary>
     /// Transfers leadership. On a busy host the target may miss the 250 ms timeout, so that rejection is retried twice.
     /// </summary>
-    public async Task<MembershipOutcome.Done> MoveLeaderAsync(int asked, int target)
+    public async Task<MembershipOutcome.Done> MoveLeaderAsync(int via, int target)
     {
         for (var attempt = 1; ; attempt++)
         {
-            var outcome = await this[asked].MoveLeaderAsync(this[target].Leadership.Self, CancellationToken.None);
+            var outcome = await this[via].MoveLeaderAsync(this[target].Leadership.Self, CancellationToken.None);
             if (outcome is MembershipOutcome.Done done) return done;
-            var isTooSlow = outcome is MembershipOutcome.Refused { Problem: MembershipProblem.BadTransferee };
+            var isTooSlow = outcome is MembershipOutcome.Rejected { Problem: MembershipProblem.BadTransferee };
             Assert.True(isTooSlow && attempt < 3, outcome.ToString());
-            await UntilAsync($"s{target} to be heard", () => Member(target, asked).UnreachableSince is null);
+            await UntilAsync($"s{target} to be heard", () => Member(target, via).UnreachableSince is null);
         }
     }
 
@@ -194,7 +194,7 @@ internal sealed class HostGroup : IAsyncDisposable
             if (host is not null) await host.DisposeAsync();
         }
 
-        Directory.Delete(_folder, recursive: true);
+        Directory.Delete(_directory, recursive: true);
     }
 
     // Wakes the wait loop periodically, because leadership can change without a store change.

@@ -11,7 +11,7 @@ public sealed class LeaseExpiryTests
     private static readonly LeaseId Lease = new(7);
 
     [Fact]
-    public async Task A_lease_that_nobody_renews_ends_with_its_keys_on_every_member()
+    public async Task An_unrenewed_lease_expires_with_its_keys_on_every_member()
     {
         await using var group = await HostGroup.StartAsync(3);
         var follower = (await group.LeaderAsync() + 1) % 3;

@@ -7,7 +7,7 @@ namespace ControlPlane.Tests.Replica.Hosting;
 public sealed class MembershipTests
 {
     [Fact]
-    public async Task A_group_of_one_grows_to_three_and_goes_on_without_its_first_member()
+    public async Task A_single_member_grows_to_three_and_continues_without_the_first()
     {
         await using var group = await HostGroup.StartAsync(1);
         for (var i = 0; i < 20; i++) await group.PutCommittedAsync(0, $"k{i}", "1");
@@ -38,7 +38,7 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public async Task A_member_that_slept_through_a_change_catches_up_from_a_leader_it_has_never_heard_of()
+    public async Task A_member_that_missed_a_change_catches_up_from_an_unknown_leader()
     {
         await using var group = await HostGroup.StartAsync(3);
         var leader = await group.LeaderAsync();
@@ -64,18 +64,18 @@ public sealed class MembershipTests
         var added = Assert.IsType<MembershipOutcome.Done>(
             await group[0].AddLearnerAsync(name, address, CancellationToken.None));
         Assert.Equal(MemberRole.Learner, added.Member.Role);
-        var early = Assert.IsType<MembershipOutcome.Refused>(
+        var early = Assert.IsType<MembershipOutcome.Rejected>(
             await group[0].PromoteAsync(added.Member.Id, CancellationToken.None));
         Assert.Equal((MembershipProblem.LearnerNotReady, "s1 has not started yet"), (early.Problem, early.Reason));
         await group.StartAsync(1);
         await group.PromoteWhenReadyAsync(0, 1);
-        var again = Assert.IsType<MembershipOutcome.Refused>(
+        var again = Assert.IsType<MembershipOutcome.Rejected>(
             await group[0].PromoteAsync(added.Member.Id, CancellationToken.None));
         Assert.Equal(MembershipProblem.NotALearner, again.Problem);
     }
 
     [Fact]
-    public async Task Leadership_moves_where_an_operator_wants_it_from_any_member()
+    public async Task Leadership_can_be_transferred_through_any_member()
     {
         await using var group = await HostGroup.StartAsync(3);
         var leader = await group.LeaderAsync();
@@ -86,12 +86,12 @@ public sealed class MembershipTests
         Assert.Equal(target, await group.LeaderAsync());
         Assert.IsType<MembershipOutcome.Done>(await group[target].MoveLeaderAsync(null, CancellationToken.None));
         Assert.NotEqual(target, await group.LeaderAsync());
-        var refused = await group[0].MoveLeaderAsync(new MemberId(7), CancellationToken.None);
-        Assert.Equal(MembershipProblem.NoSuchMember, Assert.IsType<MembershipOutcome.Refused>(refused).Problem);
+        var rejected = await group[0].MoveLeaderAsync(new MemberId(7), CancellationToken.None);
+        Assert.Equal(MembershipProblem.NoSuchMember, Assert.IsType<MembershipOutcome.Rejected>(rejected).Problem);
     }
 
     [Fact]
-    public async Task A_removal_that_would_lose_the_quorum_is_refused_and_the_dead_member_is_shown_as_such()
+    public async Task A_removal_that_would_lose_the_quorum_is_rejected_and_the_dead_member_is_shown_as_such()
     {
         await using var group = await HostGroup.StartAsync(3);
         var leader = await group.LeaderAsync();
@@ -104,16 +104,16 @@ public sealed class MembershipTests
             () => group.Member(dead, leader).UnreachableSince is not null
                 && group.Member(dead, alive).UnreachableSince is not null);
         Assert.Null(group.Member(alive, leader).UnreachableSince);
-        var refused = await group[alive].RemoveAsync(group.Member(alive, leader).Id, CancellationToken.None);
-        Assert.Equal(MembershipProblem.WouldLoseQuorum, Assert.IsType<MembershipOutcome.Refused>(refused).Problem);
-        Assert.Contains($"s{dead} cannot be reached", ((MembershipOutcome.Refused)refused).Reason);
+        var rejected = await group[alive].RemoveAsync(group.Member(alive, leader).Id, CancellationToken.None);
+        Assert.Equal(MembershipProblem.WouldLoseQuorum, Assert.IsType<MembershipOutcome.Rejected>(rejected).Problem);
+        Assert.Contains($"s{dead} cannot be reached", ((MembershipOutcome.Rejected)rejected).Reason);
         Assert.IsType<MembershipOutcome.Done>(
             await group[alive].RemoveAsync(group.Member(dead, leader).Id, CancellationToken.None));
         await group.PutCommittedAsync(alive, "a", "1");
     }
 
     [Fact]
-    public async Task A_wiped_member_is_refused_until_it_is_removed_and_added_again()
+    public async Task A_wiped_member_is_rejected_until_it_is_removed_and_added_again()
     {
         await using var group = await HostGroup.StartAsync(3);
         var leader = await group.LeaderAsync();
@@ -137,7 +137,7 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public async Task One_member_makes_the_cluster_and_the_others_wait_for_it()
+    public async Task One_member_bootstraps_the_cluster_and_the_others_wait_for_it()
     {
         await using var group = await HostGroup.StartAsync(
             0, options => options with { IsNewCluster = options.Name == "s2" }, 3);
@@ -164,7 +164,8 @@ public sealed class MembershipTests
     [Theory]
     [InlineData(true, "all are empty, and --initial-cluster-state is existing")]
     [InlineData(false, "s1 is empty too and waits for the cluster of other, s0, s1")]
-    public async Task Empty_members_keep_waiting_when_told_to_or_when_their_lists_differ(bool isExisting, string reason)
+    public async Task Empty_members_keep_waiting_if_configured_to_or_if_their_lists_differ(
+        bool isExisting, string reason)
     {
         await using var group = await HostGroup.StartAsync(0, options => options with
         {
@@ -222,7 +223,7 @@ public sealed class MembershipTests
         var id = group.Member(moved, leader).Id;
         var taken = await group[leader]
             .UpdateAddressAsync(id, group.Member(leader, leader).PeerAddress, CancellationToken.None);
-        Assert.Equal(MembershipProblem.AddressInUse, Assert.IsType<MembershipOutcome.Refused>(taken).Problem);
+        Assert.Equal(MembershipProblem.AddressInUse, Assert.IsType<MembershipOutcome.Rejected>(taken).Problem);
         var elsewhere = group.Move(moved);
         Assert.Equal(
             elsewhere,
@@ -234,7 +235,7 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public async Task The_version_floor_rises_when_all_understand_more_and_an_older_program_is_refused()
+    public async Task The_version_floor_rises_when_all_members_support_it_and_an_older_binary_is_rejected()
     {
         const int older = VersionLevel.Current, newer = VersionLevel.Current + 1;
         var levels = new[] { older, older, older };
@@ -258,18 +259,18 @@ public sealed class MembershipTests
             () => Enumerable.Range(0, 3).All(index => group[index].VersionFloor == newer));
         await group.StopAsync(1);
         levels[1] = older;
-        var refusal = await Assert.ThrowsAsync<UnusableDataDirectoryException>(() => group.StartAsync(1));
-        Assert.Contains($"the cluster's version floor is {newer}, this binary supports {older}", refusal.Message);
+        var rejection = await Assert.ThrowsAsync<UnusableDataDirectoryException>(() => group.StartAsync(1));
+        Assert.Contains($"the cluster's version floor is {newer}, this binary supports {older}", rejection.Message);
     }
 
     [Fact]
-    public async Task Nobody_joins_who_was_not_added()
+    public async Task A_member_that_was_not_added_cannot_join()
     {
         await using var group = await HostGroup.StartAsync(
             1, options => options with { JoinTimeout = TimeSpan.FromMilliseconds(100) });
         group.Reserve();
-        var refusal = await Assert.ThrowsAsync<UnusableDataDirectoryException>(() => group.StartAsync(1));
+        var rejection = await Assert.ThrowsAsync<UnusableDataDirectoryException>(() => group.StartAsync(1));
         Assert.Contains(
-            "no member s1 was added to this cluster; first run `controlplane member add s1", refusal.Message);
+            "no member s1 was added to this cluster; first run `controlplane member add s1", rejection.Message);
     }
 }

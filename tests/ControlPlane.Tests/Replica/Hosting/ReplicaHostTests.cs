@@ -9,7 +9,7 @@ namespace ControlPlane.Tests.Replica.Hosting;
 public sealed class ReplicaHostTests
 {
     [Fact]
-    public async Task A_single_member_leads_when_it_is_open_and_remembers_over_a_restart()
+    public async Task A_single_member_leads_once_open_and_keeps_its_data_across_a_restart()
     {
         await using var group = await HostGroup.StartAsync(1);
         Assert.True(group[0].Leadership is { IsLeader: true, IsReady: true });
@@ -21,7 +21,7 @@ public sealed class ReplicaHostTests
     }
 
     [Fact]
-    public async Task A_write_through_a_follower_is_applied_there_when_it_is_answered()
+    public async Task A_write_through_a_follower_is_applied_there_before_it_completes()
     {
         await using var group = await HostGroup.StartAsync(3);
         var follower = (await group.LeaderAsync() + 1) % 3;
@@ -48,7 +48,7 @@ public sealed class ReplicaHostTests
     }
 
     [Fact]
-    public async Task A_leader_that_stops_hands_leadership_over_first()
+    public async Task A_stopping_leader_transfers_leadership_first()
     {
         // The others' election timeout is longer than the test.
         await using var group = await HostGroup.StartAsync(
@@ -61,7 +61,7 @@ public sealed class ReplicaHostTests
     }
 
     [Fact]
-    public async Task A_leader_without_a_successor_stops_all_the_same()
+    public async Task A_leader_without_a_successor_still_stops()
     {
         await using var group = await HostGroup.StartAsync(3, options => options with
         {
@@ -76,7 +76,7 @@ public sealed class ReplicaHostTests
     }
 
     [Fact]
-    public async Task A_member_whose_count_of_starts_is_gone_still_writes()
+    public async Task A_member_that_lost_its_incarnation_file_can_still_write()
     {
         await using var group = await HostGroup.StartAsync(
             1, options => options with { RequestTimeout = TimeSpan.FromSeconds(2) });
@@ -94,7 +94,7 @@ public sealed class ReplicaHostTests
     }
 
     [Fact]
-    public async Task A_member_whose_newest_snapshot_is_damaged_goes_on_from_the_older_one()
+    public async Task A_member_whose_latest_snapshot_is_corrupt_recovers_from_the_older_one()
     {
         await using var group = await HostGroup.StartAsync(
             1, options => options with { SnapshotEntries = 30, KeptEntries = 5 });
@@ -139,7 +139,7 @@ public sealed class ReplicaHostTests
     }
 
     [Fact]
-    public async Task A_member_without_a_majority_answers_neither_reads_nor_writes()
+    public async Task A_member_without_a_quorum_serves_neither_reads_nor_writes()
     {
         await using var group = await HostGroup.StartAsync(
             3, options => options with { RequestTimeout = TimeSpan.FromMilliseconds(700) });
@@ -169,7 +169,7 @@ public sealed class ReplicaHostTests
     }
 
     [Fact]
-    public async Task Leadership_is_handed_over_on_request()
+    public async Task Leadership_is_transferred_on_request()
     {
         await using var group = await HostGroup.StartAsync(3);
         var leader = await group.LeaderAsync();
@@ -180,7 +180,7 @@ public sealed class ReplicaHostTests
     }
 
     [Fact]
-    public async Task A_conflict_is_an_answer_and_not_an_error()
+    public async Task A_conflict_is_a_result_and_not_an_error()
     {
         await using var group = await HostGroup.StartAsync(1);
         var key = HostGroup.Bytes("a");
@@ -191,7 +191,7 @@ public sealed class ReplicaHostTests
     }
 
     [Fact]
-    public async Task Another_members_data_is_refused_by_name()
+    public async Task Another_members_data_is_rejected_by_name()
     {
         await using var group = await HostGroup.StartAsync(1);
         await group.StopAsync(0);
@@ -200,22 +200,22 @@ public sealed class ReplicaHostTests
             Name = "other",
             InitialCluster = [new PeerAddress("other", "127.0.0.1:1")],
         };
-        var refusal = await Assert.ThrowsAsync<UnusableDataDirectoryException>(
+        var rejection = await Assert.ThrowsAsync<UnusableDataDirectoryException>(
             () => ReplicaHost.OpenAsync(options, CancellationToken.None));
-        Assert.Contains("member 's0' of another cluster", refusal.Message);
+        Assert.Contains("member 's0' of another cluster", rejection.Message);
     }
 
     [Fact]
-    public async Task A_data_directory_in_use_is_refused_with_what_to_do()
+    public async Task A_data_directory_in_use_is_rejected_with_a_remedy()
     {
         await using var group = await HostGroup.StartAsync(1);
-        var refusal = await Assert.ThrowsAsync<UnusableDataDirectoryException>(
+        var rejection = await Assert.ThrowsAsync<UnusableDataDirectoryException>(
             () => ReplicaHost.OpenAsync(group.Options(0), CancellationToken.None));
-        Assert.Contains($"in use by process {Environment.ProcessId}; stop it", refusal.Message);
+        Assert.Contains($"in use by process {Environment.ProcessId}; stop it", rejection.Message);
     }
 
     [Fact]
-    public async Task Calls_to_a_stopped_member_end()
+    public async Task Calls_to_a_stopped_member_complete()
     {
         await using var group = await HostGroup.StartAsync(1);
         var host = group[0];

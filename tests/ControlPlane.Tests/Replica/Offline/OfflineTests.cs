@@ -13,12 +13,12 @@ namespace ControlPlane.Tests.Replica.Offline;
 /// </summary>
 public sealed class OfflineTests : IDisposable
 {
-    private readonly string _folder = Directory.CreateTempSubdirectory("offline-").FullName;
+    private readonly string _directory = Directory.CreateTempSubdirectory("offline-").FullName;
 
-    private string SavedPath => Path.Combine(_folder, "saved.snap");
+    private string SavedPath => Path.Combine(_directory, "saved.snap");
 
     [Fact]
-    public async Task A_saved_snapshot_says_what_is_in_it_and_becomes_a_new_cluster_anywhere()
+    public async Task A_saved_snapshot_can_be_inspected_and_restored_as_a_new_cluster()
     {
         await using var group = await HostGroup.StartAsync(3);
         var leader = await group.LeaderAsync();
@@ -41,9 +41,9 @@ public sealed class OfflineTests : IDisposable
         Assert.NotEqual(
             plan.ClusterId,
             RestorePlan.Of(SavedPath, "r0", [new PeerAddress("r0", "127.0.0.1:7")], "another").ClusterId);
-        var data = Path.Combine(_folder, "restored");
-        plan.CarryOut(data);
-        Assert.Throws<UnusableDataDirectoryException>(() => plan.CarryOut(data));
+        var data = Path.Combine(_directory, "restored");
+        plan.Execute(data);
+        Assert.Throws<UnusableDataDirectoryException>(() => plan.Execute(data));
         await using var restored = await ReplicaHost.OpenAsync(
             new ReplicaOptions { Name = "r0", DataDirectory = data }, CancellationToken.None);
         Assert.Equal(
@@ -53,7 +53,7 @@ public sealed class OfflineTests : IDisposable
     }
 
     [Fact]
-    public async Task A_snapshot_with_any_byte_changed_or_cut_off_is_refused()
+    public async Task A_corrupt_or_truncated_snapshot_is_rejected()
     {
         await using var group = await HostGroup.StartAsync(1);
         await group.PutCommittedAsync(0, "a", "1");
@@ -73,7 +73,7 @@ public sealed class OfflineTests : IDisposable
     }
 
     [Fact]
-    public async Task A_survivor_alone_becomes_a_new_cluster_that_the_lost_members_are_no_part_of()
+    public async Task A_survivor_becomes_a_new_cluster_that_excludes_the_lost_members()
     {
         await using var group = await HostGroup.StartAsync(3);
         var leader = await group.LeaderAsync();
@@ -83,8 +83,8 @@ public sealed class OfflineTests : IDisposable
         var before = group[survivor].State.Cluster;
         for (var index = 0; index < 3; index++) await group.StopAsync(index);
         Assert.Throws<UnusableDataDirectoryException>(
-            () => ForcedCluster.Make(group.DataDirectory(survivor), "other", null, DateTimeOffset.UnixEpoch));
-        var made = ForcedCluster.Make(group.DataDirectory(survivor), $"s{survivor}", null, DateTimeOffset.UnixEpoch);
+            () => ForcedCluster.Create(group.DataDirectory(survivor), "other", null, DateTimeOffset.UnixEpoch));
+        var made = ForcedCluster.Create(group.DataDirectory(survivor), $"s{survivor}", null, DateTimeOffset.UnixEpoch);
         Assert.Equal((2, 2), (made.Revision, made.Others.Count));
         Assert.True(Directory.Exists(made.KeptDirectory));
         await group.StartAsync(survivor);
@@ -102,7 +102,7 @@ public sealed class OfflineTests : IDisposable
     }
 
     [Fact]
-    public async Task A_client_of_the_old_cluster_is_told_to_read_everything_again_by_the_restored_one()
+    public async Task A_restored_cluster_forces_clients_of_the_old_one_to_relist()
     {
         await using var group = await HostGroup.StartAsync(1);
         await group.PutCommittedAsync(0, "a", "1");
@@ -112,13 +112,13 @@ public sealed class OfflineTests : IDisposable
         var seen = group[0].Latest.Revision;
 
         var plan = RestorePlan.Of(SavedPath, "r0", [new PeerAddress("r0", "127.0.0.1:7")], "");
-        plan.CarryOut(Path.Combine(_folder, "restored"));
+        plan.Execute(Path.Combine(_directory, "restored"));
         await using (
             var restored = await ReplicaHost.OpenAsync(
-                new ReplicaOptions { Name = "r0", DataDirectory = Path.Combine(_folder, "restored") },
+                new ReplicaOptions { Name = "r0", DataDirectory = Path.Combine(_directory, "restored") },
                 CancellationToken.None))
         {
-            AssertForgotten(seen, restored.Latest);
+            AssertCompacted(seen, restored.Latest);
         }
 
         // A second restore of the same backup must not reuse the first one's revisions either.
@@ -126,19 +126,19 @@ public sealed class OfflineTests : IDisposable
             plan.Revision, RestorePlan.Of(SavedPath, "r0", [new PeerAddress("r0", "127.0.0.1:7")], "second").Revision);
 
         await group.StopAsync(0);
-        var made = ForcedCluster.Make(group.DataDirectory(0), "s0", null, DateTimeOffset.UnixEpoch);
+        var made = ForcedCluster.Create(group.DataDirectory(0), "s0", null, DateTimeOffset.UnixEpoch);
         Assert.Equal(50, made.Revision);
         await group.StartAsync(0);
-        AssertForgotten(seen, group[0].Latest);
+        AssertCompacted(seen, group[0].Latest);
     }
 
-    public void Dispose() => Directory.Delete(_folder, recursive: true);
+    public void Dispose() => Directory.Delete(_directory, recursive: true);
 
     private static string Text(ControlPlane.Store.Record record) =>
         $"{Convert.ToHexString(record.Key.Span)} {Convert.ToHexString(record.Value.Span)} {record.Created} " +
         $"{record.Modified} {record.Version}";
 
-    private static void AssertForgotten(Revision seen, StoreView view)
+    private static void AssertCompacted(Revision seen, StoreView view)
     {
         Assert.IsType<ChangesOutcome.Compacted>(view.ReadChanges(seen, 1));
         Assert.Equal(view.Revision, view.CompactionFloor);

@@ -22,7 +22,7 @@ public sealed class SnapshotTransferTests
         [new Member(new ReplicaId(1), "s1", "a:1"), new Member(new ReplicaId(2), "s2", "a:2")]);
 
     [Fact]
-    public async Task A_cut_transfer_goes_on_where_it_was_cut()
+    public async Task An_interrupted_transfer_resumes_at_its_offset()
     {
         using var sender = new Side(value: 1);
         using var receiver = new Side();
@@ -37,7 +37,7 @@ public sealed class SnapshotTransferTests
     }
 
     [Fact]
-    public async Task Another_file_begins_from_its_beginning()
+    public async Task A_different_file_restarts_the_transfer()
     {
         using var sender = new Side(value: 1);
         using var other = new Side(value: 2);
@@ -51,7 +51,7 @@ public sealed class SnapshotTransferTests
     }
 
     [Fact]
-    public async Task A_leader_goes_on_with_what_another_leader_began_when_the_files_are_alike()
+    public async Task A_new_leader_resumes_the_transfer_of_an_identical_file()
     {
         using var sender = new Side(value: 1);
         using var next = new Side(value: 1);
@@ -94,7 +94,8 @@ public sealed class SnapshotTransferTests
         ReceivedSnapshot? received = null;
         try
         {
-            received = await SnapshotTransfer.ReceiveAsync(server.GetStream(), to.Disk, to.Reception, deadline.Token);
+            received = await SnapshotTransfer.ReceiveAsync(
+                server.GetStream(), to.Disk, to.PartialSnapshots, deadline.Token);
             await SnapshotTransfer.ConfirmAsync(server.GetStream(), deadline.Token);
         }
         catch (Exception broken) when (broken is InvalidDataException or IOException)
@@ -114,19 +115,19 @@ public sealed class SnapshotTransferTests
         public Side(byte? value = null)
         {
             Disk = new MemberDisk(_storage);
-            Reception = new SnapshotReception(Disk);
+            PartialSnapshots = new PartialSnapshotCache(Disk);
             if (value is not { } filling) return;
             for (ulong index = 1; index <= 40; index++) State.Apply(EntryAt(index, filling));
-            Disk.Save(State.TakeImage(Mark));
+            Disk.Save(State.CaptureImage(Mark));
             using var snapshot = Disk.OpenSnapshot(Mark);
             FileLength = snapshot.FileLength;
         }
 
-        public SnapshotMark Mark { get; } = new(new LogIndex(40), new Term(2), Group);
+        public SnapshotMetadata Mark { get; } = new(new LogIndex(40), new Term(2), Group);
 
         public MemberDisk Disk { get; }
 
-        public SnapshotReception Reception { get; }
+        public PartialSnapshotCache PartialSnapshots { get; }
 
         public ReplicaState State { get; } = new();
 
@@ -134,7 +135,7 @@ public sealed class SnapshotTransferTests
 
         public void Dispose()
         {
-            Reception.Dispose();
+            PartialSnapshots.Dispose();
             _storage.Dispose();
         }
 

@@ -17,7 +17,7 @@ public sealed class RenewalWindowTests
     public RenewalWindowTests() => _window = new RenewalWindow(_store, _time);
 
     [Fact]
-    public async Task Renewals_that_come_while_nothing_is_on_its_way_go_at_once()
+    public async Task A_renewal_is_proposed_immediately_when_idle()
     {
         for (var round = 0; round < 3; round++)
         {
@@ -30,7 +30,7 @@ public sealed class RenewalWindowTests
     }
 
     [Fact]
-    public async Task Renewals_of_one_window_travel_as_one_entry_and_each_gets_its_own_answer()
+    public async Task Renewals_of_one_window_share_an_entry_and_each_gets_its_own_result()
     {
         var first = _window.ProposeAsync(Put("first"), CancellationToken.None);
         var others = Enumerable.Range(0, 100)
@@ -52,7 +52,7 @@ public sealed class RenewalWindowTests
     }
 
     [Fact]
-    public async Task A_crowd_is_sent_without_waiting_in_entries_of_bounded_size()
+    public async Task A_burst_is_sent_without_waiting_in_entries_of_bounded_size()
     {
         var first = _window.ProposeAsync(Put("first"), CancellationToken.None);
         var others = Enumerable.Range(0, 600)
@@ -84,10 +84,10 @@ public sealed class RenewalWindowTests
     }
 
     [Fact]
-    public async Task What_the_store_says_to_all_is_said_to_each()
+    public async Task A_failed_batch_reports_its_outcome_to_every_caller()
     {
-        _store.Refusal = new ProposalOutcome.Unknown("lost");
-        Assert.Same(_store.Refusal, await _window.ProposeAsync(Put("a"), CancellationToken.None));
+        _store.Rejection = new ProposalOutcome.Unknown("lost");
+        Assert.Same(_store.Rejection, await _window.ProposeAsync(Put("a"), CancellationToken.None));
     }
 
     /// <summary>
@@ -126,7 +126,7 @@ public sealed class RenewalWindowTests
 
         public List<Command> Commands { get; } = [];
 
-        public ProposalOutcome? Refusal { get; set; }
+        public ProposalOutcome? Rejection { get; set; }
 
         public StoreView Latest => _inner.Latest;
 
@@ -140,7 +140,8 @@ public sealed class RenewalWindowTests
         public Task<ProposalOutcome> ProposeAsync(Command command, CancellationToken cancellationToken)
         {
             lock (Commands) Commands.Add(command);
-            return Refusal is { } refusal ? Task.FromResult(refusal) : _inner.ProposeAsync(command, cancellationToken);
+            return Rejection is { } rejection ? Task.FromResult(rejection)
+                : _inner.ProposeAsync(command, cancellationToken);
         }
 
         public TimeSpan? LeaseRemaining(LeaseId lease) => _inner.LeaseRemaining(lease);

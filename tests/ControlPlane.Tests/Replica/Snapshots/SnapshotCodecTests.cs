@@ -16,7 +16,7 @@ namespace ControlPlane.Tests.Replica.Snapshots;
 /// <summary>Tests the snapshot content encoding against docs/formats/snapshot-content.md.</summary>
 public sealed class SnapshotCodecTests
 {
-    private static readonly SnapshotMark Mark = new(
+    private static readonly SnapshotMetadata Mark = new(
         new LogIndex(9), new Term(2),
         Configuration.Of([new Member(new ReplicaId(1), "s1", "a:1")]) with { VersionFloor = VersionLevel.Current });
 
@@ -45,13 +45,13 @@ public sealed class SnapshotCodecTests
     }
 
     [Fact]
-    public void Leases_keep_what_they_have_left_and_limits_stay_in_force()
+    public void Remaining_ttls_and_limits_are_preserved()
     {
         var state = new ReplicaState();
         Command[] commands =
         [
             new GrantLease(new LeaseId(5), 60), new GrantLease(new LeaseId(6), 60), new RenewLeases([new LeaseId(5)]),
-            new CheckpointLeases([new LeaseCheckpoint(new LeaseSighting(new LeaseId(6), 2), 40)]),
+            new CheckpointLeases([new LeaseCheckpoint(new ObservedLease(new LeaseId(6), 2), 40)]),
             new SetQuota(50_000), new SetAlarm(new Alarm(7, AlarmKind.NoSpace), IsRaised: true),
         ];
         for (var i = 0; i < commands.Length; i++) state.Apply(Entry(i + 1, commands[i]));
@@ -89,12 +89,12 @@ public sealed class SnapshotCodecTests
         Assert.Equal(
             new Lease(new LeaseId(5), 30) { RemainingSeconds = 20, Renewal = 6 }, Assert.Single(restored.View.Leases));
         Assert.Equal((100, false), (restored.View.QuotaBytes, restored.View.Head.CountsOverhead));
-        var session = Assert.Single(restored.TakeImage(Mark).Sessions.Sessions);
+        var session = Assert.Single(restored.CaptureImage(Mark).Sessions.Sessions);
         Assert.Equal([4UL, 6UL], session.Applied);
 
         var written = new MemoryStream();
         var atFloor1 = Mark with { Configuration = Mark.Configuration with { VersionFloor = 1 } };
-        SnapshotCodec.Write(restored.TakeImage(atFloor1), written.Write);
+        SnapshotCodec.Write(restored.CaptureImage(atFloor1), written.Write);
         Assert.Equal([.. BitConverter.GetBytes(head.Length), .. head, 0, 0, 0, 0], written.ToArray());
     }
 
@@ -109,8 +109,8 @@ public sealed class SnapshotCodecTests
         Assert.All(PartSizes(bytes), size => Assert.InRange(size, 1, 100_000));
         var restored = Read(bytes).View;
         Assert.Equal(
-            (store.View.Head.Leases.Count, store.View.WholeHash, store.View.LiveBytes),
-            (restored.Head.Leases.Count, restored.WholeHash, restored.LiveBytes));
+            (store.View.Head.Leases.Count, store.View.FullStateHash, store.View.LiveBytes),
+            (restored.Head.Leases.Count, restored.FullStateHash, restored.LiveBytes));
     }
 
     [Fact]
@@ -119,15 +119,15 @@ public sealed class SnapshotCodecTests
         var sessions = new SessionTable();
         for (ulong sequence = 2; sequence <= 1_000_000; sequence++)
         {
-            sessions.TryEnter(new RequestId(new MemberId(1), 1, sequence, OldestOpen: 1));
+            sessions.TryAdd(new RequestId(new MemberId(1), 1, sequence, OldestOpen: 1));
         }
 
         var bytes = Write(new ReplicaState(new StoreState(), sessions));
 
         Assert.InRange(bytes.Length, 32, 100);
-        var restored = Read(bytes).TakeImage(Mark).Sessions;
-        Assert.False(restored.TryEnter(new RequestId(new MemberId(1), 1, 777_777, OldestOpen: 1)));
-        Assert.True(restored.TryEnter(new RequestId(new MemberId(1), 1, 1, OldestOpen: 1)));
+        var restored = Read(bytes).CaptureImage(Mark).Sessions;
+        Assert.False(restored.TryAdd(new RequestId(new MemberId(1), 1, 777_777, OldestOpen: 1)));
+        Assert.True(restored.TryAdd(new RequestId(new MemberId(1), 1, 1, OldestOpen: 1)));
     }
 
     [Fact]
@@ -144,7 +144,7 @@ public sealed class SnapshotCodecTests
     }
 
     [Fact]
-    public void A_cut_snapshot_is_refused_wherever_it_is_cut()
+    public void A_snapshot_truncated_anywhere_is_rejected()
     {
         var bytes = Write(Filled(10, 10));
         for (var length = 0; length < bytes.Length; length++)
@@ -154,7 +154,7 @@ public sealed class SnapshotCodecTests
     }
 
     [Fact]
-    public void A_changed_value_does_not_add_up_to_the_head()
+    public void A_changed_value_fails_the_hash_check()
     {
         var bytes = Write(Filled(1, 10));
         var at = bytes.AsSpan().LastIndexOf((byte)'v');
@@ -200,7 +200,7 @@ public sealed class SnapshotCodecTests
     private static byte[] Write(ReplicaState state)
     {
         var stream = new MemoryStream();
-        SnapshotCodec.Write(state.TakeImage(Mark), stream.Write);
+        SnapshotCodec.Write(state.CaptureImage(Mark), stream.Write);
         return stream.ToArray();
     }
 

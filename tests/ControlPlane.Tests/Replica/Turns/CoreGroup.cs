@@ -21,7 +21,8 @@ internal sealed class CoreGroup
     private readonly Member[] _members;
 
     /// <param name="historyBytesMax">Each member's history size limit.</param>
-    public CoreGroup(int count, TurnOptions? options = null, long historyBytesMax = StoreState.HistoryBytesMaxUsual)
+    public CoreGroup(
+        int count, ReplicaCoreOptions? options = null, long historyBytesMax = StoreState.DefaultHistoryBytesMax)
     {
         var configuration = Configuration.Of(
             Enumerable.Range(1, count)
@@ -33,7 +34,8 @@ internal sealed class CoreGroup
             .. Enumerable.Range(1, count)
                 .Select(
                     id => new Member(
-                        this, new ReplicaId((ulong)id), configuration, options ?? TurnOptions.Usual, historyBytesMax))];
+                        this, new ReplicaId((ulong)id), configuration, options
+                            ?? ReplicaCoreOptions.Default, historyBytesMax))];
     }
 
     public IReadOnlyList<Member> Members => _members;
@@ -46,7 +48,7 @@ internal sealed class CoreGroup
         for (var tick = 0; tick < count; tick++)
         {
             foreach (var member in _members) member.IsTickDue = true;
-            Settle();
+            RunUntilIdle();
         }
     }
 
@@ -60,29 +62,30 @@ internal sealed class CoreGroup
     }
 
     /// <summary>Runs iterations until no member has input.</summary>
-    public void Settle()
+    public void RunUntilIdle()
     {
         while (_members.Any(member => member.Inbox.Count > 0 || member.IsTickDue))
         {
-            foreach (var member in _members) member.Turn();
+            foreach (var member in _members) member.RunIteration();
         }
     }
 
     private void Deliver(PeerMessage message) =>
-        _members.First(member => member.Core.Node.Self == message.To).Inbox.Add(new TurnInput.FromPeer(message));
+        _members.First(member => member.Core.Node.Self == message.To).Inbox.Add(new ReplicaInput.FromPeer(message));
 
-    internal sealed class Member : IReplicaRim
+    internal sealed class Member : IReplicaIO
     {
         private readonly CoreGroup _group;
         private ulong _written;
 
         public Member(
-            CoreGroup group, ReplicaId id, Configuration configuration, TurnOptions options, long historyBytesMax)
+            CoreGroup group, ReplicaId id, Configuration configuration, ReplicaCoreOptions options,
+            long historyBytesMax)
         {
             _group = group;
             var node = new RaftNode(
                 new RaftOptions { Self = id, Seed = id.Value }, new HardState(Term.Zero, null),
-                new SnapshotMark(LogIndex.Zero, Term.Zero, configuration), []);
+                new SnapshotMetadata(LogIndex.Zero, Term.Zero, configuration), []);
             var store = new StoreState(historyBytesMax);
             store.CountOverhead();
             Core = new ReplicaCore(options, node, new ReplicaState(store, new SessionTable()), 1, this);
@@ -90,7 +93,7 @@ internal sealed class CoreGroup
 
         public ReplicaCore Core { get; }
 
-        public List<TurnInput> Inbox { get; } = [];
+        public List<ReplicaInput> Inbox { get; } = [];
 
         public bool IsTickDue { get; set; }
 
@@ -101,14 +104,14 @@ internal sealed class CoreGroup
         public bool IsBusy { get; set; }
 
         /// <summary>If set, collects the snapshot-saved inputs instead of delivering them.</summary>
-        public List<TurnInput>? HeldSnapshots { get; set; }
+        public List<ReplicaInput>? HeldSnapshots { get; set; }
 
         /// <summary>Proposes a command, and returns a function that yields its outcome once there is one.</summary>
         public Func<ProposalOutcome?> Propose(Command command)
         {
             ProposalOutcome? outcome = null;
-            Inbox.Add(new TurnInput.Propose(CommandCodec.Encode(command), ended => outcome = ended));
-            _group.Settle();
+            Inbox.Add(new ReplicaInput.Propose(CommandCodec.Encode(command), ended => outcome = ended));
+            _group.RunUntilIdle();
             return () => outcome;
         }
 
@@ -120,65 +123,65 @@ internal sealed class CoreGroup
             {
                 handedIn++;
                 Inbox.Add(
-                    new TurnInput.Propose(
+                    new ReplicaInput.Propose(
                         CommandCodec.Encode(command),
                         outcome => committed += outcome is ProposalOutcome.Committed ? 1 : 0));
             }
 
-            _group.Settle();
+            _group.RunUntilIdle();
             Assert.Equal(handedIn, committed);
         }
 
         public void ReleaseDisk()
         {
             IsDiskHeld = false;
-            Inbox.Add(new TurnInput.Durable(_written));
+            Inbox.Add(new ReplicaInput.Durable(_written));
         }
 
-        public void Turn()
+        public void RunIteration()
         {
             if (Inbox.Count == 0 && !IsTickDue) return;
-            List<TurnInput> inputs = [.. Inbox];
-            if (IsTickDue) inputs.Add(TurnInput.Tick.One);
+            List<ReplicaInput> inputs = [.. Inbox];
+            if (IsTickDue) inputs.Add(ReplicaInput.Tick.One);
             IsTickDue = false;
             Inbox.Clear();
-            Core.Turn(inputs);
+            Core.RunIteration(inputs);
         }
 
-        void IReplicaRim.Persist(LogWrite write)
+        void IReplicaIO.Persist(LogWrite write)
         {
             _written = write.Number;
-            if (!IsDiskHeld) Inbox.Add(new TurnInput.Durable(write.Number));
+            if (!IsDiskHeld) Inbox.Add(new ReplicaInput.Durable(write.Number));
         }
 
-        bool IReplicaRim.TryPutOffHandOver() => IsBusy;
+        bool IReplicaIO.TryDeferFlush() => IsBusy;
 
-        void IReplicaRim.Send(PeerMessage message) => _group.Deliver(message);
+        void IReplicaIO.Send(PeerMessage message) => _group.Deliver(message);
 
         // Snapshots are never delivered. Tests that need them use real disks.
-        void IReplicaRim.SendSnapshot(InstallSnapshot message) =>
-            Inbox.Add(new TurnInput.SnapshotSent(message.To, Delivered: false));
+        void IReplicaIO.SendSnapshot(InstallSnapshot message) =>
+            Inbox.Add(new ReplicaInput.SnapshotSent(message.To, Delivered: false));
 
-        void IReplicaRim.SaveSnapshot(ReplicaImage image) =>
-            (HeldSnapshots ?? Inbox).Add(new TurnInput.SnapshotSaved(image.Mark, image.View.LiveBytes));
+        void IReplicaIO.SaveSnapshot(ReplicaImage image) =>
+            (HeldSnapshots ?? Inbox).Add(new ReplicaInput.SnapshotSaved(image.Mark, image.View.LiveBytes));
 
-        void IReplicaRim.CompactLog(LogIndex newBase)
+        void IReplicaIO.CompactLog(LogIndex newBase)
         {
         }
 
-        void IReplicaRim.Publish(StoreView view)
+        void IReplicaIO.Publish(StoreView view)
         {
         }
 
-        void IReplicaRim.Publish(Leadership leadership)
+        void IReplicaIO.Publish(Leadership leadership)
         {
         }
 
-        void IReplicaRim.Publish(IReadOnlyList<MemberStatus> members)
+        void IReplicaIO.Publish(IReadOnlyList<MemberStatus> members)
         {
         }
 
-        void IReplicaRim.Follow(Configuration newest, Configuration committed)
+        void IReplicaIO.OnConfigurationChanged(Configuration newest, Configuration committed)
         {
         }
     }

@@ -12,15 +12,15 @@ public sealed class OutboxTests
     private static readonly Term Now = new(3);
 
     [Fact]
-    public void A_commit_index_travels_with_the_entries_that_follow_it() =>
+    public void A_commit_update_is_superseded_by_the_following_append() =>
         Assert.Equal([1], Sent(Conveying(commit: 5, previous: 9), Carrying(commit: 5, previous: 9)));
 
     [Fact]
-    public void The_last_of_several_acknowledgements_speaks_for_all() =>
+    public void The_last_acknowledgment_supersedes_earlier_ones() =>
         Assert.Equal([2], Sent(Accepted(4), Accepted(6), Accepted(9)));
 
     [Fact]
-    public void What_says_something_of_its_own_is_sent()
+    public void Messages_that_are_not_superseded_are_sent()
     {
         Assert.Equal([0, 1], Sent(Conveying(commit: 5, previous: 8), Carrying(commit: 5, previous: 9)));
         Assert.Equal([0, 1], Sent(Carrying(commit: 5, previous: 9), Carrying(commit: 5, previous: 9)));
@@ -46,5 +46,5 @@ public sealed class OutboxTests
     private static AppendAccepted Accepted(ulong match) => new(Self, Peer, Now, new LogIndex(match));
 
     private static int[] Sent(params List<Message> messages) =>
-        [.. Enumerable.Range(0, messages.Count).Where(index => !Outbox.IsSuperfluous(messages, index))];
+        [.. Enumerable.Range(0, messages.Count).Where(index => !Outbox.IsSuperseded(messages, index))];
 }

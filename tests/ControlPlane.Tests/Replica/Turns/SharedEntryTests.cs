@@ -13,9 +13,10 @@ namespace ControlPlane.Tests.Replica.Turns;
 public sealed class SharedEntryTests
 {
     [Fact]
-    public void While_no_majority_is_there_only_so_many_bytes_wait_for_it()
+    public void Pending_bytes_are_limited_without_a_quorum()
     {
-        var group = new CoreGroup(3, TurnOptions.Usual with { OpenProposalBytesMax = 10_000, RequestTicks = 3 });
+        var group = new CoreGroup(
+            3, ReplicaCoreOptions.Default with { PendingProposalBytesMax = 10_000, RequestTicks = 3 });
         var member = group.Members[0];
         var put = new Transaction([], [new Operation.Put("a"u8.ToArray(), new byte[4_000], LeaseId.None)], []);
         Func<ProposalOutcome?>[] outcomes = [member.Propose(put), member.Propose(put), member.Propose(put)];
@@ -27,7 +28,7 @@ public sealed class SharedEntryTests
     }
 
     [Fact]
-    public void What_comes_while_the_log_is_synced_shares_the_next_entry_and_each_is_answered_for_itself()
+    public void Proposals_during_an_fsync_share_the_next_entry_and_get_separate_results()
     {
         var group = Elected();
         var leader = group.Leader;
@@ -37,7 +38,7 @@ public sealed class SharedEntryTests
         Assert.Equal(last + 1, leader.Core.Node.LastIndex.Value);
         Assert.All(outcomes, outcome => Assert.Null(outcome()));
         leader.ReleaseDisk();
-        group.Settle();
+        group.RunUntilIdle();
         Assert.Equal(last + 2, leader.Core.Node.LastIndex.Value);
         Assert.Equal(
             Enumerable.Range(1, 10).Select(revision => new Revision(revision)),
@@ -49,7 +50,7 @@ public sealed class SharedEntryTests
     [InlineData(true, false)]
     [InlineData(false, true)]
     [InlineData(false, false)]
-    public void A_busy_member_puts_proposals_off_once_and_at_most_until_the_next_tick(bool isLeader, bool isTold)
+    public void A_busy_member_defers_proposals_once_and_at_most_until_the_next_tick(bool isLeader, bool isFlushed)
     {
         var group = Elected();
         var member = group.Members.First(one => (one == group.Leader) == isLeader);
@@ -60,9 +61,9 @@ public sealed class SharedEntryTests
             var outcomes = Enumerable.Range(0, 10).Select(number => member.Propose(Put(number))).ToList();
             Assert.Equal(last, group.Leader.Core.Node.LastIndex.Value);
 
-            if (isTold) member.Inbox.Add(TurnInput.HandOver.One);
+            if (isFlushed) member.Inbox.Add(ReplicaInput.FlushProposals.One);
             else member.IsTickDue = true;
-            group.Settle();
+            group.RunUntilIdle();
 
             Assert.Equal(last + 1, group.Leader.Core.Node.LastIndex.Value);
             Assert.All(outcomes, outcome => Assert.IsType<ProposalOutcome.Committed>(outcome()));
@@ -70,7 +71,7 @@ public sealed class SharedEntryTests
     }
 
     [Fact]
-    public void What_a_follower_forwards_in_one_turn_becomes_one_entry()
+    public void Proposals_forwarded_in_one_iteration_become_one_entry()
     {
         var group = Elected();
         var last = group.Leader.Core.Node.LastIndex.Value;
@@ -78,16 +79,16 @@ public sealed class SharedEntryTests
         var outcomes = new List<ProposalOutcome>();
         for (var number = 0; number < 5; number++)
         {
-            follower.Inbox.Add(new TurnInput.Propose(CommandCodec.Encode(Put(number)), outcomes.Add));
+            follower.Inbox.Add(new ReplicaInput.Propose(CommandCodec.Encode(Put(number)), outcomes.Add));
         }
 
-        group.Settle();
+        group.RunUntilIdle();
         Assert.Equal(last + 1, group.Leader.Core.Node.LastIndex.Value);
         Assert.Equal([1, 2, 3, 4, 5], outcomes.Select(outcome => RevisionOf(outcome).Value));
     }
 
     [Fact]
-    public void Proposals_sent_again_in_another_composition_are_applied_once()
+    public void Proposals_resent_in_a_different_batch_are_applied_once()
     {
         var state = new ReplicaState();
         Assert.Equal([1UL, 2UL], Apply(state, 1, 2));

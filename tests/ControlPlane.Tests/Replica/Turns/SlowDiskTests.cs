@@ -12,7 +12,7 @@ public sealed class SlowDiskTests
     public SlowDiskTests() => _group.TickUntil(() => _group.Members.Any(member => member.Core.Node.IsReady));
 
     [Fact]
-    public void A_leader_whose_disk_hangs_hands_over_and_its_callers_get_their_answer()
+    public void A_leader_whose_disk_hangs_transfers_leadership_and_its_writes_complete()
     {
         var slow = _group.Leader;
         slow.IsDiskHeld = true;
@@ -29,42 +29,42 @@ public sealed class SlowDiskTests
     [Fact]
     public void A_snapshot_that_became_due_while_the_last_was_written_follows_without_a_further_write()
     {
-        var group = new CoreGroup(1, TurnOptions.Usual with { SnapshotEntries = 10 });
+        var group = new CoreGroup(1, ReplicaCoreOptions.Default with { SnapshotEntries = 10 });
         group.TickUntil(() => group.Members[0].Core.Node.IsReady);
         var held = group.Leader.HeldSnapshots = [];
         for (var number = 0; number < 30; number++) group.Leader.Propose(Always(Put("a", $"{number}")));
 
         group.Leader.Inbox.Add(Assert.Single(held));
-        group.Settle();
+        group.RunUntilIdle();
 
         Assert.Equal(2, held.Count);
     }
 
     [Fact]
-    public void A_leader_whose_disk_is_full_hands_over_and_writes_go_on_elsewhere()
+    public void A_leader_whose_disk_is_full_transfers_leadership_and_writes_continue()
     {
         var full = _group.Leader;
         full.IsDiskHeld = true;
-        full.Inbox.Add(new TurnInput.DiskFull("no space left"));
+        full.Inbox.Add(new ReplicaInput.DiskFull("no space left"));
         _group.TickUntil(() => _group.Members.Any(member => member != full && member.Core.Node.IsReady));
         Assert.IsType<ProposalOutcome.Committed>(_group.Leader.Propose(Always(Put("a", "1")))());
     }
 
     [Fact]
-    public void While_a_full_disk_leads_every_member_refuses_writes_at_the_door_and_stops_to_when_there_is_room()
+    public void All_members_reject_writes_only_while_the_leaders_disk_is_full()
     {
         var full = _group.Leader;
         var follower = _group.Members.First(member => member != full);
-        full.Inbox.Add(new TurnInput.DiskFull("no space left"));
-        _group.Settle();
+        full.Inbox.Add(new ReplicaInput.DiskFull("no space left"));
+        _group.RunUntilIdle();
 
         Assert.Contains(
             "the leader's disk is full: no space left",
             Assert.IsType<ProposalOutcome.Rejected>(follower.Propose(Always(Put("a", "1")))()).Reason);
         Assert.IsType<ProposalOutcome.Rejected>(full.Propose(Always(Put("a", "1")))());
 
-        full.Inbox.Add(new TurnInput.DiskFull(null));
-        _group.Settle();
+        full.Inbox.Add(new ReplicaInput.DiskFull(null));
+        _group.RunUntilIdle();
         Assert.IsType<ProposalOutcome.Committed>(follower.Propose(Always(Put("a", "1")))());
     }
 }

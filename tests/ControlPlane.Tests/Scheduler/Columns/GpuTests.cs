@@ -15,20 +15,20 @@ public sealed class GpuTests
     public GpuTests() => (_gpu, _pods) = (_table.ResourceId(NodeTable.GpuName), _table.ResourceId("pods"));
 
     [Fact]
-    public void A_part_is_of_one_gpu_and_goes_to_the_fullest_that_has_it()
+    public void A_fraction_uses_one_gpu_and_goes_to_the_fullest_that_fits()
     {
         Add("a", 2);
         Assert.Equal("0,1,0,none,1", string.Join(',', new[] { 600, 600, 300, 500, 400 }.Select(Place)));
     }
 
     [Fact]
-    public void Whole_gpus_are_never_made_of_rests()
+    public void Whole_gpus_are_never_assembled_from_fractions()
     {
         Add("a", 4);
         Assert.Equal("0", Place(500));
         Assert.Equal("none", Place(4000));
         Assert.Equal("0/1 nodes are available: 1 Insufficient nvidia.com/gpu.",
-            Explanation.Of(_table, Class(4000)).ToString());
+            FitDiagnosis.Of(_table, Class(4000)).ToString());
         Assert.Equal("1,2,3", Place(3000));
         Assert.Equal("none", Place(1000));
     }
@@ -42,39 +42,39 @@ public sealed class GpuTests
         Add("a", 3);
         Assert.Equal("2", Place(1000));
         Assert.Equal("none", Place(100));
-        Class(2000).Leave(_table, 0, new(0b11));
+        Class(2000).Unassign(_table, 0, new(0b11));
         Assert.Equal("0,1", Place(2000));
     }
 
     [Fact]
-    public void No_gpu_is_ever_shared_by_more_than_it_has_and_all_comes_back()
+    public void No_gpu_is_overcommitted_and_all_capacity_is_released()
     {
         for (var seed = 0; seed < 30; seed++)
         {
-            var chance = new Random(seed);
+            var random = new Random(seed);
             var table = new NodeTable();
             table.ResourceId(NodeTable.GpuName);
-            for (var node = 0; node < 5; node++) table.Set(Node($"{node}"), Capacity(chance.Next(0, 9)));
+            for (var node = 0; node < 5; node++) table.Set(Node($"{node}"), Capacity(random.Next(0, 9)));
             var used = new Dictionary<(int Row, int Gpu), long>();
             var running = new List<(PodClass Class, int Row, GpuSet Gpus)>();
             for (var step = 0; step < 400; step++)
             {
-                if (running.Count > 0 && chance.Next(3) == 0)
+                if (running.Count > 0 && random.Next(3) == 0)
                 {
                     var (gone, from, had) = running[^1];
                     running.RemoveAt(running.Count - 1);
-                    gone.Leave(table, from, had);
+                    gone.Unassign(table, from, had);
                     Count(gone, from, had, -1);
                     continue;
                 }
 
-                var wanted = Class(chance.Next(2) == 0 ? chance.Next(1, 1000) : 1000 * chance.Next(1, 5));
+                var wanted = Class(random.Next(2) == 0 ? random.Next(1, 1000) : 1000 * random.Next(1, 5));
                 if (Try(table, wanted) is not var (row, gpus)) continue;
                 running.Add((wanted, row, gpus));
                 Count(wanted, row, gpus, 1);
             }
 
-            foreach (var (wanted, row, gpus) in running) wanted.Leave(table, row, gpus);
+            foreach (var (wanted, row, gpus) in running) wanted.Unassign(table, row, gpus);
             for (var row = 0; row < table.RowCount; row++)
             {
                 Assert.Equal(table.FreeOf(row, _gpu), table.UsableOf(row, new(_gpu, 8000)));
@@ -112,7 +112,7 @@ public sealed class GpuTests
     private static (int Row, GpuSet Gpus)? Try(NodeTable table, PodClass wanted)
     {
         var tree = new QueueTree(table, [new("q")]);
-        var line = new QueueLine(tree.Find("q")!, [wanted]);
+        var line = new QueueBacklog(tree.Find("q")!, [wanted]);
         Round.Place(table, tree, [line], 1);
         return line.Placed.Count == 0 ? null : (line.Placed[0].Row, line.Placed[0].Gpus);
     }
@@ -124,5 +124,5 @@ public sealed class GpuTests
     private PodClass Class(long gpuMilli) =>
         new([new(_gpu, gpuMilli), new(_pods, 1)], PlacementConstraints.None, isSpreading: false);
 
-    private static NodeFacts Node(string name) => new(name, ImmutableDictionary<string, string>.Empty, [], false);
+    private static NodeAttributes Node(string name) => new(name, ImmutableDictionary<string, string>.Empty, [], false);
 }

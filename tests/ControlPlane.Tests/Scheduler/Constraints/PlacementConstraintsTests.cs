@@ -22,15 +22,15 @@ public sealed class PlacementConstraintsTests
         NodeOperator @operator, string key, string values, bool holds)
     {
         var term = new NodeTerm([new(key, @operator, values.Length == 0 ? [] : [.. values.Split(',')])], []);
-        Assert.Equal(holds, term.Holds(Node()));
+        Assert.Equal(holds, term.Matches(Node()));
     }
 
     [Fact]
     public void A_field_requirement_sees_the_name_and_an_empty_term_matches_nothing()
     {
-        Assert.True(new NodeTerm([], [new("metadata.name", NodeOperator.In, ["n"])]).Holds(Node()));
-        Assert.False(new NodeTerm([], [new("metadata.name", NodeOperator.NotIn, ["n"])]).Holds(Node()));
-        Assert.False(new NodeTerm([], []).Holds(Node()));
+        Assert.True(new NodeTerm([], [new("metadata.name", NodeOperator.In, ["n"])]).Matches(Node()));
+        Assert.False(new NodeTerm([], [new("metadata.name", NodeOperator.NotIn, ["n"])]).Matches(Node()));
+        Assert.False(new NodeTerm([], []).Matches(Node()));
     }
 
     [Fact]
@@ -42,9 +42,10 @@ public sealed class PlacementConstraintsTests
             RequiredTerms =
                 [new([new("absent", NodeOperator.Exists, [])], []), new([new("cores", NodeOperator.In, ["8"])], [])],
         };
-        Assert.Null(constraints.Refusal(Node()));
-        Assert.NotNull((constraints with { NodeSelector = [new("zone", "b")] }).Refusal(Node()));
-        Assert.NotNull((constraints with { RequiredTerms = constraints.RequiredTerms.RemoveAt(1) }).Refusal(Node()));
+        Assert.Null(constraints.RejectionReason(Node()));
+        Assert.NotNull((constraints with { NodeSelector = [new("zone", "b")] }).RejectionReason(Node()));
+        Assert.NotNull(
+            (constraints with { RequiredTerms = constraints.RequiredTerms.RemoveAt(1) }).RejectionReason(Node()));
     }
 
     [Theory]
@@ -60,22 +61,23 @@ public sealed class PlacementConstraintsTests
             new Toleration(key, isExists, value, effect).Tolerates(new Taint("k", "v", TaintEffect.NoSchedule)));
 
     [Fact]
-    public void A_cordoned_node_takes_only_who_tolerates_it()
+    public void A_cordoned_node_accepts_only_pods_that_tolerate_it()
     {
         var cordoned = Node() with { IsUnschedulable = true };
-        Assert.Equal("node(s) were unschedulable", PlacementConstraints.None.Refusal(cordoned));
+        Assert.Equal("node(s) were unschedulable", PlacementConstraints.None.RejectionReason(cordoned));
         var tolerant = new PlacementConstraints
         {
             Tolerations = [new("node.kubernetes.io/unschedulable", true, "", TaintEffect.NoSchedule)],
         };
-        Assert.Null(tolerant.Refusal(cordoned));
+        Assert.Null(tolerant.RejectionReason(cordoned));
     }
 
     [Fact]
-    public void A_preference_never_refuses() =>
+    public void A_preference_never_rejects() =>
         Assert.Null(
-            PlacementConstraints.None.Refusal(Node() with { Taints = [new("k", "v", TaintEffect.PreferNoSchedule)] }));
+            PlacementConstraints.None.RejectionReason(
+                Node() with { Taints = [new("k", "v", TaintEffect.PreferNoSchedule)] }));
 
-    private static NodeFacts Node() =>
+    private static NodeAttributes Node() =>
         new("n", ImmutableDictionary<string, string>.Empty.Add("zone", "a").Add("cores", "8"), [], false);
 }

@@ -10,28 +10,28 @@ public sealed class BestFitTests
     [Fact]
     public void Vector_and_scalar_agree_on_every_length_with_many_ties()
     {
-        var chance = new Random(7);
+        var random = new Random(7);
         var roundedCount = 0;
         for (var rowCount = 0; rowCount <= 257; rowCount++)
         {
             for (var round = 0; round < 12; round++)
             {
-                var dimensionCount = chance.Next(0, 4);
+                var dimensionCount = random.Next(0, 4);
                 // Few distinct values, so that ties, negative amounts and exact fits are common.
                 var free = new AmountColumn[dimensionCount];
                 var request = new long[dimensionCount];
                 for (var dimension = 0; dimension < dimensionCount; dimension++)
                 {
                     var unit = dimension == 1 ? (1L << 33) - 1 : 1;
-                    free[dimension] = Column(rowCount, 5 * unit, () => (chance.Next(-1, 5) * unit) - chance.Next(2));
-                    request[dimension] = chance.Next(0, 4) * unit;
+                    free[dimension] = Column(rowCount, 5 * unit, () => (random.Next(-1, 5) * unit) - random.Next(2));
+                    request[dimension] = random.Next(0, 4) * unit;
                 }
 
                 var eligible = new byte[BestFit.Padded(rowCount) / 8];
-                chance.NextBytes(eligible);
+                random.NextBytes(eligible);
                 if (round % 3 == 0) Array.Fill(eligible, (byte)0xff);
                 var isSpreading = round % 2 == 0;
-                var from = rowCount == 0 ? 0 : chance.Next(0, rowCount / 16) * 16;
+                var from = rowCount == 0 ? 0 : random.Next(0, rowCount / 16) * 16;
                 var demand = DemandOf(free, request);
                 var expected = BestFitScalar.Choose(demand, eligible, from, rowCount, isSpreading, out var score);
                 Assert.Equal((expected, score), (BestFit.Choose(
@@ -44,7 +44,7 @@ public sealed class BestFitTests
                     var count = Math.Min(BestFit.RowBlock, rowCount - row);
                     var open = Enumerable.Range(row, count).Sum(one =>
                         RowBits.Has(eligible, one) && Fits(free, request, one) ? 1 << (one - row) : 0);
-                    Assert.Equal((uint)open, Room.Of(demand, eligible, row, rowCount));
+                    Assert.Equal((uint)open, Feasibility.Of(demand, eligible, row, rowCount));
                 }
             }
         }
@@ -53,7 +53,7 @@ public sealed class BestFitTests
     }
 
     [Fact]
-    public void The_fullest_node_with_room_is_taken_and_ties_go_to_the_lowest_row()
+    public void The_fullest_node_that_fits_is_chosen_and_ties_go_to_the_lowest_row()
     {
         var amounts = new Queue<long>([100, 500, 300, 300]);
         AmountColumn[] cpu = [Column(4, 500, amounts.Dequeue)];
@@ -70,9 +70,9 @@ public sealed class BestFitTests
         free.Zip(request).All(pair => pair.First.Exact[row] >= pair.Second);
 
     private static Demand DemandOf(AmountColumn[] free, long[] request) => new(
-        free.Select(column => column.Exact).ToArray(), request, free.Select(column => column.Short).ToArray(),
-        free.Zip(request, (column, amount) => column.ShortOf(amount)).ToArray(),
-        free.Zip(request, (column, amount) => column.IsWhole(amount)).All(isWhole => isWhole));
+        free.Select(column => column.Exact).ToArray(), request, free.Select(column => column.Coarse).ToArray(),
+        free.Zip(request, (column, amount) => column.CoarseOf(amount)).ToArray(),
+        free.Zip(request, (column, amount) => column.IsExactlyRepresentable(amount)).All(isWhole => isWhole));
 
     private static AmountColumn Column(int rowCount, long most, Func<long> next)
     {

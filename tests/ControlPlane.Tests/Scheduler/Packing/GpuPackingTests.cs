@@ -16,37 +16,38 @@ public sealed class GpuPackingTests
     [Fact]
     public void A_recorded_cluster_is_filled_better_than_by_the_best_published_rule()
     {
-        var folder = Path.Combine(Repository.Root, "benchmarks/traces/openb");
-        var trace = Trace.Read($"{folder}/openb_node_list_gpu_node.csv", $"{folder}/openb_pod_list_default.csv", "qos");
-        var prices = FillGame.Play(trace, PackingRule.Prices, seed: 42, windowMax: 0);
+        var directory = Path.Combine(Repository.Root, "benchmarks/traces/openb");
+        var trace = Trace.Read(
+            $"{directory}/openb_node_list_gpu_node.csv", $"{directory}/openb_pod_list_default.csv", "qos");
+        var prices = FillSimulation.Run(trace, PackingPolicy.Prices, seed: 42, windowMax: 0);
         Assert.InRange(prices.At100, 0.958, 0.97);
         Assert.InRange(prices.At130, 0.96, 0.97);
     }
 
     [Fact]
-    public void A_pod_waits_only_when_no_node_has_room_for_it()
+    public void A_pod_stays_pending_only_if_it_fits_no_node()
     {
         for (var seed = 0; seed < 40; seed++)
         {
-            var chance = new Random(seed);
-            var (table, packing) = Cluster(chance, 30);
+            var random = new Random(seed);
+            var (table, packing) = Cluster(random, 30);
             var running = new List<(PodClass Class, int Row, GpuSet Gpus)>();
-            PodClass[] classes = [.. Enumerable.Range(0, 12).Select(_ => Class(table, chance))];
+            PodClass[] classes = [.. Enumerable.Range(0, 12).Select(_ => Class(table, random))];
             for (var step = 0; step < 500; step++)
             {
-                if (running.Count > 0 && chance.Next(4) == 0)
+                if (running.Count > 0 && random.Next(4) == 0)
                 {
-                    var index = chance.Next(running.Count);
-                    running[index].Class.Leave(table, running[index].Row, running[index].Gpus);
+                    var index = random.Next(running.Count);
+                    running[index].Class.Unassign(table, running[index].Row, running[index].Gpus);
                     running.RemoveAt(index);
                 }
 
-                var wanted = chance.GetItems(classes, 1)[0];
-                var hasRoom = Enumerable.Range(0, table.RowCount).Any(row => wanted.IsAdmittedBy(table, row)
+                var wanted = random.GetItems(classes, 1)[0];
+                var fits = Enumerable.Range(0, table.RowCount).Any(row => wanted.IsAdmittedBy(table, row)
                     && wanted.Requests.All(asked => table.UsableOf(row, asked) >= asked.Amount));
-                wanted.Arrive(table, packing);
+                wanted.RecordArrival(table, packing);
                 var placed = Place(table, packing, wanted);
-                Assert.Equal(hasRoom, placed is not null);
+                Assert.Equal(fits, placed is not null);
                 if (placed is not var (row, gpus)) continue;
                 Assert.True(wanted.IsAdmittedBy(table, row));
                 Assert.All(wanted.Requests, asked => Assert.True(table.FreeOf(row, asked.Resource) >= 0));
@@ -56,7 +57,7 @@ public sealed class GpuPackingTests
     }
 
     [Fact]
-    public void Pods_without_gpus_leave_the_nodes_that_have_some_to_others()
+    public void Pods_without_gpus_avoid_gpu_nodes()
     {
         var table = new NodeTable();
         var gpu = table.ResourceId(NodeTable.GpuName);
@@ -73,13 +74,13 @@ public sealed class GpuPackingTests
     {
         for (var seed = 0; seed < 100; seed++)
         {
-            var chance = new Random(seed);
-            var (table, packing) = Cluster(chance, 5);
-            var shapes = Enumerable.Range(0, chance.Next(1, 40)).Select(_ => Class(table, chance)).ToList();
-            foreach (var wanted in shapes) wanted.Arrive(table, packing);
+            var random = new Random(seed);
+            var (table, packing) = Cluster(random, 5);
+            var shapes = Enumerable.Range(0, random.Next(1, 40)).Select(_ => Class(table, random)).ToList();
+            foreach (var wanted in shapes) wanted.RecordArrival(table, packing);
             List<PodShape> usual = [.. shapes.Select(wanted => wanted.Shape)];
-            int[] idle = [.. Enumerable.Range(0, chance.Next(0, 9)).Select(_ => chance.Next(3) * 500)];
-            var (cpuMilli, memoryMib, model) = (chance.Next(9000), chance.Next(9000), 1U << chance.Next(2));
+            int[] idle = [.. Enumerable.Range(0, random.Next(0, 9)).Select(_ => random.Next(3) * 500)];
+            var (cpuMilli, memoryMib, model) = (random.Next(9000), random.Next(9000), 1U << random.Next(2));
             var expected = 0.0;
             var covered = (int)Math.Ceiling(0.95 * usual.Count);
             foreach (var shape in usual.Take(covered))
@@ -91,7 +92,7 @@ public sealed class GpuPackingTests
                 expected += unusable / (double)usual.Count;
             }
 
-            var actual = new UsualPods(usual).UnusableOf(cpuMilli, memoryMib, model, idle);
+            var actual = new PodMix(usual).UnusableOf(cpuMilli, memoryMib, model, idle);
             Assert.InRange(actual, expected - (idle.Sum() / 256.0), expected + 0.01);
         }
     }
@@ -99,41 +100,41 @@ public sealed class GpuPackingTests
     private static (int Row, GpuSet Gpus)? Place(NodeTable table, NodePacking packing, PodClass wanted)
     {
         var tree = new QueueTree(table, [new("q")]);
-        var line = new QueueLine(tree.Find("q")!, [wanted]);
+        var line = new QueueBacklog(tree.Find("q")!, [wanted]);
         Round.Place(table, tree, [line], 1, packing);
         return line.Placed.Count == 0 ? null : (line.Placed[0].Row, line.Placed[0].Gpus);
     }
 
-    private static (NodeTable Table, NodePacking Packing) Cluster(Random chance, int nodeCount)
+    private static (NodeTable Table, NodePacking Packing) Cluster(Random random, int nodeCount)
     {
         var table = new NodeTable();
         var gpu = table.ResourceId(NodeTable.GpuName);
         for (var node = 0; node < nodeCount; node++)
         {
-            table.Set(Node($"{node}", chance.Next(2) == 0 ? "T4" : "P100"),
-                [new(0, chance.Next(8, 64) * 1000), new(1, chance.NextInt64(8, 64) << 30), new(2, 20),
-                    new(gpu, chance.Next(0, 9) * 1000)]);
+            table.Set(Node($"{node}", random.Next(2) == 0 ? "T4" : "P100"),
+                [new(0, random.Next(8, 64) * 1000), new(1, random.NextInt64(8, 64) << 30), new(2, 20),
+                    new(gpu, random.Next(0, 9) * 1000)]);
         }
 
         return (table, new(table));
     }
 
-    private static PodClass Class(NodeTable table, Random chance)
+    private static PodClass Class(NodeTable table, Random random)
     {
-        var gpuMilli = chance.Next(4) switch
+        var gpuMilli = random.Next(4) switch
         {
             0 => 0,
-            1 => chance.Next(1, 5) * 1000,
-            _ => chance.Next(1, 100) * 10,
+            1 => random.Next(1, 5) * 1000,
+            _ => random.Next(1, 100) * 10,
         };
-        var constraints = chance.Next(3) > 0 ? PlacementConstraints.None : new()
+        var constraints = random.Next(3) > 0 ? PlacementConstraints.None : new()
         {
             NodeSelector = [new(NodePacking.ModelLabel, "T4")],
         };
-        return new([new(0, chance.Next(1, 16) * 500), new(1, chance.NextInt64(1, 16) << 29), new(2, 1),
+        return new([new(0, random.Next(1, 16) * 500), new(1, random.NextInt64(1, 16) << 29), new(2, 1),
             new(table.ResourceId(NodeTable.GpuName), gpuMilli)], constraints, isSpreading: false);
     }
 
-    private static NodeFacts Node(string name, string model) =>
+    private static NodeAttributes Node(string name, string model) =>
         new(name, ImmutableDictionary<string, string>.Empty.Add(NodePacking.ModelLabel, model), [], false);
 }

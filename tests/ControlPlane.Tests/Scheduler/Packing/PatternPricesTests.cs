@@ -23,9 +23,10 @@ public sealed class PatternPricesTests
     {
         for (var seed = 0; seed < 200; seed++)
         {
-            var chance = new Random(seed);
-            int[] sizes = [.. Enumerable.Range(0, chance.Next(1, 20)).Select(_ => chance.Next(1, 101)).Distinct().Order()];
-            int[] demand = [.. sizes.Select(_ => chance.Next(1, 200))];
+            var random = new Random(seed);
+            int[] sizes =
+                [.. Enumerable.Range(0, random.Next(1, 20)).Select(_ => random.Next(1, 101)).Distinct().Order()];
+            int[] demand = [.. sizes.Select(_ => random.Next(1, 200))];
             var prices = PatternPrices.Solve(sizes, [.. demand.Select(count => (double)count)]);
             Assert.Equal(1, PatternPrices.WorthOfGaps(sizes, prices)[PatternPrices.SlotCount], 6);
             Assert.All(prices, price => Assert.InRange(price, -1e-9, 1 + 1e-9));

@@ -18,43 +18,44 @@ internal sealed class RandomCluster
     private readonly NodeTable _table = new();
     private readonly QueueTree _tree;
     private Dictionary<QueueNode, double> _shares = [];
-    private readonly SearchMemory _memory = new();
+    private readonly PreemptionCache _memory = new();
     private string _remembered = "";
     private int _clock;
 
-    public RandomCluster(long[] cpus, params QueueTerms[] queues)
+    public RandomCluster(long[] cpus, params QueueSettings[] queues)
     {
         foreach (var cpu in cpus) AddNode(cpu, 100);
         _tree = new(_table, queues);
     }
 
-    public RandomCluster(Random chance)
+    public RandomCluster(Random random)
     {
-        for (var count = chance.Next(1, 5); count > 0; count--) AddNode(chance.Next(2, 13), chance.Next(2, 13));
-        var names = Enumerable.Range(0, chance.Next(1, 7)).Select(number => $"{number}").ToList();
-        _tree = new(_table, [.. names.Select(name => new QueueTerms(name, $"{chance.Next(2 * names.Count)}")
+        for (var count = random.Next(1, 5); count > 0; count--) AddNode(random.Next(2, 13), random.Next(2, 13));
+        var names = Enumerable.Range(0, random.Next(1, 7)).Select(number => $"{number}").ToList();
+        _tree = new(_table, [.. names.Select(name => new QueueSettings(name, $"{random.Next(2 * names.Count)}")
         {
-            Weight = chance.Next(1, 4),
-            Tier = chance.Next(3) == 0 ? (QueueTier)chance.Next(3) : null,
-            Guarantee = chance.Next(4) == 0 ? Amounts(chance.Next(1, 6), chance.Next(1, 6)) : [],
-            Limit = chance.Next(6) == 0 ? Amounts(chance.Next(6, 15), chance.Next(6, 15)) : [],
+            Weight = random.Next(1, 4),
+            Tier = random.Next(3) == 0 ? (QueueTier)random.Next(3) : null,
+            Guarantee = random.Next(4) == 0 ? Amounts(random.Next(1, 6), random.Next(1, 6)) : [],
+            Limit = random.Next(6) == 0 ? Amounts(random.Next(6, 15), random.Next(6, 15)) : [],
         })]);
-        for (var count = chance.Next(2, 20); count > 0; count--)
+        for (var count = random.Next(2, 20); count > 0; count--)
         {
-            Add(names[chance.Next(names.Count)], chance.Next(PrioritiesMax), chance.Next(0, 6), chance.Next(0, 6),
-                hasPort: chance.Next(5) == 0);
+            Add(names[random.Next(names.Count)], random.Next(PrioritiesMax), random.Next(0, 6), random.Next(0, 6),
+                hasPort: random.Next(5) == 0);
         }
 
         Share();
     }
 
-    public List<Guest> Pods { get; } = [];
+    public List<ModelPod> Pods { get; } = [];
 
-    public Guest Add(string queue, int priority, long cpu, long memory = 0, bool hasPort = false)
+    public ModelPod Add(string queue, int priority, long cpu, long memory = 0, bool hasPort = false)
     {
         ImmutableArray<ResourceAmount> requests = [.. Amounts(cpu, memory), new(2, 1)];
         if (hasPort) requests = requests.Add(new(_table.ResourceId(Port), 1));
-        var pod = new Guest(Pods.Count, _tree.Find(queue)!, priority, new(requests, PlacementConstraints.None, false));
+        var pod = new ModelPod(
+            Pods.Count, _tree.Find(queue)!, priority, new(requests, PlacementConstraints.None, false));
         Pods.Add(pod);
         return pod;
     }
@@ -65,67 +66,68 @@ internal sealed class RandomCluster
     public void Share()
     {
         var demands = Pods.GroupBy(pod => pod.Queue).ToDictionary(queue => queue.Key, queue => queue
-            .Where(pod => pod.Class.IsPossible(_table)).SelectMany(pod => pod.Class.Requests)
+            .Where(pod => pod.Class.FitsEmptyNode(_table)).SelectMany(pod => pod.Class.Requests)
             .GroupBy(asked => asked.Resource)
             .ToDictionary(asked => asked.Key, asked => (Int128)asked.Sum(one => one.Amount)));
         _shares = Entitlement.Of(_tree, demands).ToDictionary(queue => queue.Key, queue => queue.Value.Share);
     }
 
-    public Displacement<Guest>? Search(Guest wanted)
+    public PreemptionCandidate<ModelPod>? Search(ModelPod wanted)
     {
         var coverages = Pods.Select(pod => pod.Queue).Distinct().ToDictionary(queue => queue, CoverageOf);
         var found = Find(new());
         // A cached search gives the same result, as long as the borrowing and terminating pods are unchanged.
         var state = string.Join(' ', Pods.Where(pod => pod.Row >= 0).Select(pod =>
-            (pod.IsLeaving ? 2 : 0) + (coverages[pod.Queue].IsBorrowing(pod) ? 1 : 0) is var kind and > 0
+            (pod.IsTerminating ? 2 : 0) + (coverages[pod.Queue].IsBorrowing(pod) ? 1 : 0) is var kind and > 0
                 ? $"{pod.Number}:{kind}" : ""));
         if (state != _remembered) _memory.Clear();
         _remembered = state;
         var again = Find(_memory);
-        Assert.Equal((found?.Row, Told(found)), (again?.Row, Told(again)));
+        Assert.Equal((found?.Row, Reported(found)), (again?.Row, Reported(again)));
         return found;
 
-        Displacement<Guest>? Find(SearchMemory memory) => VictimSearch.Find(
-            _tree, coverages[wanted.Queue].SeekerOf(wanted.Class, wanted.Priority),
-            row => Pods.Where(pod => pod.Row == row).Select(pod => new RoomHolder<Guest>(pod, pod.Class, pod.Queue,
-                pod.Priority, -pod.Start, coverages[pod.Queue].IsBorrowing(pod), pod.IsLeaving)),
+        PreemptionCandidate<ModelPod>? Find(PreemptionCache memory) => VictimSearch.Find(
+            _tree, coverages[wanted.Queue].PreemptorOf(wanted.Class, wanted.Priority),
+            row =>
+                Pods.Where(pod => pod.Row == row).Select(pod => new VictimCandidate<ModelPod>(pod, pod.Class, pod.Queue,
+                pod.Priority, -pod.Start, coverages[pod.Queue].IsBorrowing(pod), pod.IsTerminating)),
             (_, _) => true, memory, out _);
 
-        static string? Told(Displacement<Guest>? found) =>
+        static string? Reported(PreemptionCandidate<ModelPod>? found) =>
             found is null ? null : string.Join(' ', found.Victims.Select(victim => victim.Number));
     }
 
     /// <summary>
     /// Checks that updating a coverage incrementally and rebuilding it give the same result for every pending pod.
     /// </summary>
-    private void CheckReplaced(Coverage<Guest> followed, Guest came, IEnumerable<Guest> gone)
+    private void CheckReplaced(Coverage<ModelPod> followed, ModelPod came, IEnumerable<ModelPod> gone)
     {
         var own = gone.Where(pod => pod.Queue == came.Queue).Select(pod => (pod.Class, pod.Priority));
         if (!followed.TryReplace(own, came.Class, came.Priority)) return;
-        var anew = CoverageOf(came.Queue);
+        var fresh = CoverageOf(came.Queue);
         foreach (var pod in Pods.Where(pod => pod.Queue == came.Queue && pod.Row < 0))
         {
-            Assert.Equal(anew.SeekerOf(pod.Class, pod.Priority), followed.SeekerOf(pod.Class, pod.Priority));
+            Assert.Equal(fresh.PreemptorOf(pod.Class, pod.Priority), followed.PreemptorOf(pod.Class, pod.Priority));
         }
     }
 
     /// <summary>Starts a pod by preempting others, if allowed.</summary>
     /// <returns>The number of victims, or null if the pod cannot start.</returns>
-    public int? Displace(Guest pod)
+    public int? Preempt(ModelPod pod)
     {
         if (Search(pod) is not { } found) return null;
         var coverage = CoverageOf(pod.Queue);
         foreach (var victim in found.Victims) Stop(victim);
-        Assert.True(HasRoom(pod, found.Row));
+        Assert.True(Fits(pod, found.Row));
         foreach (var victim in found.Victims)
         {
             // Each victim must be necessary.
             var row = found.Row;
-            victim.Class.Enter(_table, row);
-            _tree.Take(victim.Queue, victim.Class.Requests);
-            Assert.False(HasRoom(pod, row));
-            victim.Class.Leave(_table, row);
-            _tree.Give(victim.Queue, victim.Class.Requests);
+            victim.Class.Assign(_table, row);
+            _tree.Allocate(victim.Queue, victim.Class.Requests);
+            Assert.False(Fits(pod, row));
+            victim.Class.Unassign(_table, row);
+            _tree.Release(victim.Queue, victim.Class.Requests);
         }
 
         Start(pod, found.Row);
@@ -135,13 +137,13 @@ internal sealed class RandomCluster
 
     /// <summary>Starts one pending pod.</summary>
     /// <returns>False if none can start.</returns>
-    public bool Step(Random chance, ref int displacedCount)
+    public bool Step(Random random, ref int displacedCount)
     {
         var waiting = Pods.Where(pod => pod.Row < 0).ToArray();
-        chance.Shuffle(waiting);
+        random.Shuffle(waiting);
         foreach (var pod in waiting)
         {
-            if (Displace(pod) is not { } count) continue;
+            if (Preempt(pod) is not { } count) continue;
             displacedCount += count;
             return true;
         }
@@ -157,14 +159,14 @@ internal sealed class RandomCluster
         var coverages = Pods.Select(pod => pod.Queue).Distinct().ToDictionary(queue => queue, CoverageOf);
         return [.. Count(pod => !coverages[pod.Queue].IsBorrowing(pod)), .. Count(_ => true)];
 
-        IEnumerable<int> Count(Func<Guest, bool> counts) => Enumerable.Range(1, PrioritiesMax)
+        IEnumerable<int> Count(Func<ModelPod, bool> counts) => Enumerable.Range(1, PrioritiesMax)
             .Select(step => Pods.Count(pod => pod.Row >= 0 && pod.Priority == PrioritiesMax - step && counts(pod)));
     }
 
     private static ImmutableArray<ResourceAmount> Amounts(long cpu, long memory) => [new(0, cpu), new(1, memory)];
 
-    private Coverage<Guest> CoverageOf(QueueNode queue) => new(_tree, queue, _shares.GetValueOrDefault(queue),
-        Pods.Where(pod => pod.Queue == queue && pod is { Row: >= 0, IsLeaving: false })
+    private Coverage<ModelPod> CoverageOf(QueueNode queue) => new(_tree, queue, _shares.GetValueOrDefault(queue),
+        Pods.Where(pod => pod.Queue == queue && pod is { Row: >= 0, IsTerminating: false })
             .OrderByDescending(pod => pod.Priority).ThenBy(pod => pod.Start)
             .Select(pod => (pod, pod.Class, pod.Priority)));
 
@@ -172,24 +174,24 @@ internal sealed class RandomCluster
         new($"n{_table.RowCount}", ImmutableDictionary<string, string>.Empty, [], false),
         [.. Amounts(cpu, memory), new(2, 9)]);
 
-    private bool HasRoom(Guest pod, int row) => _tree.LimitAgainst(pod.Queue, pod.Class.Requests) is null
+    private bool Fits(ModelPod pod, int row) => _tree.FindExceededLimit(pod.Queue, pod.Class.Requests) is null
         && pod.Class.Requests.All(asked => _table.FreeOf(row, asked.Resource) >= asked.Amount);
 
-    private void Start(Guest pod, int row)
+    private void Start(ModelPod pod, int row)
     {
         (pod.Row, pod.Start) = (row, ++_clock);
-        pod.Class.Enter(_table, row);
-        _tree.Take(pod.Queue, pod.Class.Requests);
+        pod.Class.Assign(_table, row);
+        _tree.Allocate(pod.Queue, pod.Class.Requests);
     }
 
-    private void Stop(Guest pod)
+    private void Stop(ModelPod pod)
     {
-        pod.Class.Leave(_table, pod.Row);
-        _tree.Give(pod.Queue, pod.Class.Requests);
+        pod.Class.Unassign(_table, pod.Row);
+        _tree.Release(pod.Queue, pod.Class.Requests);
         pod.Row = -1;
     }
 
-    internal sealed class Guest(int number, QueueNode queue, int priority, PodClass wanted)
+    internal sealed class ModelPod(int number, QueueNode queue, int priority, PodClass wanted)
     {
         public int Number => number;
 
@@ -204,6 +206,6 @@ internal sealed class RandomCluster
         /// <summary>The start order. Later pods have higher numbers.</summary>
         public int Start { get; set; }
 
-        public bool IsLeaving { get; set; }
+        public bool IsTerminating { get; set; }
     }
 }

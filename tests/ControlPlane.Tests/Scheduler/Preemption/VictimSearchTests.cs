@@ -12,17 +12,17 @@ public sealed class VictimSearchTests
     /// increase at every step.
     /// </summary>
     [Fact]
-    public void Stopping_pods_for_others_comes_to_an_end_and_stops_no_pod_in_vain() =>
-        Settle(0, 3_000, TimeSpan.MaxValue);
+    public void Preemption_terminates_and_has_no_unnecessary_victims() =>
+        RunToConvergence(0, 3_000, TimeSpan.MaxValue);
 
     [Fact(Explicit = true)]
-    public void A_million_random_clusters_come_to_rest_or_as_many_as_a_minute_allows() =>
-        Settle(10_000, 1_000_000, TimeSpan.FromMinutes(1));
+    public void A_million_random_clusters_converge_or_as_many_as_a_minute_allows() =>
+        RunToConvergence(10_000, 1_000_000, TimeSpan.FromMinutes(1));
 
     [Fact]
-    public void The_least_important_go_and_those_that_leave_anyway_are_enough()
+    public void The_least_important_pods_are_preempted_and_terminating_pods_can_suffice()
     {
-        var cluster = new RandomCluster([4, 4, 4], new QueueTerms("a"));
+        var cluster = new RandomCluster([4, 4, 4], new QueueSettings("a"));
         cluster.Run("a", 0, priority: 2, cpu: 4);
         cluster.Run("a", 1, priority: 1, cpu: 2);
         cluster.Run("a", 1, priority: 1, cpu: 2);
@@ -30,9 +30,9 @@ public sealed class VictimSearchTests
         cluster.Run("a", 2, priority: 0, cpu: 3);
         var wanted = cluster.Add("a", priority: 3, cpu: 3);
         cluster.Share();
-        Assert.Equal("4 on 2", Told(cluster, wanted));
-        cluster.Pods[0].IsLeaving = true;
-        Assert.Equal(" on 0", Told(cluster, wanted));
+        Assert.Equal("4 on 2", Describe(cluster, wanted));
+        cluster.Pods[0].IsTerminating = true;
+        Assert.Equal(" on 0", Describe(cluster, wanted));
     }
 
     [Fact]
@@ -47,14 +47,14 @@ public sealed class VictimSearchTests
         // First the pods of the lower tier, then the youngest of the queue that exceeds its half.
         Assert.Equal(["6 on 0", "7 on 1", "4 on 0", "5 on 1", null], waiting.Select(pod =>
         {
-            var told = Told(cluster, pod);
-            cluster.Displace(pod);
-            return told;
+            var reported = Describe(cluster, pod);
+            cluster.Preempt(pod);
+            return reported;
         }));
     }
 
     [Fact]
-    public void Below_a_limit_only_pods_that_count_for_it_are_stopped()
+    public void Only_pods_that_count_toward_a_limit_are_preempted_for_it()
     {
         ImmutableArray<ResourceAmount> three = [new(0, 3)];
         var cluster = new RandomCluster([8, 2], new("top") { Limit = three }, new("a", "top"), new("b", "top"), new("c"));
@@ -65,25 +65,25 @@ public sealed class VictimSearchTests
         var high = cluster.Add("a", priority: 1, cpu: 1);
         var other = cluster.Add("b", priority: 0, cpu: 1);
         cluster.Share();
-        Assert.Equal("2 on 0", Told(cluster, high));
-        Assert.Equal("2 on 0", Told(cluster, other));
+        Assert.Equal("2 on 0", Describe(cluster, high));
+        Assert.Equal("2 on 0", Describe(cluster, other));
     }
 
-    private static string? Told(RandomCluster cluster, RandomCluster.Guest wanted) =>
+    private static string? Describe(RandomCluster cluster, RandomCluster.ModelPod wanted) =>
         cluster.Search(wanted) is { } found
             ? $"{string.Join(' ', found.Victims.Select(victim => victim.Number))} on {found.Row}" : null;
 
-    private static void Settle(int firstSeed, int countMax, TimeSpan patience)
+    private static void RunToConvergence(int firstSeed, int countMax, TimeSpan timeout)
     {
         var clock = Stopwatch.StartNew();
         var (count, displacedCount) = (0, 0);
-        for (; count < countMax && clock.Elapsed < patience; count++)
+        for (; count < countMax && clock.Elapsed < timeout; count++)
         {
             var seed = firstSeed + count;
-            var chance = new Random(seed);
-            var cluster = new RandomCluster(chance);
+            var random = new Random(seed);
+            var cluster = new RandomCluster(random);
             var before = cluster.Order();
-            while (cluster.Step(chance, ref displacedCount))
+            while (cluster.Step(random, ref displacedCount))
             {
                 var now = cluster.Order();
                 Assert.True(before.AsSpan().SequenceCompareTo(now) < 0, $"seed {seed}");

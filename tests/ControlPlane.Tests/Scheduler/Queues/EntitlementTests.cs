@@ -33,7 +33,7 @@ public sealed class EntitlementTests
     }
 
     [Fact]
-    public void Weights_share_within_the_parent_and_idle_room_stays_with_siblings()
+    public void Weights_apply_within_the_parent_and_idle_capacity_goes_to_siblings()
     {
         var pool = new Pool(
             [480], (Queue("a", weight: 5), null), (Queue("a1", "a", 2), [1]), (Queue("a2", "a"), [1]),
@@ -73,11 +73,11 @@ public sealed class EntitlementTests
     {
         for (var seed = 0; seed < instanceCount; seed++)
         {
-            var chance = new Random(seed);
-            var count = chance.Next(2, 6);
-            long[] capacity = [.. Enumerable.Range(0, chance.Next(1, 4)).Select(_ => chance.NextInt64(10, 100))];
+            var random = new Random(seed);
+            var count = random.Next(2, 6);
+            long[] capacity = [.. Enumerable.Range(0, random.Next(1, 4)).Select(_ => random.NextInt64(10, 100))];
             long[][] pods = [.. Enumerable.Range(0, count).Select(_ =>
-                capacity.Select(_ => chance.NextInt64(0, 10)).ToArray())];
+                capacity.Select(_ => random.NextInt64(0, 10)).ToArray())];
             foreach (var pod in pods) pod[0] += pod.All(amount => amount == 0) ? 1 : 0;
             var got = Entitled(pods);
             for (var one = 0; one < count; one++)
@@ -95,10 +95,10 @@ public sealed class EntitlementTests
                 Assert.True(Useful(pods[one], left) < 1e-6, $"seed {seed}: room is wasted");
             }
 
-            var liar = chance.Next(count);
+            var liar = random.Next(count);
             long[][] said = [.. pods.Select(pod => (long[])pod.Clone())];
             for (var i = 0; i < capacity.Length; i++) said[liar][i] = said[liar][i] > 0 ? said[liar][i]
-                + chance.Next(10) : chance.Next(4) / 3;
+                + random.Next(10) : random.Next(4) / 3;
             var gain = Useful(pods[liar], said[liar].Select(amount => amount * Entitled(said)[liar]));
             Assert.True(gain <= got[liar] + 1e-6, $"seed {seed}: a lie helped");
 

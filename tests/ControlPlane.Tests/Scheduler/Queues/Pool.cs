@@ -16,7 +16,7 @@ internal sealed class Pool
 
     /// <param name="capacity">The amount of each resource.</param>
     /// <param name="queues">Each queue and its pod's requests, or null if it has no pods.</param>
-    public Pool(long[] capacity, params (QueueTerms Terms, long[]? Pod)[] queues)
+    public Pool(long[] capacity, params (QueueSettings Terms, long[]? Pod)[] queues)
     {
         _table.ResourceId("gpu");
         _row = _table.Set(new("n", ImmutableDictionary<string, string>.Empty, [], false),
@@ -37,7 +37,7 @@ internal sealed class Pool
     public string Running => string.Join(' ', _running.Values);
 
     /// <summary>Creates queue settings with the guarantee and limit given as plain amounts.</summary>
-    public static QueueTerms Queue(
+    public static QueueSettings Queue(
         string name, string? parent = null, int weight = 1, long[]? guarantee = null, long[]? limit = null) =>
         new(name, parent) { Weight = weight, Guarantee = Amounts(guarantee ?? []), Limit = Amounts(limit ?? []) };
 
@@ -49,7 +49,7 @@ internal sealed class Pool
         while (true)
         {
             // One placement per round exposes the order between queues.
-            var lines = _pods.Select(queue => new QueueLine(Tree.Find(queue.Key)!, [queue.Value])).ToList();
+            var lines = _pods.Select(queue => new QueueBacklog(Tree.Find(queue.Key)!, [queue.Value])).ToList();
             Round.Place(_table, Tree, lines, 1);
             if (lines.Find(line => line.Placed.Count > 0) is not { } line) return string.Join(' ', served);
             served.Add(line.Queue.Name);
@@ -60,31 +60,31 @@ internal sealed class Pool
     /// <summary>Repeatedly ends a random pod and gives its capacity to the next queue in fair-share order.</summary>
     public void Churn(int rounds)
     {
-        var chance = new Random(1);
+        var random = new Random(1);
         for (var round = 0; round < rounds; round++)
         {
-            var ending = chance.Next(_running.Values.Sum());
+            var ending = random.Next(_running.Values.Sum());
             var queue = _running.First(queue => (ending -= queue.Value) < 0).Key;
             _running[queue]--;
-            _table.Give(_row, _pods[queue].Requests);
-            Tree.Give(Tree.Find(queue)!, _pods[queue].Requests);
+            _table.Release(_row, _pods[queue].Requests);
+            Tree.Release(Tree.Find(queue)!, _pods[queue].Requests);
             Fill();
         }
     }
 
     /// <summary>Adds usage to a queue without running a round.</summary>
-    public void Use(string queue, params long[] amounts) => Tree.Take(Tree.Find(queue)!, Amounts(amounts));
+    public void Use(string queue, params long[] amounts) => Tree.Allocate(Tree.Find(queue)!, Amounts(amounts));
 
     /// <summary>Returns the order in which the queues would be served if each got one pod.</summary>
     public string Order()
     {
-        Tree.Begin();
-        foreach (var (name, pod) in _pods) Tree.Offer(Tree.Find(name)!, pod.Requests);
+        Tree.StartRound();
+        foreach (var (name, pod) in _pods) Tree.SetNext(Tree.Find(name)!, pod.Requests);
         var order = new List<string>();
         while (Tree.Next() is { } queue)
         {
             order.Add(queue.Name);
-            Tree.Offer(queue, default);
+            Tree.SetNext(queue, default);
         }
 
         return string.Join(' ', order);

@@ -47,7 +47,7 @@ public sealed class QueueTreeTests
     }
 
     [Fact]
-    public void Weights_share_within_the_parent_and_idle_room_stays_with_siblings()
+    public void Weights_apply_within_the_parent_and_idle_capacity_goes_to_siblings()
     {
         var pool = new Pool(
             [480],
@@ -144,7 +144,7 @@ public sealed class QueueTreeTests
     }
 
     [Fact]
-    public void A_queue_whose_parents_are_missing_or_form_a_circle_stands_at_the_top()
+    public void A_queue_whose_parents_are_missing_or_form_a_cycle_is_top_level()
     {
         var pool = new Pool([9], (Queue("a", "b"), [1]), (Queue("b", "a"), [1]), (Queue("c", "gone"), [1]));
         pool.Fill();

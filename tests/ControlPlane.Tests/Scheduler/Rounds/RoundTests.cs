@@ -14,14 +14,15 @@ public sealed class RoundTests
     private const int Pods = 2;
 
     [Fact]
-    public void A_round_places_as_if_every_pod_looked_at_every_node()
+    public void A_round_places_as_if_every_pod_scanned_every_node()
     {
         for (var seed = 0; seed < 60; seed++)
         {
-            var chance = new Random(seed);
-            var (fast, slow) = (Table(chance, 40), Table(new Random(seed), 40));
-            var classes = Enumerable.Range(0, 6).Select(_ => Class(chance.Next(0, 5) * 100, chance.Next(0, 3), chance.Next(5) == 0)).ToArray();
-            var pods = Enumerable.Range(0, 300).Select(_ => classes[chance.Next(classes.Length)]).ToArray();
+            var random = new Random(seed);
+            var (fast, slow) = (Table(random, 40), Table(new Random(seed), 40));
+            var classes = Enumerable.Range(0, 6).Select(
+                _ => Class(random.Next(0, 5) * 100, random.Next(0, 3), random.Next(5) == 0)).ToArray();
+            var pods = Enumerable.Range(0, 300).Select(_ => classes[random.Next(classes.Length)]).ToArray();
             var placements = new int[pods.Length];
             Place(fast, pods, placements);
             // One pod per round, each with its own class, so neither the last row nor unschedulability is cached.
@@ -35,33 +36,33 @@ public sealed class RoundTests
 
     // A class caches the best row of each chunk. A new class has no cache.
     [Fact]
-    public void What_a_class_remembers_of_many_nodes_is_what_it_would_see()
+    public void The_cached_best_rows_of_a_class_match_a_full_scan()
     {
         for (var seed = 0; seed < 20; seed++)
         {
-            var chance = new Random(seed);
-            var table = Table(chance, 500);
+            var random = new Random(seed);
+            var table = Table(random, 500);
             var classes = Enumerable.Range(0, 5)
-                .Select(index => Class(chance.Next(1, 5) * 100, chance.Next(0, 3), isSpreading: index == 0)).ToArray();
+                .Select(index => Class(random.Next(1, 5) * 100, random.Next(0, 3), isSpreading: index == 0)).ToArray();
             var running = new List<(PodClass Class, int Row)>();
             for (var step = 0; step < 600; step++)
             {
-                if (chance.Next(50) == 0)
+                if (random.Next(50) == 0)
                 {
-                    table.Set(Node($"n{chance.Next(600)}"), Capacity(chance.Next(0, 20) * 100, chance.Next(0, 20), 12));
+                    table.Set(Node($"n{random.Next(600)}"), Capacity(random.Next(0, 20) * 100, random.Next(0, 20), 12));
                 }
 
-                if (running.Count > 0 && chance.Next(3) == 0)
+                if (running.Count > 0 && random.Next(3) == 0)
                 {
-                    var index = chance.Next(running.Count);
-                    running[index].Class.Leave(table, running[index].Row);
+                    var index = random.Next(running.Count);
+                    running[index].Class.Unassign(table, running[index].Row);
                     running.RemoveAt(index);
                 }
 
-                var wanted = classes[chance.Next(classes.Length)];
+                var wanted = classes[random.Next(classes.Length)];
                 var alone = new PodClass(wanted.Requests, wanted.Constraints, wanted.IsSpreading);
                 var expected = PlaceOne(table, alone);
-                if (expected != BestFit.None) alone.Leave(table, expected);
+                if (expected != BestFit.None) alone.Unassign(table, expected);
                 Assert.Equal(expected, PlaceOne(table, wanted));
                 if (expected != BestFit.None) running.Add((wanted, expected));
             }
@@ -76,17 +77,18 @@ public sealed class RoundTests
 
         static string Story(int seed, ImmutableArray<ResourceAmount> limit)
         {
-            var chance = new Random(seed);
-            var table = Table(chance, 40);
+            var random = new Random(seed);
+            var table = Table(random, 40);
             string[] names = ["a", "b", "c"];
-            var tree = new QueueTree(table, names.Select(name => new QueueTerms(name) { Limit = limit }));
+            var tree = new QueueTree(table, names.Select(name => new QueueSettings(name) { Limit = limit }));
             PodClass[] classes =
-                [.. Enumerable.Range(0, 4).Select(_ => Class(chance.Next(0, 5) * 100, chance.Next(0, 3), false))];
-            QueueLine[] lines = [.. names.Select(name => new QueueLine(
-                tree.Find(name)!, [.. chance.GetItems(classes, chance.Next(0, 150))]))];
-            Round.Place(table, tree, lines, chance.Next(400));
-            return string.Join('\n', lines.Select(line => $"{line.Queue.Name} uses {tree.UseOf(line.Queue, Cpu)} CPU, "
-                + $"{tree.UseOf(line.Queue, Pods)} places: {string.Join(' ', line.Placed)}"));
+                [.. Enumerable.Range(0, 4).Select(_ => Class(random.Next(0, 5) * 100, random.Next(0, 3), false))];
+            QueueBacklog[] lines = [.. names.Select(name => new QueueBacklog(
+                tree.Find(name)!, [.. random.GetItems(classes, random.Next(0, 150))]))];
+            Round.Place(table, tree, lines, random.Next(400));
+            return string.Join(
+                '\n', lines.Select(line => $"{line.Queue.Name} uses {tree.UsageOf(line.Queue, Cpu)} CPU, "
+                + $"{tree.UsageOf(line.Queue, Pods)} places: {string.Join(' ', line.Placed)}"));
         }
     }
 
@@ -111,14 +113,16 @@ public sealed class RoundTests
         table.Set(Node("a"), Capacity(1000, 10, 10));
         var picky = new PodClass([new(Cpu, 100), new(Pods, 1)], new PlacementConstraints { NodeSelector = [new("disk", "ssd")] }, false);
         Assert.Equal(BestFit.None, PlaceOne(table, picky));
-        Assert.Equal("0/1 nodes are available: 1 node(s) didn't match Pod's node affinity/selector.", Explanation.Of(table, picky).ToString());
+        Assert.Equal("0/1 nodes are available: 1 node(s) didn't match Pod's node affinity/selector.",
+            FitDiagnosis.Of(table, picky).ToString());
 
         table.Set(Node("a", labels: [new("disk", "ssd")]), Capacity(1000, 10, 10));
         Assert.Equal(0, PlaceOne(table, picky));
 
         table.Set(Node("a", labels: [new("disk", "ssd")], taints: [new Taint("k", "v", TaintEffect.NoSchedule)]), Capacity(1000, 10, 10));
         Assert.Equal(BestFit.None, PlaceOne(table, picky));
-        Assert.Equal("0/1 nodes are available: 1 node(s) had untolerated taint {k: v}.", Explanation.Of(table, picky).ToString());
+        Assert.Equal("0/1 nodes are available: 1 node(s) had untolerated taint {k: v}.",
+            FitDiagnosis.Of(table, picky).ToString());
     }
 
     [Fact]
@@ -126,9 +130,10 @@ public sealed class RoundTests
     {
         var table = new NodeTable();
         var row = table.Set(Node("a"), Capacity(1000, 10, 10));
-        table.Take(row, [new(Cpu, 1500)]);
+        table.Allocate(row, [new(Cpu, 1500)]);
         Assert.Equal(BestFit.None, PlaceOne(table, Class(100, 0, false)));
-        Assert.Equal("0/1 nodes are available: 1 Insufficient cpu.", Explanation.Of(table, Class(100, 0, false)).ToString());
+        Assert.Equal(
+            "0/1 nodes are available: 1 Insufficient cpu.", FitDiagnosis.Of(table, Class(100, 0, false)).ToString());
         Assert.Equal(row, PlaceOne(table, Class(0, 0, false)));
     }
 
@@ -147,7 +152,7 @@ public sealed class RoundTests
     }
 
     [Fact]
-    public void A_node_that_prefers_to_be_spared_is_taken_only_when_no_other_has_room()
+    public void A_PreferNoSchedule_node_is_used_only_if_no_other_fits()
     {
         var table = new NodeTable();
         table.Set(Node("spared", taints: [new Taint("k", "v", TaintEffect.PreferNoSchedule)]), Capacity(100, 10, 10));
@@ -168,7 +173,7 @@ public sealed class RoundTests
     }
 
     [Fact]
-    public void Every_node_has_one_of_a_host_port_whenever_either_came()
+    public void Every_node_has_one_of_each_host_port_whichever_was_added_first()
     {
         var table = new NodeTable();
         for (var node = 0; node < 70; node++) table.Set(Node($"n{node}"), Capacity(1000, 10, 10));
@@ -182,7 +187,8 @@ public sealed class RoundTests
         Place(table, Enumerable.Repeat(web, 301).ToArray(), placements);
         Assert.Equal([.. Enumerable.Range(0, 300)], placements.Take(300).Order());
         Assert.Equal(BestFit.None, placements[300]);
-        Assert.Equal("0/300 nodes are available: 300 node(s) didn't have free ports for the requested pod ports.", Explanation.Of(table, web).ToString());
+        Assert.Equal("0/300 nodes are available: 300 node(s) didn't have free ports for the requested pod ports.",
+            FitDiagnosis.Of(table, web).ToString());
         // An updated node keeps its allocations, and a recreated one has its port free.
         table.Set(Node("n5", labels: [new("a", "b")]), Capacity(2000, 10, 10));
         Assert.Equal(BestFit.None, PlaceOne(table, web));
@@ -192,14 +198,15 @@ public sealed class RoundTests
     }
 
     [Fact]
-    public void Nobody_is_available_when_there_are_no_nodes() =>
-        Assert.Equal("no nodes available to schedule pods", Explanation.Of(new NodeTable(), Class(1, 1, false)).ToString());
+    public void An_empty_cluster_reports_no_nodes_available() =>
+        Assert.Equal(
+            "no nodes available to schedule pods", FitDiagnosis.Of(new NodeTable(), Class(1, 1, false)).ToString());
 
     // Runs a round with one default queue.
     private static void Place(NodeTable table, PodClass[] pods, int[] placements)
     {
         var tree = new QueueTree(table, [new("q")]);
-        var line = new QueueLine(tree.Find("q")!, [.. pods]);
+        var line = new QueueBacklog(tree.Find("q")!, [.. pods]);
         Round.Place(table, tree, [line], pods.Length);
         Array.Fill(placements, BestFit.None);
         foreach (var (pod, row, _) in line.Placed) placements[pod] = row;
@@ -215,14 +222,16 @@ public sealed class RoundTests
     private static PodClass Class(long cpuMilli, long memoryBytes, bool isSpreading) =>
         new([new(Cpu, cpuMilli), new(Memory, memoryBytes), new(Pods, 1)], PlacementConstraints.None, isSpreading);
 
-    private static NodeTable Table(Random chance, int nodes)
+    private static NodeTable Table(Random random, int nodes)
     {
         var table = new NodeTable();
-        for (var node = 0; node < nodes; node++) table.Set(Node($"n{node}"), Capacity(chance.Next(0, 20) * 100, chance.Next(0, 20), chance.Next(0, 12)));
+        for (var node = 0; node < nodes; node++) table.Set(
+            Node($"n{node}"), Capacity(random.Next(0, 20) * 100, random.Next(0, 20), random.Next(0, 12)));
         return table;
     }
 
-    private static NodeFacts Node(string name, KeyValuePair<string, string>[]? labels = null, Taint[]? taints = null) =>
+    private static NodeAttributes Node(
+        string name, KeyValuePair<string, string>[]? labels = null, Taint[]? taints = null) =>
         new(name, (labels ?? []).ToImmutableDictionary(), [.. taints ?? []], false);
 
     private static ResourceAmount[] Capacity(long cpuMilli, long memoryBytes, long pods) => [new(Cpu, cpuMilli), new(Memory, memoryBytes), new(Pods, pods)];

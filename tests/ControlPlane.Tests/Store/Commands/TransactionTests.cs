@@ -55,9 +55,9 @@ public sealed class TransactionTests
             ("2", 0L, 3L),
             (Text(_state.View.Get("a")!.Value), _state.View.Get("a")!.Lease.Value, _state.View.Get("a")!.Version));
 
-        var refused = Assert.IsType<RefusedResult>(
+        var rejected = Assert.IsType<RejectedResult>(
             _state.Apply(Always(new Operation.Put(Bytes("b"), default, LeaseId.None) { KeepsValue = true })));
-        Assert.Equal(Refusal.NoSuchKey, refused.Refusal);
+        Assert.Equal(Rejection.NoSuchKey, rejected.Rejection);
     }
 
     [Fact]
@@ -76,13 +76,13 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public void A_refusal_deep_inside_refuses_the_whole_transaction()
+    public void A_nested_rejection_rejects_the_whole_transaction()
     {
         var inner = new Transaction([], [Put("b", "2", lease: 9)], []);
 
         var result = _state.Apply(Always(Put("a", "1"), new Operation.Nested(inner)));
 
-        Assert.Equal(Refusal.NoSuchLease, Assert.IsType<RefusedResult>(result).Refusal);
+        Assert.Equal(Rejection.NoSuchLease, Assert.IsType<RejectedResult>(result).Rejection);
         Assert.Equal(0, _state.View.KeyCount);
     }
 
@@ -97,14 +97,15 @@ public sealed class TransactionTests
     [InlineData(false, "nest(put a | delete a)", "put b")]
     [InlineData(false, "delete a", "delete a~", "nest(delete a | )")]
     [InlineData(false, "nest(nest(put a | put a) | put a)", "delete b")]
-    public void A_key_may_be_changed_once_on_every_way_through_a_transaction(bool isRefused, params string[] operations)
+    public void A_key_may_be_changed_once_on_each_path_through_a_transaction(
+        bool isRejected, params string[] operations)
     {
         var result = _state.Apply(Always([.. operations.Select(Parse)]));
-        Assert.Equal(isRefused, result is RefusedResult { Refusal: Refusal.ChangedTwice });
+        Assert.Equal(isRejected, result is RejectedResult { Rejection: Rejection.ChangedTwice });
     }
 
     [Fact]
-    public void A_read_tells_how_many_keys_its_limit_left_out()
+    public void A_read_counts_the_keys_beyond_its_limit()
     {
         _state.Run(Put("a", "1"), Put("b", "2"), Put("c", "3"));
 
@@ -125,14 +126,14 @@ public sealed class TransactionTests
     }
 
     [Fact]
-    public void A_compaction_tells_whether_it_moved_the_floor()
+    public void A_compaction_reports_whether_it_moved_the_floor()
     {
         _state.Run(Put("a", "1"));
         _state.Run(Put("a", "2"));
         Assert.True(Assert.IsType<CompactResult>(_state.Apply(new Compact(new Revision(1)))).HasMoved);
         Assert.False(Assert.IsType<CompactResult>(_state.Apply(new Compact(new Revision(1)))).HasMoved);
         Assert.Equal(
-            Refusal.InTheFuture, Assert.IsType<RefusedResult>(_state.Apply(new Compact(new Revision(3)))).Refusal);
+            Rejection.InTheFuture, Assert.IsType<RejectedResult>(_state.Apply(new Compact(new Revision(3)))).Rejection);
     }
 
     private bool Holds(Compare compare) =>

@@ -37,13 +37,13 @@ public sealed class LeaseTests
     }
 
     [Fact]
-    public void A_put_under_an_unknown_lease_is_refused_and_changes_nothing()
+    public void A_put_under_an_unknown_lease_is_rejected_and_changes_nothing()
     {
         var state = Granted(1);
 
         var result = state.Apply(Always(Put("a", "1"), Put("b", "1", 9)));
 
-        Assert.Contains("lease 9", Assert.IsType<RefusedResult>(result).Reason);
+        Assert.Contains("lease 9", Assert.IsType<RejectedResult>(result).Reason);
         Assert.Equal("", state.View.Line());
     }
 
@@ -59,8 +59,8 @@ public sealed class LeaseTests
         Assert.Equal(
             [new LeaseId(2)], Assert.IsType<LeaseResult>(state.Apply(new RenewLeases([new(1), new(2)]))).Unknown);
         Assert.Equal([new LeaseId(2)], Assert.IsType<LeaseResult>(state.Apply(new RevokeLease(new(2)))).Unknown);
-        Assert.IsType<RefusedResult>(state.Apply(new GrantLease(LeaseId.None, 10)));
-        Assert.IsType<RefusedResult>(state.Apply(new GrantLease(new(3), 0)));
+        Assert.IsType<RejectedResult>(state.Apply(new GrantLease(LeaseId.None, 10)));
+        Assert.IsType<RejectedResult>(state.Apply(new GrantLease(new(3), 0)));
     }
 
     private static StoreState Granted(params long[] leases)

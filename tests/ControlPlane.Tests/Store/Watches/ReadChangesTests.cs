@@ -50,7 +50,7 @@ public sealed class ReadChangesTests
     }
 
     [Fact]
-    public void A_cursor_below_the_floor_is_told_so_and_one_that_starts_with_it_loses_nothing()
+    public void A_cursor_below_the_floor_is_compacted_and_one_at_the_floor_loses_nothing()
     {
         var state = new StoreState();
         for (var index = 1; index <= 600; index++) state.Run(Put("k", $"{index}"));
@@ -106,7 +106,7 @@ public sealed class ReadChangesTests
     }
 
     [Fact]
-    public void History_stays_within_its_bytes_and_the_floor_says_what_went()
+    public void History_stays_within_its_limit_and_the_floor_reflects_what_was_dropped()
     {
         var state = new StoreState(historyBytesMax: 1 << 20);
         for (var index = 0; index < 5000; index++) state.Run(Put($"k{index % 10}", new string('x', 1000)));

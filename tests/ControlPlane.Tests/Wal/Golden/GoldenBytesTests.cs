@@ -7,7 +7,7 @@ using ControlPlane.Tests.Wal.Storage;
 using ControlPlane.Wal.Logs;
 using ControlPlane.Wal.Members;
 using ControlPlane.Wal.Snapshots;
-using static ControlPlane.Tests.Wal.Logs.LogWords;
+using static ControlPlane.Tests.Wal.Logs.LogHelpers;
 
 namespace ControlPlane.Tests.Wal.Golden;
 
@@ -30,7 +30,7 @@ public sealed class GoldenBytesTests
     }
 
     [Fact]
-    public void Files_of_version_1_open_for_ever()
+    public void Files_of_version_1_remain_readable()
     {
         var disk = new FakeDisk();
         disk.Replace("wal-0000000000000001.log", Bytes("wal-v1.txt"));

@@ -1,7 +1,7 @@
 using ControlPlane.Tests.Wal.Storage;
 using ControlPlane.Wal.Logs;
 using ControlPlane.Wal.Storage;
-using static ControlPlane.Tests.Wal.Logs.LogWords;
+using static ControlPlane.Tests.Wal.Logs.LogHelpers;
 
 namespace ControlPlane.Tests.Wal.Logs;
 
@@ -74,7 +74,7 @@ public sealed class LogCrashTests
     }
 
     [Fact]
-    public void A_life_of_many_power_cuts_never_loses_what_was_acknowledged()
+    public void Repeated_power_cuts_never_lose_acknowledged_writes()
     {
         for (var seed = 0; seed < 60; seed++)
         {

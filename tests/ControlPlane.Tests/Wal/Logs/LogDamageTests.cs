@@ -1,7 +1,7 @@
 using ControlPlane.Tests.Wal.Storage;
 using ControlPlane.Wal.Logs;
 using ControlPlane.Wal.Storage;
-using static ControlPlane.Tests.Wal.Logs.LogWords;
+using static ControlPlane.Tests.Wal.Logs.LogHelpers;
 
 namespace ControlPlane.Tests.Wal.Logs;
 
@@ -13,10 +13,10 @@ public sealed class LogDamageTests
     private static readonly LogOptions Small = new() { SegmentBytes = 512 };
 
     [Fact]
-    public void Any_flipped_bit_is_either_harmless_or_refused_with_its_place()
+    public void Any_flipped_bit_is_either_harmless_or_reported_with_its_offset()
     {
         var disk = Acknowledged(out var line);
-        int harmless = 0, refused = 0;
+        int harmless = 0, rejected = 0;
         foreach (var name in disk.List())
         {
             var bytes = disk.Bytes(name);
@@ -28,16 +28,16 @@ public sealed class LogDamageTests
                 flipped[bit / 8] ^= (byte)(1 << (bit % 8));
                 var damaged = disk.Copy();
                 damaged.Replace(name, flipped);
-                if (IsExactOrRefused(damaged, line, name)) harmless++;
-                else refused++;
+                if (IsExactOrRejected(damaged, line, name)) harmless++;
+                else rejected++;
             }
         }
 
-        Assert.True(harmless > 0 && refused > harmless, $"{harmless} harmless, {refused} refused");
+        Assert.True(harmless > 0 && rejected > harmless, $"{harmless} harmless, {rejected} refused");
     }
 
     [Fact]
-    public void A_file_cut_at_any_byte_is_either_harmless_or_refused_with_its_place()
+    public void Truncation_at_any_byte_is_either_harmless_or_reported_with_its_offset()
     {
         var disk = Acknowledged(out var line);
         foreach (var name in disk.List())
@@ -47,13 +47,13 @@ public sealed class LogDamageTests
             {
                 var damaged = disk.Copy();
                 damaged.Replace(name, bytes[..length]);
-                IsExactOrRefused(damaged, line, name);
+                IsExactOrRejected(damaged, line, name);
             }
         }
     }
 
     [Fact]
-    public void A_missing_file_is_refused_unless_it_is_only_the_mark()
+    public void A_missing_file_is_rejected_unless_it_is_only_the_mark()
     {
         var disk = Acknowledged(out var line);
         foreach (var name in disk.List())
@@ -69,7 +69,7 @@ public sealed class LogDamageTests
     }
 
     [Fact]
-    public void Two_blocks_that_changed_places_are_refused()
+    public void Two_blocks_that_changed_places_are_rejected()
     {
         var disk = FourSynced();
         var bytes = disk.Bytes(Tail(disk));
@@ -82,7 +82,7 @@ public sealed class LogDamageTests
     }
 
     [Fact]
-    public void Without_the_mark_a_later_record_still_testifies_for_a_damaged_one()
+    public void Without_the_mark_a_later_record_proves_that_a_corrupt_one_was_synced()
     {
         var disk = FourSynced();
         disk.Delete("durable.mark");
@@ -100,7 +100,7 @@ public sealed class LogDamageTests
     }
 
     [Fact]
-    public void A_record_torn_at_any_byte_before_its_sync_is_cut_and_never_comes_back()
+    public void A_record_torn_at_any_byte_is_truncated_and_never_reappears()
     {
         var disk = new FakeDisk();
         string before;
@@ -136,7 +136,7 @@ public sealed class LogDamageTests
     }
 
     [Fact]
-    public void Reading_an_entry_that_was_damaged_after_opening_is_refused()
+    public void Reading_an_entry_that_was_damaged_after_opening_is_rejected()
     {
         var disk = new FakeDisk();
         using var log = WriteAheadLog.Open(disk, Small);
@@ -198,7 +198,7 @@ public sealed class LogDamageTests
         return disk;
     }
 
-    private static bool IsExactOrRefused(FakeDisk disk, string line, string name)
+    private static bool IsExactOrRejected(FakeDisk disk, string line, string name)
     {
         try
         {

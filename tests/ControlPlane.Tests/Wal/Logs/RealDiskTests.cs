@@ -3,7 +3,7 @@ using ControlPlane.Wal.Logs;
 using ControlPlane.Wal.Members;
 using ControlPlane.Wal.Snapshots;
 using ControlPlane.Wal.Storage;
-using static ControlPlane.Tests.Wal.Logs.LogWords;
+using static ControlPlane.Tests.Wal.Logs.LogHelpers;
 
 namespace ControlPlane.Tests.Wal.Logs;
 
@@ -17,8 +17,8 @@ public sealed class RealDiskTests
         {
             var real = new DiskDirectory(Path.Combine(directory.FullName, "made"));
             var fake = new FakeDisk();
-            Live(real);
-            Live(fake);
+            RunWorkload(real);
+            RunWorkload(fake);
 
             Assert.Equal(fake.List().Order(StringComparer.Ordinal), real.List().Order(StringComparer.Ordinal));
             foreach (var name in fake.List())
@@ -31,7 +31,7 @@ public sealed class RealDiskTests
     }
 
     [Fact]
-    public void Bytes_that_cannot_go_past_the_cache_go_through_it()
+    public void A_direct_write_falls_back_to_a_buffered_write()
     {
         var directory = Directory.CreateTempSubdirectory("cp-wal-");
         try
@@ -49,7 +49,7 @@ public sealed class RealDiskTests
     }
 
     /// <summary>Runs appends, rollovers, a compaction, a snapshot and a restart with a torn tail.</summary>
-    private static void Live(IStorageDirectory directory)
+    private static void RunWorkload(IStorageDirectory directory)
     {
         var options = new LogOptions { SegmentBytes = 1024 };
         using (var storage = MemberStorage.Open(directory, options))

@@ -1,7 +1,7 @@
 using ControlPlane.Tests.Wal.Storage;
 using ControlPlane.Wal.Logs;
 using ControlPlane.Wal.Storage;
-using static ControlPlane.Tests.Wal.Logs.LogWords;
+using static ControlPlane.Tests.Wal.Logs.LogHelpers;
 
 namespace ControlPlane.Tests.Wal.Logs;
 
@@ -16,7 +16,7 @@ public sealed class SectorDamageTests
     private static readonly LogOptions Small = new() { SegmentBytes = 4 * Sector };
 
     [Fact]
-    public void A_sector_of_zeros_or_of_noise_is_harmless_or_refused()
+    public void A_sector_of_zeros_or_of_noise_is_harmless_or_rejected()
     {
         var noise = new byte[Sector];
         new Random(3).NextBytes(noise);
@@ -32,7 +32,7 @@ public sealed class SectorDamageTests
     }
 
     [Fact]
-    public void A_sector_in_the_place_of_any_other_is_harmless_or_refused()
+    public void A_sector_in_the_place_of_any_other_is_harmless_or_rejected()
     {
         var outcomes = new Outcomes();
         var disk = Acknowledged(out var line, out _);
@@ -53,7 +53,7 @@ public sealed class SectorDamageTests
     }
 
     [Fact]
-    public void A_sector_as_it_was_at_any_earlier_time_is_harmless_or_refused()
+    public void A_sector_as_it_was_at_any_earlier_time_is_harmless_or_rejected()
     {
         var outcomes = new Outcomes();
         var disk = Acknowledged(out var line, out var past);
@@ -195,7 +195,7 @@ public sealed class SectorDamageTests
     private sealed class Outcomes
     {
         private int _harmless;
-        private int _refused;
+        private int _rejected;
 
         public void Require(FakeDisk disk, string line, string story)
         {
@@ -208,12 +208,12 @@ public sealed class SectorDamageTests
             catch (DamagedException exception)
             {
                 Assert.NotEmpty(exception.Advice);
-                _refused++;
+                _rejected++;
             }
         }
 
         // If all were rejected, recovery would be broken. If all were harmless, nothing would have been corrupted.
         public void RequireBoth() =>
-            Assert.True(_harmless > 0 && _refused > 0, $"{_harmless} harmless, {_refused} refused");
+            Assert.True(_harmless > 0 && _rejected > 0, $"{_harmless} harmless, {_rejected} refused");
     }
 }

@@ -1,7 +1,7 @@
 using ControlPlane.Tests.Wal.Storage;
 using ControlPlane.Wal.Logs;
 using ControlPlane.Wal.Storage;
-using static ControlPlane.Tests.Wal.Logs.LogWords;
+using static ControlPlane.Tests.Wal.Logs.LogHelpers;
 
 namespace ControlPlane.Tests.Wal.Logs;
 
@@ -77,7 +77,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void Compaction_frees_whole_segments_and_keeps_what_comes_after()
+    public void Compaction_frees_whole_segments_and_keeps_later_entries()
     {
         var disk = new FakeDisk();
         using (var log = WriteAheadLog.Open(disk, Small))
@@ -103,7 +103,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void The_log_keeps_the_segments_that_it_frees_until_it_has_needed_fewer()
+    public void Freed_segments_are_kept_as_spares_until_fewer_are_needed()
     {
         var disk = new FakeDisk();
         using var log = WriteAheadLog.Open(disk, Small);
@@ -127,7 +127,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void Freed_segments_are_used_again_and_their_old_records_stay_dead()
+    public void Freed_segments_are_reused_and_their_old_records_are_ignored()
     {
         var disk = new FakeDisk();
         using (var log = WriteAheadLog.Open(disk, Small with { SpareSegmentsMax = 2 }))
@@ -145,7 +145,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void A_reset_drops_every_entry_and_goes_on_after_the_snapshot()
+    public void A_reset_drops_every_entry_and_continues_after_the_snapshot()
     {
         var disk = new FakeDisk();
         using (var log = WriteAheadLog.Open(disk, Small))
@@ -162,7 +162,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void Entries_that_do_not_fit_are_refused_before_anything_is_written()
+    public void Entries_that_do_not_fit_are_rejected_before_anything_is_written()
     {
         using var log = WriteAheadLog.Open(new FakeDisk());
         log.Append(new HardState(1, 0, 2), [Entry(1, 1, "a"), Entry(2, 1, "b"), Entry(3, 1, "c")]);
@@ -194,7 +194,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void A_point_is_found_by_what_lies_between_it_and_another()
+    public void An_earlier_point_is_found_by_entry_count_and_size()
     {
         using var log = WriteAheadLog.Open(new FakeDisk());
         log.Append([Entry(1, 1, "a"), Entry(2, 1, "bb"), Entry(3, 2, "ccc"), Entry(4, 2, "d")]);
@@ -208,7 +208,7 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
-    public void The_largest_entry_that_is_written_is_read_after_a_start_and_a_larger_one_is_refused()
+    public void The_largest_entry_that_is_written_is_read_after_a_start_and_a_larger_one_is_rejected()
     {
         var disk = new FakeDisk();
         var payload = new byte[RecordHeader.PayloadLengthMax + 1];

@@ -5,19 +5,19 @@ namespace ControlPlane.Tests.Wal.Members;
 public sealed class DirectoryLockTests
 {
     [Fact]
-    public void A_second_holder_is_refused_by_name_until_the_first_lets_go()
+    public void A_second_lock_fails_and_names_the_holder_until_it_is_released()
     {
         var directory = Directory.CreateTempSubdirectory("cp-lock-");
         try
         {
-            using (DirectoryLock.Take(directory.FullName))
+            using (DirectoryLock.Acquire(directory.FullName))
             {
-                var exception = Assert.Throws<DirectoryInUseException>(() => DirectoryLock.Take(directory.FullName));
+                var exception = Assert.Throws<DirectoryInUseException>(() => DirectoryLock.Acquire(directory.FullName));
                 Assert.Equal(Environment.ProcessId, exception.Holder);
                 Assert.Contains(directory.FullName, exception.Message);
             }
 
-            DirectoryLock.Take(directory.FullName).Dispose();
+            DirectoryLock.Acquire(directory.FullName).Dispose();
         }
         finally
         {

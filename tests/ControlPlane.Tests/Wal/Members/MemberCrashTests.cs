@@ -5,7 +5,7 @@ using ControlPlane.Wal.Logs;
 using ControlPlane.Wal.Members;
 using ControlPlane.Wal.Snapshots;
 using ControlPlane.Wal.Storage;
-using static ControlPlane.Tests.Wal.Logs.LogWords;
+using static ControlPlane.Tests.Wal.Logs.LogHelpers;
 
 namespace ControlPlane.Tests.Wal.Members;
 
@@ -20,58 +20,59 @@ public sealed class MemberCrashTests
     private static readonly MemberIdentity Identity = new(Guid.Parse("00112233-4455-6677-8899-aabbccddeeff"), 3, "s3");
 
     [Fact]
-    public void A_power_cut_at_any_operation_leaves_a_member_that_goes_on()
+    public void A_member_recovers_from_a_power_cut_at_any_operation()
     {
         var random = new Random(5);
         var crashes = 0;
         for (var at = 0; ; at++, crashes++)
         {
-            var (disk, promise, exception) = LiveUntil(at, _ => throw new PowerCutException());
+            var (disk, acknowledged, exception) = RunUntil(at, _ => throw new PowerCutException());
             if (exception is null) break;
             Assert.IsType<PowerCutException>(exception);
             foreach (var after in disk.AfterPowerCuts(countMax: 16, random))
             {
-                RequireKept(after, promise, $"cut at operation {at}");
+                AssertRecovered(after, acknowledged, $"cut at operation {at}");
             }
 
-            RequireKept(disk.Copy(), promise, $"killed at operation {at}");
+            AssertRecovered(disk.Copy(), acknowledged, $"killed at operation {at}");
         }
 
         Assert.True(crashes > 60, $"{crashes} crash points");
     }
 
     [Fact]
-    public void A_failure_of_any_operation_is_reported_and_leaves_a_member_that_goes_on()
+    public void A_failure_of_any_operation_is_reported_and_the_member_recovers()
     {
         for (var at = 0; ; at++)
         {
-            var (disk, promise, exception) = LiveUntil(at, what => throw new IOException($"refused: {what}"));
+            var (disk, acknowledged, exception) = RunUntil(at, what => throw new IOException($"refused: {what}"));
             if (exception is null) break;
             Assert.True(
                 exception is StorageFailedException or StorageFullException or IOException, exception.ToString());
-            RequireKept(disk.Copy(), promise, $"failed at operation {at}: {exception.Message}");
-            RequireKept(
-                disk.AfterPowerCut(_ => false), promise, $"failed at operation {at} and cut: {exception.Message}");
+            AssertRecovered(disk.Copy(), acknowledged, $"failed at operation {at}: {exception.Message}");
+            AssertRecovered(
+                disk.AfterPowerCut(_ => false), acknowledged, $"failed at operation {at} and cut: {exception.Message}");
         }
     }
 
-    private static (FakeDisk Disk, Promise Promise, Exception? Exception) LiveUntil(int operation, Action<string> fault)
+    private static (FakeDisk Disk, AcknowledgedState AcknowledgedState, Exception? Exception) RunUntil(
+        int operation, Action<string> fault)
     {
         var disk = new FakeDisk();
-        var promise = new Promise();
+        var acknowledged = new AcknowledgedState();
         disk.OnOperation = (number, what) =>
         {
             if (number == operation) fault(what);
         };
         try
         {
-            Live(disk, promise);
-            return (disk, promise, disk.Operations > operation + 1 ? new IOException("passed over") : null);
+            RunWorkload(disk, acknowledged);
+            return (disk, acknowledged, disk.Operations > operation + 1 ? new IOException("passed over") : null);
         }
         catch (Exception exception) when (exception is PowerCutException or IOException or StorageFailedException
             or StorageFullException)
         {
-            return (disk, promise, exception);
+            return (disk, acknowledged, exception);
         }
         finally
         {
@@ -83,56 +84,57 @@ public sealed class MemberCrashTests
     /// Runs a member's workload: writes, local snapshots with compaction, and a snapshot from the leader followed by
     /// more writes.
     /// </summary>
-    private static void Live(FakeDisk disk, Promise promise)
+    private static void RunWorkload(FakeDisk disk, AcknowledgedState acknowledged)
     {
         using var storage = MemberStorage.Open(disk, Small);
         storage.SetIdentity(Identity);
-        promise.HasIdentity = true;
+        acknowledged.HasIdentity = true;
 
-        Write(storage, promise, new HardState(1, 2, 0), from: 1, count: 4);
-        Save(storage, promise, new LogPoint(3, 1));
+        Write(storage, acknowledged, new HardState(1, 2, 0), from: 1, count: 4);
+        Save(storage, acknowledged, new LogPoint(3, 1));
         storage.Log.Compact(2);
-        Write(storage, promise, new HardState(1, 2, 4), from: 5, count: 6);
+        Write(storage, acknowledged, new HardState(1, 2, 4), from: 5, count: 6);
         // The next leader replaces the tail.
-        promise.Entries.RemoveAll(entry => entry.Index >= 8);
-        Write(storage, promise, new HardState(2, 1, 7), from: 8, count: 2);
+        acknowledged.Entries.RemoveAll(entry => entry.Index >= 8);
+        Write(storage, acknowledged, new HardState(2, 1, 7), from: 8, count: 2);
 
-        Receive(storage, promise, new LogPoint(20, 3));
+        Receive(storage, acknowledged, new LogPoint(20, 3));
         var state = new HardState(3, 0, 20);
-        promise.Attempted = 20;
+        acknowledged.Attempted = 20;
         storage.Log.Reset(new LogPoint(20, 3), state);
-        promise.State = state;
+        acknowledged.State = state;
 
-        Write(storage, promise, new HardState(3, 1, 20), from: 21, count: 4);
-        Save(storage, promise, new LogPoint(22, 3));
+        Write(storage, acknowledged, new HardState(3, 1, 20), from: 21, count: 4);
+        Save(storage, acknowledged, new LogPoint(22, 3));
         storage.Log.Compact(22);
-        Save(storage, promise, new LogPoint(24, 3));
+        Save(storage, acknowledged, new LogPoint(24, 3));
         storage.Log.Compact(23);
-        Write(storage, promise, new HardState(3, 1, 24), from: 25, count: 3);
+        Write(storage, acknowledged, new HardState(3, 1, 24), from: 25, count: 3);
     }
 
-    private static void Write(MemberStorage storage, Promise promise, HardState state, ulong from, int count)
+    private static void Write(MemberStorage storage, AcknowledgedState acknowledged,
+        HardState state, ulong from, int count)
     {
         var entries = Enumerable.Range(0, count)
             .Select(number => Entry(from + (ulong)number, state.Term, new string('x', 70 * number))).ToArray();
-        promise.Attempted = Math.Max(promise.Attempted, entries[^1].Index);
+        acknowledged.Attempted = Math.Max(acknowledged.Attempted, entries[^1].Index);
         storage.Log.Append(state, entries);
         storage.Log.Sync();
-        promise.Entries.AddRange(entries);
-        promise.State = state;
+        acknowledged.Entries.AddRange(entries);
+        acknowledged.State = state;
     }
 
-    private static void Save(MemberStorage storage, Promise promise, LogPoint point)
+    private static void Save(MemberStorage storage, AcknowledgedState acknowledged, LogPoint point)
     {
         using var writer = storage.Snapshots.Create(new SnapshotInfo(point, default));
         writer.Write(ContentOf(point));
         writer.Complete();
-        promise.Snapshot = point;
+        acknowledged.Snapshot = point;
     }
 
-    private static void Receive(MemberStorage storage, Promise promise, LogPoint point)
+    private static void Receive(MemberStorage storage, AcknowledgedState acknowledged, LogPoint point)
     {
-        var leader = new SnapshotShelf(new FakeDisk());
+        var leader = new SnapshotStore(new FakeDisk());
         using (var writer = leader.Create(new SnapshotInfo(point, default)))
         {
             writer.Write(ContentOf(point));
@@ -148,29 +150,29 @@ public sealed class MemberCrashTests
         }
 
         // From here on, recovery may find the snapshot, which then replaces the log.
-        promise.Received = point;
+        acknowledged.Received = point;
         receiver.Complete(reader => reader.Info);
-        promise.Snapshot = point;
+        acknowledged.Snapshot = point;
     }
 
     // Several sectors, so that a power cut can tear it.
     private static byte[] ContentOf(LogPoint point) =>
         Encoding.UTF8.GetBytes(string.Concat(Enumerable.Repeat($"state after {point.Index} ", 100)));
 
-    private static void RequireKept(FakeDisk disk, Promise promise, string story)
+    private static void AssertRecovered(FakeDisk disk, AcknowledgedState acknowledged, string story)
     {
         try
         {
             using (var storage = MemberStorage.Open(disk, Small))
             {
-                promise.RequireKept(storage);
+                acknowledged.AssertRecovered(storage);
                 // The member can continue writing.
                 storage.Log.Append(Entry(storage.Log.Last.Index + 1, storage.Log.HardState.Term, "next"));
                 storage.Log.Sync();
             }
 
             using var again = MemberStorage.Open(disk.AfterPowerCut(_ => false), Small);
-            promise.RequireKept(again, isLonger: true);
+            acknowledged.AssertRecovered(again, isLonger: true);
         }
         catch (Exception exception)
         {
@@ -178,7 +180,7 @@ public sealed class MemberCrashTests
         }
     }
 
-    private sealed class Promise
+    private sealed class AcknowledgedState
     {
         public bool HasIdentity { get; set; }
 
@@ -192,7 +194,7 @@ public sealed class MemberCrashTests
 
         public LogPoint Received { get; set; }
 
-        public void RequireKept(MemberStorage storage, bool isLonger = false)
+        public void AssertRecovered(MemberStorage storage, bool isLonger = false)
         {
             var log = storage.Log;
             if (HasIdentity) Assert.Equal(Identity, storage.Identity);

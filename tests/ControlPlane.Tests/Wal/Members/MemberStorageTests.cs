@@ -4,7 +4,7 @@ using ControlPlane.Wal.Logs;
 using ControlPlane.Wal.Members;
 using ControlPlane.Wal.Snapshots;
 using ControlPlane.Wal.Storage;
-using static ControlPlane.Tests.Wal.Logs.LogWords;
+using static ControlPlane.Tests.Wal.Logs.LogHelpers;
 
 namespace ControlPlane.Tests.Wal.Members;
 
@@ -29,7 +29,7 @@ public sealed class MemberStorageTests
     }
 
     [Fact]
-    public void An_identity_flipped_anywhere_is_refused()
+    public void An_identity_flipped_anywhere_is_rejected()
     {
         var disk = Member();
         var bytes = disk.Bytes("identity");
@@ -52,7 +52,7 @@ public sealed class MemberStorageTests
     }
 
     [Fact]
-    public void A_crash_between_a_received_snapshot_and_the_log_is_mended_at_the_start()
+    public void A_crash_between_saving_a_snapshot_and_resetting_the_log_is_repaired_at_startup()
     {
         var disk = Member();
         using (var storage = MemberStorage.Open(disk))
@@ -83,7 +83,7 @@ public sealed class MemberStorageTests
     }
 
     [Fact]
-    public void The_longest_name_is_read_and_a_longer_one_is_refused()
+    public void The_longest_name_is_read_and_a_longer_one_is_rejected()
     {
         var disk = new FakeDisk();
         var longest = Identity with { Name = new string('n', 1024), DiskId = 7 };
@@ -98,7 +98,7 @@ public sealed class MemberStorageTests
     }
 
     [Fact]
-    public void A_log_whose_snapshot_is_gone_is_refused()
+    public void A_log_whose_snapshot_is_gone_is_rejected()
     {
         var disk = Member();
         using (var storage = MemberStorage.Open(disk))
@@ -121,9 +121,9 @@ public sealed class MemberStorageTests
         return disk;
     }
 
-    private static void Snapshot(SnapshotShelf shelf, LogPoint point)
+    private static void Snapshot(SnapshotStore store, LogPoint point)
     {
-        using var writer = shelf.Create(new SnapshotInfo(point, default));
+        using var writer = store.Create(new SnapshotInfo(point, default));
         writer.Write([1, 2, 3]);
         writer.Complete();
     }

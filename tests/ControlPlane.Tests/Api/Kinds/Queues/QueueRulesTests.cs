@@ -19,7 +19,7 @@ public sealed class QueueRulesTests
         "spec.guarantee[cpu]: Invalid value: \"2\": must be at most the limit, which is 1500m")]
     [InlineData("{'borrowing':false}",
         "spec.guarantee: Required value: a queue with borrowing disabled can use only its guarantee")]
-    public void A_mistake_is_named_with_its_remedy(string spec, string expected)
+    public void An_invalid_spec_is_rejected_with_a_fix(string spec, string expected)
     {
         var errors = new FieldErrors();
         new QueueRules().Validate(Queue("q", spec), errors);
@@ -28,21 +28,21 @@ public sealed class QueueRulesTests
     }
 
     [Fact]
-    public void A_parent_exists_and_leads_to_the_top()
+    public void A_parent_must_exist_and_must_not_form_a_cycle()
     {
-        Assert.Equal("there is no such queue; create it first", Refusal("a", "b"));
+        Assert.Equal("there is no such queue; create it first", Rejection("a", "b"));
         Store("a", "");
         Store("b", "a");
         Store("c", "b");
-        Assert.Equal("", Refusal("d", "c"));
-        Assert.Equal("a queue cannot be its own ancestor: a → c → b → a", Refusal("a", "c"));
-        Assert.Equal("a queue cannot be its own ancestor: new → new", Refusal("new", "new"));
+        Assert.Equal("", Rejection("d", "c"));
+        Assert.Equal("a queue cannot be its own ancestor: a → c → b → a", Rejection("a", "c"));
+        Assert.Equal("a queue cannot be its own ancestor: new → new", Rejection("new", "new"));
         // The queue can still be updated after its parent is deleted.
         _stored.Remove("b");
-        Assert.Equal("", Refusal("c", "b"));
+        Assert.Equal("", Rejection("c", "b"));
     }
 
-    private string Refusal(string name, string parent)
+    private string Rejection(string name, string parent)
     {
         try
         {
@@ -51,10 +51,10 @@ public sealed class QueueRulesTests
                 new Surroundings((_, _, other) => _stored.GetValueOrDefault(other), (_, _) => [], 0, 0));
             return "";
         }
-        catch (ApiException refusal)
+        catch (ApiException rejection)
         {
-            Assert.Equal(422, refusal.Status.Code);
-            return refusal.Status.Message.Split($"\"{parent}\": ")[1];
+            Assert.Equal(422, rejection.Status.Code);
+            return rejection.Status.Message.Split($"\"{parent}\": ")[1];
         }
     }
 

@@ -1,0 +1,103 @@
+using System.Collections.Concurrent;
+using ControlPlane.Agent.Linux;
+
+namespace ControlPlane.Agent.Logs;
+
+/// <summary>
+/// Polls the logs of running containers to record timestamps (<see cref="LogTimeline"/>) and limit their size. Old
+/// output is dropped by punching a hole at the start of the file, which frees disk space but preserves all offsets. The
+/// writer never has to reopen the log or depend on the agent, no output is lost, and readers' offsets stay valid.
+/// </summary>
+internal sealed class LogRotator
+{
+    /// <summary>
+    /// The granularity at which output is dropped. The length of the <c>.floor</c> file is the number of dropped
+    /// chunks, which a crash cannot tear.
+    /// </summary>
+    public const int DropSizeBytes = 1 << 20;
+
+    private readonly ConcurrentDictionary<string, TrackedLog> _logs = new();
+    private readonly TimeProvider _time;
+    private readonly long _sizeMaxBytes;
+
+    /// <param name="sizeMaxBytes">The maximum log size, accurate to <see cref="DropSizeBytes"/>.</param>
+    public LogRotator(TimeProvider time, long sizeMaxBytes)
+    {
+        _time = time;
+        _sizeMaxBytes = sizeMaxBytes;
+    }
+
+    /// <summary>Starts tracking a log.</summary>
+    public void Add(string stem) => _logs[stem] = new(stem);
+
+    /// <summary>Indexes the remaining bytes of a log and stops tracking it.</summary>
+    public void Remove(string stem)
+    {
+        if (_logs.TryRemove(stem, out var tracked)) Poll(tracked);
+    }
+
+    /// <summary>Polls every log once.</summary>
+    public void PollAll()
+    {
+        foreach (var tracked in _logs.Values) Poll(tracked);
+    }
+
+    private void Poll(TrackedLog tracked)
+    {
+        lock (tracked)
+        {
+            var log = new FileInfo(tracked.Stem + ".log");
+            if (!log.Exists) return;
+            var index = tracked.Stem + ".idx";
+            if (tracked.Length < 0)
+            {
+                tracked.Length = File.Exists(index) ? LogTimeline.LastLength(File.ReadAllBytes(index)) : 0;
+            }
+
+            if (log.Length > tracked.Length)
+            {
+                tracked.Length = log.Length;
+                Span<byte> record = stackalloc byte[LogTimeline.RecordSizeBytes];
+                LogTimeline.Write(record, _time.GetUtcNow(), log.Length);
+                using var file = new FileStream(
+                    index, FileMode.Append, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0);
+                file.Write(record);
+            }
+
+            EnforceLimit(tracked);
+        }
+    }
+
+    private void EnforceLimit(TrackedLog tracked)
+    {
+        if (tracked.Length <= _sizeMaxBytes || tracked.CannotBeBounded) return;
+        var floorPath = tracked.Stem + ".floor";
+        var dropped = File.Exists(floorPath) ? new FileInfo(floorPath).Length : 0;
+        var wanted = (tracked.Length - _sizeMaxBytes + DropSizeBytes - 1) / DropSizeBytes;
+        if (wanted <= dropped) return;
+
+        // Raise the floor first, so that a reader never returns the zeros of the hole as output.
+        using (var floor = new FileStream(
+            floorPath, FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete))
+        {
+            floor.SetLength(wanted);
+        }
+
+        using var log = File.OpenHandle(
+            tracked.Stem + ".log", FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
+        const int hole = Native.FallocatePunchHole | Native.FallocateKeepSize;
+        tracked.CannotBeBounded =
+            Native.Fallocate(log, hole, dropped * DropSizeBytes, (wanted - dropped) * DropSizeBytes) != 0;
+    }
+
+    private sealed class TrackedLog(string stem)
+    {
+        public string Stem => stem;
+
+        /// <summary>The last indexed length, or -1 until the index has been read.</summary>
+        public long Length { get; set; } = -1;
+
+        /// <summary>True if the file system cannot punch holes. The log then grows without limit.</summary>
+        public bool CannotBeBounded { get; set; }
+    }
+}

@@ -1,0 +1,73 @@
+using ControlPlane.Agent.Nodes;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Processes;
+using ControlPlane.Agent.Running;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Quantities;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.Agent.Usage;
+
+/// <summary>
+/// Node-pressure eviction: evicts one pod at a time while the host is low on memory or disk, to protect the other pods
+/// and the agent.
+/// </summary>
+/// <param name="data">The agent's data directory.</param>
+/// <param name="freeMinBytes">The eviction thresholds.</param>
+internal sealed class EvictionManager(PodRunner runner, IUsageMeter meter, string data,
+    (long Memory, long Disk) freeMinBytes, TimeProvider time, ILogger logger)
+{
+    // Evicting a pod with less excess usage would not help, since something else is filling the host.
+    private const long ExcessMinBytes = 32 << 20;
+
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(2);
+
+    /// <summary>Runs until canceled.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        using var timer = new PeriodicTimer(Interval, time);
+        await using var stopping = cancellationToken.Register(timer.Dispose);
+        while (await timer.WaitForNextTickAsync(CancellationToken.None))
+        {
+            try
+            {
+                Check();
+            }
+            catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+            {
+                logger.LogWarning("cannot measure the memory and disk usage of pods: {Reason}", failure.Message);
+            }
+        }
+    }
+
+    private void Check()
+    {
+        // Wait until the previous victim has released its resources.
+        if (runner.Actors.Any(actor => actor.State is { IsEvicted: true, IsOver: false })) return;
+        if (HostInspector.MemoryAvailableKibibytes() < freeMinBytes.Memory / 1024)
+        {
+            var used = meter.Read(null).Pods.ToDictionary(
+                pod => pod.Uid, pod => pod.Containers.Sum(container => Quantity.Parse(container.Usage.Memory).Value));
+            Evict("memory", StopCause.MemoryShort, uid => used.GetValueOrDefault(uid));
+        }
+        else if (new DriveInfo(Path.GetFullPath(data)).AvailableFreeSpace < freeMinBytes.Disk)
+        {
+            Evict("ephemeral-storage", StopCause.DiskShort, uid => new PodDirectory(data, uid).UsedBytes());
+        }
+    }
+
+    // Among pods that exceed their request, pick the lowest priority, then the largest excess.
+    private void Evict(string resource, StopCause cause, Func<string, long> usedBytes)
+    {
+        var (victim, excessBytes) = runner.Actors.Where(actor => actor.State is { IsOver: false, Stop: null })
+            .Select(actor => (Actor: actor, Bytes: usedBytes(actor.Uid)
+                - (PodTotals.Requests(actor.Pod.Spec).TryGetValue(resource, out var requested) ? requested.Value : 0)))
+            .Where(excess => excess.Bytes >= ExcessMinBytes)
+            .OrderBy(excess => excess.Actor.Pod.Spec.Priority ?? 0).ThenByDescending(excess => excess.Bytes)
+            .FirstOrDefault();
+        if (victim is null) return;
+        logger.LogWarning("low on {Resource}: evicting pod {Namespace}/{Name}, {Size} MiB over its request",
+            resource, victim.Pod.Metadata.Namespace, victim.Pod.Metadata.Name, excessBytes >> 20);
+        runner.Evict(victim, cause);
+    }
+}

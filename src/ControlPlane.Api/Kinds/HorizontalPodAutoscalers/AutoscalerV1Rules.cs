@@ -1,0 +1,88 @@
+using System.Collections.Immutable;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
+using ControlPlane.Api.Tables;
+
+namespace ControlPlane.Api.Kinds.HorizontalPodAutoscalers;
+
+/// <summary>The rules for <c>autoscaling/v1</c>, which convert the object and apply the v2 rules.</summary>
+internal sealed class AutoscalerV1Rules() : KindRules(hasStatus: true)
+{
+    private static readonly HorizontalPodAutoscalerRules V2Rules = new();
+
+    public override void Default(JsonObject document)
+    {
+        // Validation reports the malformed annotation.
+        if (FirstAutoscalerVersion.FindMalformedAnnotation(document) is not null) return;
+        var v2 = FirstAutoscalerVersion.ToSecond(document);
+        V2Rules.Default(v2);
+        var complete = FirstAutoscalerVersion.From(v2);
+        document["spec"] = complete["spec"]!.DeepClone();
+        RestoreAnnotations(document, complete, FirstAutoscalerVersion.Metrics, FirstAutoscalerVersion.Behavior);
+    }
+
+    public override void PrepareForCreate(JsonObject document, in WriteContext context)
+    {
+        base.PrepareForCreate(document, context);
+        document["status"] = new JsonObject { ["currentReplicas"] = 0, ["desiredReplicas"] = 0 };
+        RestoreStatusAnnotations(document, []);
+    }
+
+    public override void PrepareForUpdate(
+        JsonObject updated, JsonObject existing, string? subresource, in WriteContext context)
+    {
+        base.PrepareForUpdate(updated, existing, subresource, context);
+        // Annotations that carry status fields change only with the status, and spec annotations only with the spec.
+        if (subresource != "status") RestoreStatusAnnotations(updated, existing);
+        else
+        {
+            RestoreAnnotations(updated, existing, FirstAutoscalerVersion.Metrics, FirstAutoscalerVersion.Behavior);
+        }
+    }
+
+    internal override void ValidateKind(JsonObject document, FieldErrors errors)
+    {
+        if (ToV2(document, errors) is { } v2) V2Rules.Validate(v2, errors);
+    }
+
+    public override void ValidateStatus(JsonObject document, FieldErrors errors)
+    {
+        if (ToV2(document, errors) is { } v2) V2Rules.ValidateStatus(v2, errors);
+    }
+
+    public override void Warn(JsonObject document, ICollection<string> warnings) =>
+        V2Rules.Warn(FirstAutoscalerVersion.ToSecond(document), warnings);
+
+    public override ImmutableArray<TableCell> Cells(JsonObject document, DateTimeOffset now) =>
+        V2Rules.Cells(FirstAutoscalerVersion.ToSecond(document), now);
+
+    private static JsonObject? ToV2(JsonObject document, FieldErrors errors)
+    {
+        if (FirstAutoscalerVersion.FindMalformedAnnotation(document) is { } broken)
+        {
+            errors.Invalid($"metadata.annotations[{broken}]",
+                Fields.Show(document.At("metadata", "annotations", broken)),
+                "must be JSON in the autoscaling/v1 format");
+            return null;
+        }
+
+        // The content of the annotations has not been checked against a schema yet.
+        var v2 = FirstAutoscalerVersion.ToSecond(document);
+        DocumentReader.Clean(v2, HorizontalPodAutoscaler.Resource, FieldValidation.Ignore, [], []);
+        return v2;
+    }
+
+    private static void RestoreStatusAnnotations(JsonObject document, JsonObject source) => RestoreAnnotations(
+        document, source, FirstAutoscalerVersion.CurrentMetrics, FirstAutoscalerVersion.Conditions);
+
+    private static void RestoreAnnotations(JsonObject document, JsonObject source, params ReadOnlySpan<string> names)
+    {
+        var metadata = document.Metadata();
+        var annotations = metadata.ObjectOrNew("annotations");
+        foreach (var name in names) annotations.Restore(name, source.Object("metadata", "annotations") ?? []);
+        if (annotations.Count == 0) metadata.Remove("annotations");
+    }
+}

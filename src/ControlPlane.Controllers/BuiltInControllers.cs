@@ -1,0 +1,63 @@
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Controllers.Definitions;
+using ControlPlane.Controllers.Events;
+using ControlPlane.Controllers.Garbage;
+using ControlPlane.Controllers.HorizontalPodAutoscalers;
+using ControlPlane.Controllers.Leases;
+using ControlPlane.Controllers.Namespaces;
+using ControlPlane.Controllers.Nodes;
+using ControlPlane.Controllers.Pods;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.ServiceAccounts;
+
+namespace ControlPlane.Controllers;
+
+/// <summary>
+/// The built-in controllers: every <see cref="IReconciler{T}"/> in this project, plus those listed in
+/// <see cref="For"/>.
+/// </summary>
+internal static class BuiltInControllers
+{
+    // ReconcilerSet cannot instantiate a reconciler whose constructor takes arguments, so those are listed below.
+    private static readonly ReconcilerSet Reconcilers = ReconcilerSet.Of(typeof(BuiltInControllers).Assembly);
+
+    public static IEnumerable<IController> For(ControllerContext context, ControllerOptions options)
+    {
+        var kinds = KindTable.Served.All;
+        var custom = new CustomKindInformers(context);
+        var heartbeats = new HeartbeatTracker(context, options.Nodes);
+        var absences = new NodeAbsences();
+        return
+        [
+            .. Reconcilers.With(options.Workers).Select(make => make(context)),
+            new ReconcilerController<Namespace, NamespaceDefaults>(
+                context, new(options.CaCertificate), options.Workers),
+            new NamespaceDeletion(context, "namespace-controller", kinds),
+            custom,
+            heartbeats,
+            new DefinitionDeletion(context, "definition-controller"),
+            new GarbageCollector(context, "garbage-collector-controller", options.Workers, kinds, custom),
+            new AutoscalerController(context, "horizontal-pod-autoscaler", options.Workers),
+            new SweepController(
+                context, "node-controller", options.Nodes.SweepPeriod, [Node.Resource, Pod.Resource],
+                heartbeats.Sweep, wakes: Node.Resource),
+            new SweepController(
+                context, "pod-garbage-collector-controller", options.PodGarbageSweepPeriod,
+                [Pod.Resource, Node.Resource],
+                world => PodGarbageCollector.Sweep(
+                    world, absences, options.Nodes.DeletedNodeQuarantine, options.FinishedPodsMax)),
+            new SweepController(
+                context, "event-expiry-controller", options.ExpirySweepPeriod, [Event.Resource],
+                world => EventExpiry.Sweep(world, options.EventLifetime)),
+            new SweepController(
+                context, "lease-cleanup-controller", options.ExpirySweepPeriod, [Lease.Resource, Node.Resource],
+                world => LeaseCleanup.Sweep(world, options.Nodes.OrphanLeaseLifetime)),
+        ];
+    }
+}

@@ -1,0 +1,121 @@
+using System.Collections.Concurrent;
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.Leases;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Views;
+using ControlPlane.Api.Wire;
+using ControlPlane.Client.Informers;
+using ControlPlane.Controllers.Leases;
+using ControlPlane.Controllers.Runtime;
+
+namespace ControlPlane.Controllers.Nodes;
+
+/// <summary>
+/// Tracks each node's last heartbeat by this server's clock, so that clock skew on a node cannot mark it dead. A new
+/// leader starts with no history and gives every node a full grace period.
+/// </summary>
+internal sealed class HeartbeatTracker : IController
+{
+    private readonly ConcurrentDictionary<string, NodeHealth> _health = [];
+    private readonly TimeProvider _time;
+    private readonly NodeOptions _options;
+    private readonly Informer _nodes;
+
+    public HeartbeatTracker(ControllerContext context, NodeOptions options)
+    {
+        (_time, _options, _nodes) = (context.Time, options, context.Informers.For(Node.Resource));
+        context.Informers.For(Lease.Resource).OnChange(OnLease);
+        _nodes.OnChange(OnNode);
+    }
+
+    public string Name => "node-heartbeat-controller";
+
+    /// <summary>
+    /// Plans for only the nodes that are unhealthy or may time out before the next sweep. In a large cluster, scanning
+    /// every node is dominated by cache misses.
+    /// </summary>
+    public Plan Sweep(World world)
+    {
+        var threshold = world.Now + _options.SweepPeriod - _options.GracePeriod;
+        var suspects = _health.Where(health => !health.Value.IsHealthy || health.Value.LastSeenAt <= threshold)
+            .Select(health => health.Key).Order(StringComparer.Ordinal);
+        return NodeLifecycle.Sweep(world, suspects, _nodes.Cache.Count, _options,
+            name => _health.GetValueOrDefault(name)?.LastSeenAt ?? world.Now);
+    }
+
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        _options.Heartbeats?.SetTarget(this);
+        await Task.Delay(Timeout.InfiniteTimeSpan, _time, cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        _options.Heartbeats?.SetTarget(null);
+    }
+
+    /// <summary>Accepts a heartbeat in place of Lease renewals (ADR 53).</summary>
+    /// <returns>Null if the cluster is small enough for every node to renew its Lease.</returns>
+    public BeatAnswer? OnHeartbeat(NodeBeat heartbeat)
+    {
+        var leaseSeconds = _nodes.Cache.Count / _options.RenewalsPerSecondMax;
+        if (Saturating.Seconds(leaseSeconds) <= _options.GracePeriod / 4) return null;
+        var (now, rejected) = (_time.GetUtcNow(), new List<int>());
+        for (var index = 0; index < heartbeat.Nodes.Count; index++)
+        {
+            if (_health.TryGetValue(heartbeat.Nodes[index], out var health)) health.LastSeenAt = now;
+            if (health is not { IsReady: true, IsRenewalRequested: false }) rejected.Add(index);
+        }
+
+        return new(heartbeat.SentAt, heartbeat.First, heartbeat.Nodes.Count, rejected, leaseSeconds);
+    }
+
+    private void OnLease(CacheChange change)
+    {
+        // If the Lease arrives before its Node, the Node's arrival counts as the heartbeat.
+        if (change.Latest.Namespace != NodeLeases.Namespace || !_health.TryGetValue(change.Latest.Name, out var health))
+        {
+            return;
+        }
+
+        // An agent that claims the node's name touches the Lease and waits to see whether a live agent renews it.
+        health.IsRenewalRequested = change.New is null
+            || (change.Old is not null && change.Old.As<Lease>().Spec == change.New.As<Lease>().Spec);
+        if (!health.IsRenewalRequested) health.LastSeenAt = _time.GetUtcNow();
+    }
+
+    private void OnNode(CacheChange change)
+    {
+        if (change.New?.As<Node>() is not { } node)
+        {
+            _health.TryRemove(change.Latest.Name, out _);
+            return;
+        }
+
+        var health = _health.GetOrAdd(change.New.Name, _ => new() { LastSeenAt = _time.GetUtcNow() });
+        health.IsReady = node.IsReady;
+        health.IsHealthy = node.IsReady && NodeTaints.IsHealthy(node);
+        // Only the node updates its heartbeat time. Conditions written by this server and labels set by clients do not
+        // prove liveness.
+        if (change.Old is null || HeartbeatOf(change.Old.As<Node>()) == HeartbeatOf(node)) return;
+        health.LastSeenAt = _time.GetUtcNow();
+    }
+
+    private static DateTimeOffset? HeartbeatOf(Node node) => node.Status.Conditions.Find("Ready")?.LastHeartbeatTime;
+
+    private sealed class NodeHealth
+    {
+        // Stored as one 64-bit word so that concurrent writes are atomic.
+        private long _lastSeenTicks;
+
+        public DateTimeOffset LastSeenAt
+        {
+            get => new(Volatile.Read(ref _lastSeenTicks), TimeSpan.Zero);
+            set => Volatile.Write(ref _lastSeenTicks, value.UtcTicks);
+        }
+
+        public bool IsReady { get; set; }
+
+        public bool IsHealthy { get; set; }
+
+        public bool IsRenewalRequested { get; set; }
+    }
+}

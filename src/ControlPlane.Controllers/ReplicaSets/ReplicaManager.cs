@@ -1,0 +1,102 @@
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.ReplicaSets;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Views;
+using ControlPlane.Controllers.Ownership;
+using ControlPlane.Controllers.Pods;
+
+namespace ControlPlane.Controllers.ReplicaSets;
+
+/// <summary>Maintains the replica count of a ReplicaSet or ReplicationController.</summary>
+internal sealed class ReplicaManager(Plan plan, World world)
+{
+    /// <summary>Plans the pods to create and to delete.</summary>
+    /// <returns>The owner's new status.</returns>
+    public ReplicaSetStatus Sync<TOwner>(TOwner owner, ReplicaSetSpec spec, ReplicaSetStatus status)
+        where TOwner : class, IResource<TOwner>
+    {
+        var isTerminating = owner.Metadata.IsBeingDeleted;
+        var pods = ControllerRefs.Claim<TOwner, Pod>(
+            plan, world, owner, spec.Selector, !isTerminating, pod => !pod.IsFinished);
+        var active = pods.Where(pod => pod.IsAlive).ToList();
+        var failure = isTerminating ? null : ManageReplicas(owner, spec, active);
+        return status with
+        {
+            Replicas = active.Count,
+            FullyLabeledReplicas = active.Count(pod => HasLabels(pod, spec.Template.Metadata.Labels)),
+            ReadyReplicas = active.Count(pod => pod.IsReady),
+            AvailableReplicas = active.Count(pod => Readiness.IsAvailable(pod, spec.MinReadySeconds, world.Now, plan)),
+            ObservedGeneration = owner.Metadata.Generation,
+            Conditions = failure is null
+                ? status.Conditions.RemoveAll(condition => condition.Type == "ReplicaFailure")
+                : status.Conditions.Set(new()
+                {
+                    Type = "ReplicaFailure",
+                    Status = "True",
+                    Reason = "FailedCreate",
+                    Message = failure,
+                    LastTransitionTime = world.Now,
+                }),
+        };
+    }
+
+    // Returns the error that prevents missing pods from being created, or null.
+    private string? ManageReplicas<TOwner>(TOwner owner, ReplicaSetSpec spec, List<Pod> active)
+        where TOwner : class, IResource<TOwner>
+    {
+        var wanted = spec.Replicas ?? 1;
+        var missing = wanted - active.Count + CountToReplace(spec, active, wanted);
+        if (missing < 0)
+        {
+            var surplus = active.Order(new PodRank(active, world.Now)).Take(-missing).ToList();
+            foreach (var pod in surplus) plan.Delete(pod);
+            foreach (var pod in surplus)
+            {
+                plan.Event(owner, "Normal", "SuccessfulDelete", $"Deleted pod: {pod.Metadata.Name}");
+            }
+
+            return null;
+        }
+
+        if (missing == 0) return null;
+        if (!world.MayCreate) return world.CreateError;
+        if (active.Count == 0 && CreationLimits.Explain(TOwner.Resource.Kind.Kind, wanted) is { } note)
+        {
+            plan.Event(owner, "Normal", "PodsHeldBack", note);
+        }
+
+        missing = CreationLimits.Allow(missing, active.Count(pod => !pod.IsBound));
+        // The names of terminating pods are still in use.
+        var names = PodNames.For(owner.Metadata.Name, owner.Metadata.Uid, null);
+        foreach (var name in names.FreeIn(world, owner, world.OwnedBy<Pod>(owner)).Take(missing))
+        {
+            var document = spec.Template.ToPodDocument(owner.Metadata.Namespace!, name, OwnerReference.To(owner));
+            plan.Create(
+                Pod.Resource, document, Plan.EventOnCreate(
+                    owner, "Normal", "SuccessfulCreate", $"Created pod: {name}"));
+        }
+
+        return null;
+    }
+
+    // Returns the number of pods awaiting eviction that must be kept until their replacements are available.
+    private int CountToReplace(ReplicaSetSpec spec, List<Pod> active, int wanted)
+    {
+        var waiting = new List<Pod>();
+        foreach (var pod in active)
+        {
+            if (PostponedEviction.TimeLeft(pod, world.Now) is not { } left) continue;
+            waiting.Add(pod);
+            plan.RequeueAfter(left);
+        }
+
+        if (waiting.Count == 0) return 0;
+        var availableCount = active.Except(waiting)
+            .Count(pod => Readiness.IsAvailable(pod, spec.MinReadySeconds, world.Now, plan));
+        return availableCount >= wanted ? 0 : waiting.Count;
+    }
+
+    private static bool HasLabels(Pod pod, IReadOnlyDictionary<string, string>? wanted) =>
+        wanted is null || wanted.All(label => pod.Metadata.Labels?.GetValueOrDefault(label.Key) == label.Value);
+}

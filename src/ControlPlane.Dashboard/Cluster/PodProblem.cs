@@ -1,0 +1,87 @@
+using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Views;
+
+namespace ControlPlane.Dashboard.Cluster;
+
+/// <summary>The reason why a pod is not working.</summary>
+/// <param name="What">The symptom, worded to follow the workload's name.</param>
+/// <param name="Output">The container's last output.</param>
+/// <param name="Step">The <c>kubectl</c> arguments for the next diagnostic step.</param>
+internal sealed record PodProblem(string What, string Reason, string? Output, string Step, DateTimeOffset Since)
+{
+    /// <param name="warnings">The pod's warning events, newest first.</param>
+    /// <returns>Null if the pod is healthy, is starting or has succeeded.</returns>
+    public static PodProblem? Of(Pod pod, IEnumerable<Event> warnings)
+    {
+        var name = pod.Metadata.Name;
+        var created = pod.Metadata.CreationTimestamp;
+        if (pod.Status.Conditions.Find("PodScheduled") is { Status: "False" } unscheduled)
+        {
+            return new("cannot be scheduled", unscheduled.Message ?? "The scheduler has not reported a reason yet.",
+                null, $"describe pod {name}", created);
+        }
+
+        foreach (var status in pod.Status.InitContainerStatuses.Concat(pod.Status.ContainerStatuses))
+        {
+            if (OfContainer(pod, status, warnings) is { } problem) return problem;
+        }
+
+        if (pod.Status.Phase == "Failed")
+        {
+            var reported = new[] { pod.Status.Reason, pod.Status.Message }.Where(text => text is { Length: > 0 });
+            var reason = string.Join(": ", reported);
+            return new("failed", reason.Length > 0 ? reason : "Its pod failed.", null, $"describe pod {name}", created);
+        }
+
+        return pod is { IsReady: false, IsFinished: false } && Find(warnings, "Unhealthy") is { } probe
+            ? new("is not ready", probe, null, $"logs {name}", created)
+            : null;
+    }
+
+    private static PodProblem? OfContainer(Pod pod, ContainerStatus status, IEnumerable<Event> warnings)
+    {
+        var logs = pod.Spec.Containers.Length + pod.Spec.InitContainers.Length > 1
+            ? $"logs {pod.Metadata.Name} -c {status.Name}" : $"logs {pod.Metadata.Name}";
+        var ended = status.State.Terminated ?? status.LastState.Terminated;
+        var since = ended?.FinishedAt ?? pod.Metadata.CreationTimestamp;
+        if (status.State.Terminated is { ExitCode: not 0 } end)
+        {
+            return new("failed", DescribeExit(end), LastOutput(end, warnings), logs, since);
+        }
+
+        if (status.State.Waiting is not { Reason: { Length: > 0 } reason } waiting
+            || reason is "ContainerCreating" or "PodInitializing")
+        {
+            return null;
+        }
+
+        if (reason != "CrashLoopBackOff" || ended is null)
+        {
+            return new("cannot start", $"{reason}: {waiting.Message}".TrimEnd(' ', ':'), null,
+                $"describe pod {pod.Metadata.Name}", since);
+        }
+
+        var times = status.RestartCount == 1 ? "once" : $"{status.RestartCount} times";
+        var probe = Find(warnings, "Unhealthy") is { } why ? $" {why}" : "";
+        return new("is crash-looping", $"{DescribeExit(ended)} It has restarted {times}.{probe}",
+            LastOutput(ended, warnings), $"{logs} --previous", since);
+    }
+
+    // The agent's event ends with the last line of the container's output.
+    private static string? LastOutput(ContainerStateTerminated ended, IEnumerable<Event> warnings)
+    {
+        if (!string.IsNullOrWhiteSpace(ended.Message)) return ended.Message;
+        var code = $" code {ended.ExitCode}: ";
+        return Find(warnings, "Failed") is { } reported
+            && reported.IndexOf(code, StringComparison.Ordinal) is >= 0 and var at
+            ? reported[(at + code.Length)..] : null;
+    }
+
+    private static string? Find(IEnumerable<Event> warnings, string reason) =>
+        warnings.FirstOrDefault(warning => warning.Reason == reason)?.Message;
+
+    private static string DescribeExit(ContainerStateTerminated ended) => ended.Reason == "OOMKilled"
+        ? "It exceeded its memory limit (OOMKilled)."
+        : $"It exited with code {ended.ExitCode}.";
+}

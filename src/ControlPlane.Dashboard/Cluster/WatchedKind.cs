@@ -1,0 +1,34 @@
+using System.Collections.Immutable;
+using ControlPlane.Api.Kinds.CronJobs;
+using ControlPlane.Api.Kinds.DaemonSets;
+using ControlPlane.Api.Kinds.Deployments;
+using ControlPlane.Api.Kinds.Events;
+using ControlPlane.Api.Kinds.Jobs;
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Api.Kinds.ReplicaSets;
+using ControlPlane.Api.Kinds.StatefulSets;
+using ControlPlane.Api.Resources;
+
+namespace ControlPlane.Dashboard.Cluster;
+
+/// <summary>A kind whose objects are included in a <see cref="ClusterSnapshot"/>.</summary>
+/// <param name="Read">Wraps an object with its typed view.</param>
+internal sealed record WatchedKind(ResourceDescriptor Resource, Func<ResourceObject, ClusterItem> Read)
+{
+    private static readonly ImmutableArray<WatchedKind> BuiltIn =
+    [
+        Of<Node>(), Of<Pod>(), Of<Event>(), Of<Queue>(), Of<Deployment>(), Of<ReplicaSet>(), Of<StatefulSet>(),
+        Of<DaemonSet>(), Of<Job>(), Of<CronJob>(), Of<Namespace>(),
+    ];
+
+    /// <summary>Returns the built-in kinds that the pages use, and the first version of each custom kind.</summary>
+    public static IEnumerable<WatchedKind> Among(ResourceRegistry kinds) => BuiltIn.Concat(kinds.All
+        .Where(kind => kind.Custom is not null).DistinctBy(kind => kind.QualifiedName)
+        .Select(kind => new WatchedKind(kind, item => new(item, CustomView.Of(item)))));
+
+    private static WatchedKind Of<T>() where T : class, IResource<T> =>
+        new(T.Resource, item => new(item, item.As<T>()));
+}

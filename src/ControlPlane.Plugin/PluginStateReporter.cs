@@ -1,0 +1,55 @@
+using System.Text.Json;
+using ControlPlane.Api.Resources;
+using ControlPlane.Controllers.Runtime;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.Plugin;
+
+/// <summary>
+/// Reports a plug-in's metrics to its hosting server by writing a line to standard output whenever they change.
+/// </summary>
+internal sealed class PluginStateReporter(ILogger logger) : ILogger
+{
+    private static readonly TimeSpan Period = TimeSpan.FromSeconds(1);
+
+    private volatile InformerSet? _informers;
+    private long _errors;
+    private string _lastError = "";
+
+    /// <summary>The informers of the current leadership term.</summary>
+    public InformerSet? Informers
+    {
+        set => _informers = value;
+    }
+
+    public async Task RunAsync(
+        IReadOnlyCollection<ResourceDescriptor> kinds, TextWriter output, CancellationToken cancellationToken)
+    {
+        var lastReported = "";
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            var objects = kinds.Sum(kind => _informers?.Find(kind.Kind)?.Cache.Count ?? 0);
+            var text = JsonSerializer.Serialize(
+                new { objects, errors = Interlocked.Read(ref _errors), lastError = Volatile.Read(ref _lastError) });
+            if (text != lastReported) output.WriteLine(PluginProtocol.StateMark + text);
+            lastReported = text;
+            await Task.Delay(Period, cancellationToken).ContinueWith(static _ => { }, TaskScheduler.Default);
+        }
+    }
+
+    public bool IsEnabled(LogLevel level) => logger.IsEnabled(level);
+
+    public void Log<TState>(
+        LogLevel level, EventId id, TState state, Exception? exception, Func<TState, Exception?, string> format)
+    {
+        if (level >= LogLevel.Warning)
+        {
+            Interlocked.Increment(ref _errors);
+            Volatile.Write(ref _lastError, exception?.Message ?? format(state, exception));
+        }
+
+        logger.Log(level, id, state, exception, format);
+    }
+
+    public IDisposable? BeginScope<TState>(TState state) where TState : notnull => logger.BeginScope(state);
+}

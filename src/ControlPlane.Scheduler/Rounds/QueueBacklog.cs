@@ -1,0 +1,36 @@
+using System.Collections.Immutable;
+using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Queues;
+
+namespace ControlPlane.Scheduler.Rounds;
+
+/// <summary>One queue's pending pods in a scheduling round.</summary>
+/// <param name="Queue">A queue of the round's tree.</param>
+/// <param name="Pods">The pods, in scheduling order.</param>
+public sealed record QueueBacklog(QueueNode Queue, ImmutableArray<PodClass> Pods)
+{
+    /// <summary>The gangs, keyed by the index of their first pod. A gang's pods are contiguous.</summary>
+    public IReadOnlyDictionary<int, GangShape> Gangs { get; init; } = ImmutableDictionary<int, GangShape>.Empty;
+
+    /// <summary>Output: the gangs that were tried and did not fit, by the index of their first pod.</summary>
+    public List<int> RejectedGangs { get; } = [];
+
+    /// <summary>Output: the index, row and GPUs of each placed pod.</summary>
+    public List<(int Pod, int Row, GpuSet Gpus)> Placed { get; } = [];
+
+    /// <summary>The index of the next pod to schedule.</summary>
+    internal int Position { get; set; }
+
+    internal bool HasNext => Position < Pods.Length;
+
+    /// <summary>Advances past the next pod, or past its whole gang.</summary>
+    internal void Advance() => Position += Gangs.Count == 0 ? 1 : Gangs.GetValueOrDefault(Position)?.PodCount ?? 1;
+
+    internal void Reset(int index)
+    {
+        Queue.LineIndex = index;
+        Position = 0;
+        Placed.Clear();
+        RejectedGangs.Clear();
+    }
+}

@@ -1,0 +1,30 @@
+using ControlPlane.Wal.Storage;
+
+namespace ControlPlane.Wal.Logs;
+
+/// <summary>
+/// Serializes fsync calls and fails all of them after the first failure. Linux reports a writeback error only once per
+/// open file, so a second caller would otherwise see success.
+/// </summary>
+internal sealed class FsyncGuard
+{
+    private readonly Lock _gate = new();
+    private IOException? _failure;
+
+    public void Sync(IStorageFile file)
+    {
+        lock (_gate)
+        {
+            if (_failure is not null) throw new IOException(_failure.Message, _failure);
+            try
+            {
+                file.Sync();
+            }
+            catch (IOException exception)
+            {
+                _failure = exception;
+                throw;
+            }
+        }
+    }
+}

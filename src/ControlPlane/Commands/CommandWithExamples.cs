@@ -1,0 +1,32 @@
+using System.CommandLine;
+using System.CommandLine.Help;
+using System.CommandLine.Invocation;
+
+namespace ControlPlane.Commands;
+
+/// <summary>A command whose help ends with examples.</summary>
+internal class CommandWithExamples(string name, string description, string examples) : Command(name, description)
+{
+    /// <summary>Example command lines, with <c>#</c> comments.</summary>
+    public string Examples => examples;
+}
+
+/// <summary>Prints the standard help followed by the command's examples.</summary>
+internal sealed class HelpWithExamples(HelpAction standard) : SynchronousCommandLineAction
+{
+    public override bool ClearsParseErrors => true;
+
+    public override int Invoke(ParseResult parseResult)
+    {
+        standard.Invoke(parseResult);
+        var output = parseResult.InvocationConfiguration.Output;
+        if (parseResult.CommandResult.Command is CommandWithExamples { Examples.Length: > 0 } command)
+        {
+            output.WriteLine("Examples:");
+            foreach (var line in command.Examples.Split('\n')) output.WriteLine(line.Length == 0 ? "" : $"  {line}");
+            output.WriteLine();
+        }
+
+        return 0;
+    }
+}

@@ -1,0 +1,37 @@
+using System.ComponentModel;
+using System.Diagnostics;
+
+namespace ControlPlane.Plugins;
+
+/// <summary>Runs the local .NET SDK, which builds plug-ins.</summary>
+internal static class DotNetSdk
+{
+    /// <summary>Runs <c>dotnet</c> to completion.</summary>
+    /// <param name="failure">The prefix of the error message on failure.</param>
+    /// <returns>Its standard output.</returns>
+    /// <exception cref="CommandException">The command failed, or no SDK is installed.</exception>
+    public static async Task<string> RunAsync(
+        string failure, IEnumerable<string> arguments, CancellationToken cancellationToken)
+    {
+        var start = new ProcessStartInfo("dotnet", arguments)
+        {
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+        };
+        try
+        {
+            using var process = Process.Start(start)!;
+            var errors = process.StandardError.ReadToEndAsync(cancellationToken);
+            var output = await process.StandardOutput.ReadToEndAsync(cancellationToken);
+            await process.WaitForExitAsync(cancellationToken);
+            return process.ExitCode == 0 ? output
+                : throw new CommandException($"{failure}:\n{output.Trim()}\n{(await errors).Trim()}".TrimEnd());
+        }
+        catch (Win32Exception)
+        {
+            throw new CommandException(
+                "plug-ins are built with the .NET SDK, version 10 or later, and there is no \"dotnet\" on the PATH:"
+                    + " install it from https://dot.net");
+        }
+    }
+}

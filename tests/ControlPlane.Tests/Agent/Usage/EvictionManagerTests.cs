@@ -1,0 +1,32 @@
+using ControlPlane.Agent.Processes;
+using ControlPlane.Tests.Controllers.Scheduling;
+using static ControlPlane.Tests.Agent.TestAgent;
+
+namespace ControlPlane.Tests.Agent.Usage;
+
+public sealed class EvictionManagerTests
+{
+    [Theory(Explicit = true)]
+    [Trait("Speed", "Slow")]
+    [InlineData("memory", "head -c {0}M /dev/zero | tail -c 1G | sleep 600")]
+    [InlineData("ephemeral-storage", "head -c {0}M /dev/zero > hoard; sleep 600")]
+    public async Task Under_node_pressure_the_pod_that_exceeds_its_request_is_evicted(
+        string resource, string hoard)
+    {
+        await using var agent = new TestAgent(change: options => options with
+        {
+            FreeMinBytes = resource == "memory" ? (long.MaxValue, 0) : (0, long.MaxValue),
+        });
+        await agent.Host.StartAsync(default);
+        agent.Api.AddPod("honest", Sh(string.Format(hoard, 60),
+            container: main => main["resources"] = Given.Parse($"{{'requests':{{'{resource}':'100Mi'}} }}")));
+        await agent.UntilAsync("honest", "Running");
+        agent.Api.AddPod("greedy", Sh(string.Format(hoard, 40), "Always"));
+
+        var status = await agent.UntilAsync("greedy", "Failed");
+        Assert.Equal($"Evicted: The node was low on resource: {resource}.", $"{status["reason"]}: {status["message"]}");
+        var uid = (string)agent.Pod("greedy")!["metadata"]!["uid"]!;
+        Assert.False(Path.Exists($"{new PodDirectory(agent.Data, uid).Work}/hoard"));
+        Assert.Equal("Running", (string?)agent.Pod("honest")!["status"]!["phase"]);
+    }
+}

@@ -1,0 +1,65 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Controllers.Nodes;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Tests.InMemory;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
+
+namespace ControlPlane.Tests.Controllers.Nodes;
+
+public sealed class HeartbeatTrackerTests
+{
+    private const string Ready = """{"type":"Ready","status":"True"}""";
+
+    private static readonly (string Spec, string Conditions)[] Nodes =
+    [
+        ("", Ready),
+        ("", ""),
+        ("", """{"type":"Ready","status":"False"}"""),
+        ("", Ready + """,{"type":"DiskPressure","status":"True"}"""),
+        ("\"unschedulable\":true", Ready),
+        ("\"taints\":[{\"key\":\"node.kubernetes.io/unreachable\",\"effect\":\"NoSchedule\"}]", Ready),
+    ];
+
+    [Fact]
+    public async Task A_sweep_of_suspect_nodes_plans_the_same_as_a_full_sweep()
+    {
+        var time = new FakeTimeProvider();
+        var (api, options, start) = (new TestApi(time), new NodeOptions(), time.GetUtcNow());
+        var names = Nodes.Select((_, index) => $"n{index}").ToList();
+        foreach (var (name, (spec, conditions)) in names.Zip(Nodes))
+        {
+            api.Create(Node.Resource, JsonNode.Parse($$"""
+                {"metadata":{"name":"{{name}}"},"spec":{ {{spec}} },"status":{"conditions":[{{conditions}}]} }
+                """)!.AsObject());
+        }
+
+        var informers = new InformerSet(api, time, NullLogger.Instance);
+        var heartbeats = new HeartbeatTracker(
+            new(api, informers, new(api, time, NullLogger.Instance), time, NullLogger.Instance), options);
+        informers.For(Pod.Resource);
+        using var stop = new CancellationTokenSource();
+        var running = informers.RunAsync(stop.Token);
+        foreach (var informer in informers.All) await informer.WhenSynced(TestContext.Current.CancellationToken);
+
+        for (var now = start; now < start + (2 * options.StartupGracePeriod); now += TimeSpan.FromSeconds(0.5))
+        {
+            var world = new CacheWorld([.. informers.All], now);
+            var whole = NodeLifecycle.Sweep(world, names, names.Count, options, _ => start);
+            Assert.NotEmpty(whole.Steps);
+            Assert.Equal(Describe(whole), Describe(heartbeats.Sweep(world)));
+        }
+
+        await stop.CancelAsync();
+        await running;
+    }
+
+    private static List<string> Describe(Plan plan) =>
+    [
+        $"again after {plan.ReconcileAfter}",
+        .. plan.Steps.OfType<PlanStep.Patch>().Select(patch => $"{patch.Key.Name} {patch.Body.ToJsonString()}"),
+    ];
+}
