@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using System.Net;
 using System.Net.WebSockets;
+using ControlPlane.Agent.Images.Registries;
 using ControlPlane.Agent.Nodes;
-using ControlPlane.Agent.Registries;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Nodes;
 using Microsoft.Extensions.Logging;

@@ -1,6 +1,6 @@
 using ControlPlane.Agent.Images;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Agent.Processes;
+using ControlPlane.Agent.Pods;
 using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent;

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Runtime.InteropServices;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Agent.Processes;
+using ControlPlane.Agent.Runtimes.Processes;
 
 namespace ControlPlane.Agent;
 

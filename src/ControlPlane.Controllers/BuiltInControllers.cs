@@ -7,7 +7,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Controllers.Definitions;
 using ControlPlane.Controllers.Events;
-using ControlPlane.Controllers.Garbage;
+using ControlPlane.Controllers.GarbageCollection;
 using ControlPlane.Controllers.HorizontalPodAutoscalers;
 using ControlPlane.Controllers.Leases;
 using ControlPlane.Controllers.Namespaces;

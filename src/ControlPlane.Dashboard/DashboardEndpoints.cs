@@ -1,10 +1,10 @@
 using System.Text;
 using ControlPlane.Api.Errors;
 using ControlPlane.Dashboard.Cluster;
+using ControlPlane.Dashboard.Components;
 using ControlPlane.Dashboard.Live;
 using ControlPlane.Dashboard.Login;
 using ControlPlane.Dashboard.Pages;
-using ControlPlane.Dashboard.Pieces;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;

@@ -1,7 +1,7 @@
 using ControlPlane.Client.Http;
+using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.Hosting;
-using ControlPlane.Terminals;
 
 // One more thread than cores, so that a long list request does not delay Raft ticks. More would add context switches.
 ThreadPool.SetMinThreads(Environment.ProcessorCount + 1, 1);

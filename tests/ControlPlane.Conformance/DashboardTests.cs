@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Text.Json.Nodes;
 using ControlPlane.Harness;
 using ControlPlane.Tests.Agent.Images;
-using ControlPlane.Tests.Agent.Registries;
 
 namespace ControlPlane.Conformance;
 

@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Harness;
 using ControlPlane.Tests.Agent.Images;
-using ControlPlane.Tests.Agent.Registries;
 
 namespace ControlPlane.Conformance;
 

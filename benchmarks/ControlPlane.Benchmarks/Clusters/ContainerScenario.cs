@@ -4,7 +4,6 @@ using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using ControlPlane.Harness;
 using ControlPlane.Tests.Agent.Images;
-using ControlPlane.Tests.Agent.Registries;
 
 namespace ControlPlane.Benchmarks.Clusters;
 

@@ -1,7 +1,5 @@
-extern alias binary;
-
-using binary::ControlPlane.Simulating;
 using ControlPlane.Harness;
+using ControlPlane.TraceReplay;
 
 namespace ControlPlane.Benchmarks.Mixes;
 

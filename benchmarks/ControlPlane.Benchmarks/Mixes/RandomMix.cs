@@ -1,6 +1,4 @@
-extern alias binary;
-
-using binary::ControlPlane.Simulating;
+using ControlPlane.TraceReplay;
 
 namespace ControlPlane.Benchmarks.Mixes;
 

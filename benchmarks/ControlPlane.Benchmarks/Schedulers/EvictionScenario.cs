@@ -1,5 +1,5 @@
 using System.Diagnostics;
-using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduling.Preemption;
 using ControlPlane.Harness;
 using static ControlPlane.Benchmarks.Schedulers.SampleCluster;
 

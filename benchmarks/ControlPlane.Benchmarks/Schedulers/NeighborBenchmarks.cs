@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using BenchmarkDotNet.Attributes;
+using ControlPlane.Scheduler.Affinity;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Constraints;
-using ControlPlane.Scheduler.Neighbours;
 using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
 

@@ -1,6 +1,6 @@
 using System.ComponentModel;
 using System.Diagnostics;
-using ControlPlane.Agent.Layers;
+using ControlPlane.Agent.Images.Layers;
 
 namespace ControlPlane.Agent.Images;
 

@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using ControlPlane.Agent.Layers;
+using ControlPlane.Agent.Images.Layers;
 using Microsoft.Win32.SafeHandles;
 
 namespace ControlPlane.Agent.Images;

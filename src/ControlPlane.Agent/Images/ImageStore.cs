@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
-using ControlPlane.Agent.Layers;
+using ControlPlane.Agent.Images.Layers;
 using ControlPlane.Agent.Linux;
 
 namespace ControlPlane.Agent.Images;

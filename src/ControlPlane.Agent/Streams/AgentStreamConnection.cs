@@ -3,7 +3,6 @@ using System.Buffers.Binary;
 using System.Collections.Concurrent;
 using System.Net.WebSockets;
 using System.Text.Json;
-using ControlPlane.Agent.Sessions;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;

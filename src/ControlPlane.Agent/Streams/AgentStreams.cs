@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Collections.Immutable;
 using System.Net.WebSockets;
-using ControlPlane.Agent.Sessions;
 using ControlPlane.Agent.Usage;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Services;

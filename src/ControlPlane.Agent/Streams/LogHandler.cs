@@ -1,7 +1,5 @@
 using ControlPlane.Agent.Logs;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Agent.Running;
-using ControlPlane.Agent.Runtimes;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
 

@@ -1,7 +1,5 @@
 using ControlPlane.Agent.Nodes;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Agent.Processes;
-using ControlPlane.Agent.Running;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using Microsoft.Extensions.Logging;

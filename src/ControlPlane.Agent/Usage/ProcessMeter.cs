@@ -1,6 +1,4 @@
 using ControlPlane.Agent.Pods;
-using ControlPlane.Agent.Running;
-using ControlPlane.Agent.Runtimes;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;
 

@@ -1,5 +1,4 @@
 using ControlPlane.Agent.Pods;
-using ControlPlane.Agent.Running;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Wire;

@@ -1,8 +1,5 @@
 using ControlPlane.Agent.Linux;
 using ControlPlane.Agent.Pods;
-using ControlPlane.Agent.Processes;
-using ControlPlane.Agent.Running;
-using ControlPlane.Agent.Runtimes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using Microsoft.Extensions.Logging;

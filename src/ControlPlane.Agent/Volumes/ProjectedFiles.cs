@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 using System.Text;
-using ControlPlane.Agent.Environments;
+using ControlPlane.Agent.Pods.Environments;
 using ControlPlane.Api.Kinds.Pods;
 
 namespace ControlPlane.Agent.Volumes;

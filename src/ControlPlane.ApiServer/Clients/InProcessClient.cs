@@ -6,10 +6,12 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pipeline;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Reads;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Watches;
+using ControlPlane.ApiServer.Writes;
 using ControlPlane.Replica;
 
 namespace ControlPlane.ApiServer.Clients;

@@ -1,12 +1,13 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Agents;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Definitions;
 using ControlPlane.ApiServer.Discovery;
 using ControlPlane.ApiServer.Http;
 using ControlPlane.ApiServer.Limits;
-using ControlPlane.ApiServer.Logs;
-using ControlPlane.ApiServer.Security;
 using ControlPlane.ApiServer.Sessions;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Connections;

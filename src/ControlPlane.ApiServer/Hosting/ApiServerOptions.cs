@@ -4,9 +4,10 @@ using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
-using ControlPlane.ApiServer.Forms;
-using ControlPlane.ApiServer.Pipeline;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Authorization;
+using ControlPlane.ApiServer.Context;
+using ControlPlane.ApiServer.Formats;
 using ControlPlane.Replica;
 using Microsoft.Extensions.Logging;
 

@@ -10,9 +10,10 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Views;
 using ControlPlane.ApiServer.Admission;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pipeline;
-using ControlPlane.ApiServer.Security;
 using ControlPlane.ApiServer.Storage;
+using ControlPlane.ApiServer.Writes;
 using ControlPlane.Replica;
 using Microsoft.Extensions.Logging;
 

@@ -2,8 +2,8 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pipeline;
-using ControlPlane.ApiServer.Security;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;

@@ -5,8 +5,8 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Views;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Pipeline;
-using ControlPlane.ApiServer.Security;
 using ControlPlane.ApiServer.Storage;
 using Microsoft.AspNetCore.Http;
 

@@ -7,8 +7,8 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
-using ControlPlane.ApiServer.Forms;
-using ControlPlane.ApiServer.Pipeline;
+using ControlPlane.ApiServer.Formats;
+using ControlPlane.ApiServer.Reads;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store;
 

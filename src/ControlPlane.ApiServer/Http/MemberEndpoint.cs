@@ -2,7 +2,7 @@ using System.Globalization;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Http;
 

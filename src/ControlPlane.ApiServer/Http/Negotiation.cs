@@ -1,6 +1,6 @@
 using System.Globalization;
 using ControlPlane.Api.Errors;
-using ControlPlane.ApiServer.Forms;
+using ControlPlane.ApiServer.Formats;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;

@@ -4,8 +4,10 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Pipeline;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Writes;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;

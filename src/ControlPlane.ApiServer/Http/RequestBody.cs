@@ -4,7 +4,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Wire;
-using ControlPlane.ApiServer.Forms;
+using ControlPlane.ApiServer.Formats;
 using ControlPlane.ApiServer.Limits;
 using Microsoft.AspNetCore.Http;
 

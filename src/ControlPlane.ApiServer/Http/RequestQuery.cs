@@ -4,9 +4,10 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
-using ControlPlane.ApiServer.Pipeline;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Reads;
 using ControlPlane.ApiServer.Storage;
+using ControlPlane.ApiServer.Writes;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;

@@ -6,10 +6,13 @@ using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
-using ControlPlane.ApiServer.Forms;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Authorization;
+using ControlPlane.ApiServer.Formats;
 using ControlPlane.ApiServer.Pipeline;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Reads;
 using ControlPlane.ApiServer.Watches;
+using ControlPlane.ApiServer.Writes;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;

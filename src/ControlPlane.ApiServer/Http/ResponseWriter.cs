@@ -9,8 +9,8 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
-using ControlPlane.ApiServer.Forms;
-using ControlPlane.ApiServer.Pipeline;
+using ControlPlane.ApiServer.Formats;
+using ControlPlane.ApiServer.Reads;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;

@@ -6,9 +6,10 @@ using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Views;
-using ControlPlane.ApiServer.Forms;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Formats;
 using ControlPlane.ApiServer.Pipeline;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Writes;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;

@@ -8,7 +8,7 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
-using ControlPlane.ApiServer.Forms;
+using ControlPlane.ApiServer.Formats;
 
 namespace ControlPlane.ApiServer.Http;
 

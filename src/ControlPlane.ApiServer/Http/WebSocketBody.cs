@@ -4,7 +4,7 @@ using System.IO.Pipelines;
 using System.Net.WebSockets;
 using System.Text;
 using ControlPlane.Api.Errors;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Authentication;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Http;

@@ -1,4 +1,4 @@
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Authentication;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Limits;

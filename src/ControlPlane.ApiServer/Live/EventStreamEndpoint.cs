@@ -2,8 +2,8 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Text;
 using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Http;
-using ControlPlane.ApiServer.Security;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Live;

@@ -1,6 +1,6 @@
 using ControlPlane.Api.Clients;
+using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Pipeline;
-using ControlPlane.ApiServer.Security;
 
 namespace ControlPlane.ApiServer.Live;
 

@@ -1,6 +1,6 @@
 using System.Runtime.CompilerServices;
 using ControlPlane.Api.Errors;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.SignalR;
 

@@ -6,8 +6,9 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
-using ControlPlane.ApiServer.Pipeline;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Authorization;
+using ControlPlane.ApiServer.Reads;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Replica;
 

@@ -2,8 +2,8 @@ using System.Runtime.CompilerServices;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
-using ControlPlane.ApiServer.Pipeline;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Reads;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Watches;
 

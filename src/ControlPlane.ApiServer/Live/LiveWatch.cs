@@ -2,8 +2,9 @@ using System.Runtime.CompilerServices;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
-using ControlPlane.ApiServer.Pipeline;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Authorization;
+using ControlPlane.ApiServer.Reads;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Watches;
 

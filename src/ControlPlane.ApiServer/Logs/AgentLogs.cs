@@ -6,7 +6,9 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
+using ControlPlane.ApiServer.Agents;
 using ControlPlane.ApiServer.Pipeline;
+using ControlPlane.ApiServer.Reads;
 
 namespace ControlPlane.ApiServer.Logs;
 

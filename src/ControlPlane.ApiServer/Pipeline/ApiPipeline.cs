@@ -6,9 +6,12 @@ using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Patches;
 using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Context;
 using ControlPlane.ApiServer.Definitions;
+using ControlPlane.ApiServer.Reads;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Watches;
+using ControlPlane.ApiServer.Writes;
 using ControlPlane.Replica;
 using Microsoft.Extensions.Logging;
 

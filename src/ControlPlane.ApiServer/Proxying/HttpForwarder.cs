@@ -2,7 +2,7 @@ using System.Collections.Frozen;
 using System.Net;
 using System.Net.Http.Headers;
 using ControlPlane.Api.Errors;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Replica;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;

@@ -6,10 +6,11 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
+using ControlPlane.ApiServer.Agents;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Http;
-using ControlPlane.ApiServer.Logs;
 using ControlPlane.ApiServer.Pipeline;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Reads;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.ApiServer.Sessions;

@@ -8,6 +8,7 @@ using ControlPlane.Api.Kinds.Services;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
 using ControlPlane.ApiServer.Pipeline;
+using ControlPlane.ApiServer.Reads;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.ApiServer.Watches;
 

@@ -3,7 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Wire;
-using ControlPlane.ApiServer.Logs;
+using ControlPlane.ApiServer.Agents;
 
 namespace ControlPlane.ApiServer.Usage;
 

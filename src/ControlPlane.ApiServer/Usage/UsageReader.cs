@@ -3,8 +3,9 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
-using ControlPlane.ApiServer.Logs;
+using ControlPlane.ApiServer.Agents;
 using ControlPlane.ApiServer.Pipeline;
+using ControlPlane.ApiServer.Reads;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store;
 

@@ -1,6 +1,6 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Resources;
-using ControlPlane.ApiServer.Forms;
+using ControlPlane.ApiServer.Formats;
 using ControlPlane.ApiServer.Storage;
 
 namespace ControlPlane.ApiServer.Watches;

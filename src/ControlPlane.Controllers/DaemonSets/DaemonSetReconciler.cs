@@ -3,7 +3,7 @@ using ControlPlane.Api.Kinds.ControllerRevisions;
 using ControlPlane.Api.Kinds.DaemonSets;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
-using ControlPlane.Controllers.History;
+using ControlPlane.Controllers.ControllerRevisions;
 using ControlPlane.Controllers.Ownership;
 
 namespace ControlPlane.Controllers.DaemonSets;

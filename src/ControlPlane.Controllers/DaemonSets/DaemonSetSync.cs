@@ -4,7 +4,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Controllers.Pods;
-using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduling.Constraints;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Constraints;
 

@@ -7,7 +7,10 @@ using ControlPlane.Api.Kinds.PodGroups;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Queues;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduling.Constraints;
+using ControlPlane.Controllers.Scheduling.Preemption;
+using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Controllers.Scheduling.Status;
 using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Planning;

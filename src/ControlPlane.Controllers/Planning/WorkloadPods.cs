@@ -6,7 +6,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Controllers.DaemonSets;
-using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduling.Constraints;
 
 namespace ControlPlane.Controllers.Planning;
 

@@ -2,6 +2,9 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.Scheduling.Preemption;
+using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Controllers.Scheduling.Status;
 using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Controllers.Scheduling;

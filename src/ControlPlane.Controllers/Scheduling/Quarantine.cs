@@ -2,6 +2,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.Client;
 using ControlPlane.Client.Informers;
 using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.Scheduling.State;
 
 namespace ControlPlane.Controllers.Scheduling;
 

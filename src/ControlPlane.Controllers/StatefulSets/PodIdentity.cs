@@ -4,7 +4,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.History;
+using ControlPlane.Controllers.ControllerRevisions;
 
 namespace ControlPlane.Controllers.StatefulSets;
 

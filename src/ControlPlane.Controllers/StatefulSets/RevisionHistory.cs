@@ -2,7 +2,7 @@ using ControlPlane.Api.Control;
 using ControlPlane.Api.Kinds.ControllerRevisions;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.StatefulSets;
-using ControlPlane.Controllers.History;
+using ControlPlane.Controllers.ControllerRevisions;
 
 namespace ControlPlane.Controllers.StatefulSets;
 

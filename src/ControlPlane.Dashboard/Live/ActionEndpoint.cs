@@ -1,7 +1,7 @@
 using System.Text.Json;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
-using ControlPlane.Dashboard.Pieces;
+using ControlPlane.Dashboard.Components;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 

@@ -3,8 +3,8 @@ using System.Text;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Wire;
+using ControlPlane.Dashboard.Components;
 using ControlPlane.Dashboard.Login;
-using ControlPlane.Dashboard.Pieces;
 using Microsoft.AspNetCore.Http;
 
 namespace ControlPlane.Dashboard.Live;

@@ -3,7 +3,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Quantities;
 using ControlPlane.Api.Resources;
 using ControlPlane.Dashboard.Cluster;
-using ControlPlane.Dashboard.Pieces;
+using ControlPlane.Dashboard.Components;
 using Microsoft.AspNetCore.WebUtilities;
 
 namespace ControlPlane.Dashboard.Pages;

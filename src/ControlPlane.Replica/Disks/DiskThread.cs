@@ -1,5 +1,5 @@
 using ControlPlane.Raft;
-using ControlPlane.Replica.Turns;
+using ControlPlane.Replica.Core;
 using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Replica.Disks;

@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using ControlPlane.Raft;
+using ControlPlane.Replica.Core;
 using ControlPlane.Replica.Messages;
-using ControlPlane.Replica.Turns;
 
 namespace ControlPlane.Replica.Hosting;
 

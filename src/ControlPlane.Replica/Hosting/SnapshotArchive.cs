@@ -1,6 +1,6 @@
 using System.IO.Pipelines;
+using ControlPlane.Replica.Core;
 using ControlPlane.Replica.Snapshots;
-using ControlPlane.Replica.Turns;
 using ControlPlane.Wal.Logs;
 using ControlPlane.Wal.Snapshots;
 

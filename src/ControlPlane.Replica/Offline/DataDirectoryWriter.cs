@@ -1,6 +1,6 @@
 using ControlPlane.Raft.Entries;
+using ControlPlane.Replica.Core;
 using ControlPlane.Replica.Disks;
-using ControlPlane.Replica.Turns;
 using ControlPlane.Store;
 using ControlPlane.Wal.Logs;
 using ControlPlane.Wal.Members;

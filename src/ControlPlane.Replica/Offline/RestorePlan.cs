@@ -2,7 +2,7 @@ using System.Globalization;
 using ControlPlane.Raft;
 using ControlPlane.Raft.Entries;
 using ControlPlane.Raft.Membership;
-using ControlPlane.Replica.Turns;
+using ControlPlane.Replica.Core;
 using ControlPlane.Wal.Members;
 
 namespace ControlPlane.Replica.Offline;

@@ -1,6 +1,6 @@
 using System.Text;
+using ControlPlane.Replica.Core;
 using ControlPlane.Replica.Snapshots;
-using ControlPlane.Replica.Turns;
 using ControlPlane.Store.States;
 using ControlPlane.Wal.Logs;
 using ControlPlane.Wal.Snapshots;

@@ -1,9 +1,9 @@
 using System.Buffers.Binary;
 using ControlPlane.Raft.Messages;
 using ControlPlane.Replica.Codecs;
+using ControlPlane.Replica.Core;
 using ControlPlane.Replica.Disks;
 using ControlPlane.Replica.Messages;
-using ControlPlane.Replica.Turns;
 using ControlPlane.Wal.Snapshots;
 using ControlPlane.Wal.Storage;
 

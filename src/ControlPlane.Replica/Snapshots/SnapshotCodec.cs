@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using ControlPlane.Replica.Codecs;
-using ControlPlane.Replica.Turns;
+using ControlPlane.Replica.Core;
 using ControlPlane.Store;
 using ControlPlane.Store.Leases;
 using ControlPlane.Store.States;

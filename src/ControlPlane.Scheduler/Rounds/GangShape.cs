@@ -1,5 +1,5 @@
 using System.Collections.Immutable;
-using ControlPlane.Scheduler.Neighbours;
+using ControlPlane.Scheduler.Affinity;
 
 namespace ControlPlane.Scheduler.Rounds;
 

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
+using ControlPlane.Scheduler.Affinity;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Constraints;
 using ControlPlane.Scheduler.Kernels;
-using ControlPlane.Scheduler.Neighbours;
 using ControlPlane.Scheduler.Packing;
 
 namespace ControlPlane.Scheduler.Rounds;

@@ -1,7 +1,7 @@
 using System.Buffers;
+using ControlPlane.Scheduler.Affinity;
 using ControlPlane.Scheduler.Columns;
 using ControlPlane.Scheduler.Kernels;
-using ControlPlane.Scheduler.Neighbours;
 using ControlPlane.Scheduler.Packing;
 
 namespace ControlPlane.Scheduler.Rounds;

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using ControlPlane.Api.Errors;
-using ControlPlane.Following;
-using ControlPlane.Terminals;
+using ControlPlane.Cli;
+using ControlPlane.Commands.Follow;
 
 namespace ControlPlane.Commands;
 

@@ -1,8 +1,8 @@
 using System.CommandLine;
 using ControlPlane.Api.Resources;
+using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 

@@ -2,9 +2,10 @@ using System.CommandLine;
 using System.CommandLine.Help;
 using System.Runtime.InteropServices;
 using ControlPlane.Api.Errors;
+using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Terminals;
+using ControlPlane.TraceReplay;
 
 namespace ControlPlane.Commands;
 
@@ -101,7 +102,7 @@ internal static class CommandTree
             terminal.Error.WriteLine(ErrorFormatter.Of(rejection.Status));
             return ExitCode.Failed;
         }
-        catch (Exception failure) when (failure is CommandException or KubeConfigException
+        catch (Exception failure) when (failure is CommandException or KubeConfigException or TraceException
             or ManifestException or IOException or UnauthorizedAccessException or HttpRequestException)
         {
             terminal.Error.WriteLine($"error: {failure.Message}");

@@ -1,5 +1,5 @@
 using System.CommandLine;
-using ControlPlane.Terminals;
+using ControlPlane.Cli;
 
 namespace ControlPlane.Commands;
 

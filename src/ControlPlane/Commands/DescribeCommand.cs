@@ -4,8 +4,8 @@ using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
-using ControlPlane.Following;
-using ControlPlane.Terminals;
+using ControlPlane.Cli;
+using ControlPlane.Commands.Follow;
 
 namespace ControlPlane.Commands;
 

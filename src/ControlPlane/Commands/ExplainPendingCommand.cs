@@ -2,8 +2,8 @@ using System.CommandLine;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Cli;
 using ControlPlane.Controllers.Planning;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
+using ControlPlane.Cli;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Offline;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 

@@ -6,9 +6,9 @@ using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Resources;
+using ControlPlane.Cli;
 using ControlPlane.Client.Http;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 

@@ -2,9 +2,9 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Resources;
+using ControlPlane.Cli;
 using ControlPlane.Client;
 using ControlPlane.Client.Http;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 

@@ -5,8 +5,8 @@ using ControlPlane.Api.Kinds.CronJobs;
 using ControlPlane.Api.Kinds.Jobs;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
+using ControlPlane.Cli;
 using ControlPlane.Client.Http;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 

@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
-using ControlPlane.Terminals;
+using ControlPlane.Cli;
 
 namespace ControlPlane.Commands;
 

@@ -2,8 +2,8 @@ using System.Text;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Views;
+using ControlPlane.Cli;
 using ControlPlane.Controllers.Planning;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 

@@ -8,8 +8,8 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
+using ControlPlane.Cli;
 using ControlPlane.Controllers.Planning;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 

@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
+using ControlPlane.Cli;
 using ControlPlane.Controllers.Planning;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 

@@ -1,4 +1,4 @@
-using ControlPlane.Terminals;
+using ControlPlane.Cli;
 
 namespace ControlPlane.Commands;
 

@@ -1,5 +1,5 @@
 using ControlPlane.Api.Resources;
-using ControlPlane.Terminals;
+using ControlPlane.Cli;
 
 namespace ControlPlane.Commands;
 

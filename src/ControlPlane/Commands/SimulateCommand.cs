@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
-using ControlPlane.Simulating;
-using ControlPlane.Terminals;
+using ControlPlane.Cli;
+using ControlPlane.TraceReplay;
 
 namespace ControlPlane.Commands;
 

@@ -1,9 +1,9 @@
 using System.CommandLine;
 using System.Globalization;
 using System.Text.Json.Nodes;
+using ControlPlane.Cli;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Offline;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 

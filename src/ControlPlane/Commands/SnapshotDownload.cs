@@ -1,5 +1,5 @@
+using ControlPlane.Cli;
 using ControlPlane.Replica.Offline;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 

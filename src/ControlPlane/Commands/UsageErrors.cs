@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Parsing;
 using ControlPlane.Api.Documents;
-using ControlPlane.Terminals;
+using ControlPlane.Cli;
 
 namespace ControlPlane.Commands;
 

@@ -2,8 +2,8 @@ using System.CommandLine;
 using System.Reflection;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
+using ControlPlane.Cli;
 using ControlPlane.Client.Configuration;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Commands;
 

@@ -1,5 +1,5 @@
 using System.Net;
-using ControlPlane.Terminals;
+using ControlPlane.Cli;
 
 namespace ControlPlane.Hosting;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
+using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.Plugins;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Hosting;
 

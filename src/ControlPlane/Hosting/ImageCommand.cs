@@ -2,8 +2,8 @@ using System.CommandLine;
 using System.Globalization;
 using ControlPlane.Agent;
 using ControlPlane.Agent.Images;
+using ControlPlane.Cli;
 using ControlPlane.Commands;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Hosting;
 

@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text;
+using ControlPlane.Cli;
 using ControlPlane.Commands;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Hosting;
 

@@ -1,5 +1,5 @@
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.Terminals;
+using ControlPlane.Cli;
 
 namespace ControlPlane.Hosting;
 

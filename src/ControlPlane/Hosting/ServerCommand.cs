@@ -2,11 +2,11 @@ using System.CommandLine;
 using System.Net;
 using ControlPlane.Api.Quantities;
 using ControlPlane.ApiServer.Hosting;
+using ControlPlane.Cli;
 using ControlPlane.Client.Logging;
 using ControlPlane.Commands;
 using ControlPlane.Replica;
 using ControlPlane.Security;
-using ControlPlane.Terminals;
 using Microsoft.Extensions.Logging;
 
 namespace ControlPlane.Hosting;

@@ -7,8 +7,9 @@ using ControlPlane.Controllers.Nodes;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling;
 using ControlPlane.Etcd.Hosting;
-using ControlPlane.Plugins;
+using ControlPlane.PluginHosting;
 using ControlPlane.Replica;
+using ControlPlane.Replica.Hosting;
 using ControlPlane.Security;
 using Microsoft.Extensions.Logging;
 

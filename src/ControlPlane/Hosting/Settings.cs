@@ -1,7 +1,7 @@
 using System.CommandLine;
 using System.Text.Json.Nodes;
+using ControlPlane.Cli;
 using ControlPlane.Client.Yaml;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Hosting;
 

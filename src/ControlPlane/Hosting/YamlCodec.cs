@@ -1,6 +1,6 @@
 using System.Text;
 using System.Text.Json.Nodes;
-using ControlPlane.ApiServer.Forms;
+using ControlPlane.ApiServer.Formats;
 using ControlPlane.Client.Yaml;
 
 namespace ControlPlane.Hosting;

@@ -1,6 +1,7 @@
 using System.CommandLine;
+using ControlPlane.Cli;
 using ControlPlane.Commands;
-using ControlPlane.Terminals;
+using ControlPlane.PluginHosting;
 
 namespace ControlPlane.Plugins;
 

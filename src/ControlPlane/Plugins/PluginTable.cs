@@ -1,6 +1,7 @@
 using ControlPlane.Api.Clients;
 using ControlPlane.Api.Kinds.Secrets;
-using ControlPlane.Terminals;
+using ControlPlane.Cli;
+using ControlPlane.PluginHosting;
 
 namespace ControlPlane.Plugins;
 

@@ -1,6 +1,6 @@
 using System.Text.RegularExpressions;
 using ControlPlane.Api.Kinds;
-using ControlPlane.Terminals;
+using ControlPlane.Cli;
 
 namespace ControlPlane.Plugins;
 

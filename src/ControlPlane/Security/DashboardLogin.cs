@@ -1,3 +1,4 @@
+using ControlPlane.ApiServer.Pki;
 using ControlPlane.Dashboard.Login;
 
 namespace ControlPlane.Security;

@@ -3,7 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Errors;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.Client.Configuration;
 using ControlPlane.Client.Http;
 using Microsoft.Extensions.Logging;

@@ -2,7 +2,8 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using ControlPlane.Api.Kinds.Nodes;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Pki;
 using ControlPlane.Replica;
 
 namespace ControlPlane.Security;

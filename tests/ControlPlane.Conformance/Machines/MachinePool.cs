@@ -3,7 +3,6 @@ using System.Text.Json.Nodes;
 using ControlPlane.Agent.Linux;
 using ControlPlane.Harness;
 using ControlPlane.Tests.Agent.Images;
-using ControlPlane.Tests.Agent.Registries;
 
 namespace ControlPlane.Conformance.Machines;
 

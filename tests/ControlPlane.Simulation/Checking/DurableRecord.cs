@@ -1,7 +1,7 @@
 using ControlPlane.Raft;
 using ControlPlane.Raft.Consensus;
 using ControlPlane.Raft.Entries;
-using ControlPlane.Replica.Turns;
+using ControlPlane.Replica.Core;
 
 namespace ControlPlane.Simulation.Checking;
 

@@ -4,7 +4,7 @@ using ControlPlane.Raft.Consensus;
 using ControlPlane.Raft.Entries;
 using ControlPlane.Raft.Membership;
 using ControlPlane.Raft.Messages;
-using ControlPlane.Replica.Turns;
+using ControlPlane.Replica.Core;
 using ControlPlane.Simulation.Clusters;
 using ControlPlane.Simulation.Worlds;
 

@@ -1,7 +1,7 @@
 using ControlPlane.Raft;
 using ControlPlane.Replica;
+using ControlPlane.Replica.Core;
 using ControlPlane.Replica.Messages;
-using ControlPlane.Replica.Turns;
 using ControlPlane.Simulation.Clusters;
 
 namespace ControlPlane.Simulation.Clients;

@@ -2,7 +2,7 @@ using System.Text;
 using ControlPlane.Harness.Histories;
 using ControlPlane.Replica;
 using ControlPlane.Replica.Codecs;
-using ControlPlane.Replica.Turns;
+using ControlPlane.Replica.Core;
 using ControlPlane.Simulation.Checking;
 using ControlPlane.Simulation.Clusters;
 using ControlPlane.Store;

@@ -1,6 +1,6 @@
 using ControlPlane.Raft;
+using ControlPlane.Replica.Core;
 using ControlPlane.Replica.Disks;
-using ControlPlane.Replica.Turns;
 using ControlPlane.Simulation.Checking;
 using ControlPlane.Wal.Storage;
 

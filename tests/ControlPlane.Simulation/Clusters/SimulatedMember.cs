@@ -1,7 +1,7 @@
 using ControlPlane.Raft;
 using ControlPlane.Replica;
+using ControlPlane.Replica.Core;
 using ControlPlane.Replica.Disks;
-using ControlPlane.Replica.Turns;
 using ControlPlane.Simulation.Checking;
 using ControlPlane.Simulation.Disks;
 using ControlPlane.Wal.Logs;

@@ -13,6 +13,7 @@ using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Clients;
 using ControlPlane.ApiServer.Hosting;
 using ControlPlane.ApiServer.Pipeline;
+using ControlPlane.ApiServer.Writes;
 using ControlPlane.Harness;
 using ControlPlane.Replica;
 using ControlPlane.Store;

@@ -1,5 +1,5 @@
 using System.Globalization;
-using ControlPlane.ApiServer.Pipeline;
+using ControlPlane.ApiServer.Context;
 
 namespace ControlPlane.Simulation.ControlPlanes;
 

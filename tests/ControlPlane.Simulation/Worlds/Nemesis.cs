@@ -1,5 +1,5 @@
 using ControlPlane.Raft.Consensus;
-using ControlPlane.Replica.Turns;
+using ControlPlane.Replica.Core;
 using ControlPlane.Simulation.Clusters;
 
 namespace ControlPlane.Simulation.Worlds;

@@ -1,8 +1,8 @@
 using ControlPlane.Raft;
 using ControlPlane.Raft.Messages;
 using ControlPlane.Replica.Codecs;
+using ControlPlane.Replica.Core;
 using ControlPlane.Replica.Messages;
-using ControlPlane.Replica.Turns;
 using ControlPlane.Simulation.Clusters;
 
 namespace ControlPlane.Simulation.Worlds;

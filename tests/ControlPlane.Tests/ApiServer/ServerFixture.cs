@@ -3,9 +3,9 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Hosting;
-using ControlPlane.ApiServer.Pipeline;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Writes;
 using ControlPlane.Replica;
 
 namespace ControlPlane.Tests.ApiServer;

@@ -71,7 +71,7 @@ public sealed partial class TidyTests
     public void Every_http_client_says_how_it_checks_certificates()
     {
         // It speaks without TLS, through a socket file.
-        const string Exempt = "Oci/CriClient.cs";
+        const string Exempt = "Runtimes/Cri/CriClient.cs";
         var careless = Repository.Files("src", ".cs").Where(path => !path.EndsWith(Exempt)
             && Repository.Read(path) is var source
             && source.Contains("SocketsHttpHandler") && !source.Contains("SslOptions ="));

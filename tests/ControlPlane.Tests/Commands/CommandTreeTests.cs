@@ -1,5 +1,5 @@
+using ControlPlane.Cli;
 using ControlPlane.Commands;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Tests.Commands;
 

@@ -1,6 +1,6 @@
 using System.CommandLine;
+using ControlPlane.Cli;
 using ControlPlane.Hosting;
-using ControlPlane.Terminals;
 using ControlPlane.Tests.Architecture;
 
 namespace ControlPlane.Tests.Commands;

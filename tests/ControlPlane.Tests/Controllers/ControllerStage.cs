@@ -24,7 +24,7 @@ using ControlPlane.Client.Events;
 using ControlPlane.Controllers.CronJobs;
 using ControlPlane.Controllers.DaemonSets;
 using ControlPlane.Controllers.Deployments;
-using ControlPlane.Controllers.Garbage;
+using ControlPlane.Controllers.GarbageCollection;
 using ControlPlane.Controllers.HorizontalPodAutoscalers;
 using ControlPlane.Controllers.Jobs;
 using ControlPlane.Controllers.PersistentVolumes;

@@ -12,6 +12,7 @@ using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Kinds.Secrets;
 using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Pki;
 using ControlPlane.Dashboard;
 using ControlPlane.Dashboard.Cluster;
 using ControlPlane.Security;

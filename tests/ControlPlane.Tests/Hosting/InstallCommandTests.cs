@@ -1,7 +1,7 @@
+using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.Harness;
 using ControlPlane.Hosting;
-using ControlPlane.Terminals;
 
 namespace ControlPlane.Tests.Hosting;
 

@@ -1,9 +1,9 @@
 using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
-using ControlPlane.Replica.Turns;
+using ControlPlane.Replica.Core;
 using ControlPlane.Store;
 using ControlPlane.Store.Commands;
-using ControlPlane.Tests.Replica.Turns;
+using ControlPlane.Tests.Replica.Core;
 
 namespace ControlPlane.Tests.Replica;
 

@@ -4,10 +4,10 @@ using System.Text;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent;
 using ControlPlane.Agent.Images;
+using ControlPlane.Cli;
 using ControlPlane.Commands;
 using ControlPlane.Harness;
 using ControlPlane.Hosting;
-using ControlPlane.Terminals;
 using static ControlPlane.Tests.Agent.Images.TestImage;
 
 namespace ControlPlane.Tests.Agent.Images;

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 using ControlPlane.Agent.Linux;
-using ControlPlane.Agent.Processes;
+using ControlPlane.Agent.Runtimes.Processes;
 
 namespace ControlPlane.Tests.Agent.Images;
 

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using ControlPlane.Agent.Nodes;
+using ControlPlane.Agent.Pods;
 using ControlPlane.Api.Kinds.Events;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;

@@ -7,7 +7,6 @@ using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
 using ControlPlane.Client.Yaml;
 using ControlPlane.Tests.Agent.Images;
-using ControlPlane.Tests.Agent.Registries;
 using ControlPlane.Tests.Agent.Streams;
 
 namespace ControlPlane.Tests.Agent.Runtimes;

@@ -1,4 +1,4 @@
-using ControlPlane.Agent.Processes;
+using ControlPlane.Agent.Pods;
 using ControlPlane.Tests.Controllers.Scheduling;
 using static ControlPlane.Tests.Agent.TestAgent;
 

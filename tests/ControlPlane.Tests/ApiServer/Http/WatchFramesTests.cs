@@ -5,7 +5,7 @@ using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.ConfigMaps;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Wire;
-using ControlPlane.ApiServer.Forms;
+using ControlPlane.ApiServer.Formats;
 using ControlPlane.ApiServer.Http;
 
 namespace ControlPlane.Tests.ApiServer.Http;

@@ -1,6 +1,6 @@
 using System.Net;
 using System.Text.Json.Nodes;
-using ControlPlane.ApiServer.Security;
+using ControlPlane.ApiServer.Authentication;
 
 namespace ControlPlane.Tests.ApiServer.Security;
 

@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
 using ControlPlane.Api.Kinds.Pods;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Constraints;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;

@@ -1,5 +1,6 @@
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduling.Preemption;
+using ControlPlane.Controllers.Scheduling.State;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;

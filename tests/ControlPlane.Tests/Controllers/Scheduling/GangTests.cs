@@ -1,5 +1,7 @@
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduling.Preemption;
+using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Controllers.Scheduling.Status;
 using Microsoft.Extensions.Time.Testing;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;

@@ -1,5 +1,5 @@
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduling.State;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 

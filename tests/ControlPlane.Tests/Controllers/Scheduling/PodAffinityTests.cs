@@ -1,5 +1,6 @@
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Controllers.Scheduling.Status;
 using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;

@@ -1,4 +1,4 @@
-using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Columns;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;

@@ -1,4 +1,4 @@
-using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduling.Constraints;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;
 

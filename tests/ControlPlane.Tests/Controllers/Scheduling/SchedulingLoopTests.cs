@@ -11,6 +11,7 @@ using ControlPlane.Api.Views;
 using ControlPlane.Client.Events;
 using ControlPlane.Controllers.Runtime;
 using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduling.Constraints;
 using ControlPlane.Tests.InMemory;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Time.Testing;

@@ -3,7 +3,7 @@ using ControlPlane.Api.Kinds.PersistentVolumeClaims;
 using ControlPlane.Api.Kinds.PersistentVolumes;
 using ControlPlane.Api.Kinds.StorageClasses;
 using ControlPlane.Api.Resources;
-using ControlPlane.Controllers.Scheduling;
+using ControlPlane.Controllers.Scheduling.State;
 using ControlPlane.Scheduler.Rounds;
 
 namespace ControlPlane.Tests.Controllers.Scheduling;

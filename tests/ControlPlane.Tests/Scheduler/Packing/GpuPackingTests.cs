@@ -5,8 +5,8 @@ using ControlPlane.Scheduler.Kernels;
 using ControlPlane.Scheduler.Packing;
 using ControlPlane.Scheduler.Queues;
 using ControlPlane.Scheduler.Rounds;
-using ControlPlane.Simulating;
 using ControlPlane.Tests.Architecture;
+using ControlPlane.TraceReplay;
 
 namespace ControlPlane.Tests.Scheduler.Packing;
 

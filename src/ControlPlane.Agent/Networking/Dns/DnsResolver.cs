@@ -1,0 +1,134 @@
+using System.Net;
+using System.Net.Sockets;
+
+namespace ControlPlane.Agent.Networking.Dns;
+
+/// <summary>Resolves names in the cluster domain and forwards all other queries unchanged.</summary>
+/// <param name="upstreams">Returns the upstream servers, in the order to try them.</param>
+internal sealed class DnsResolver(Func<IEnumerable<IPEndPoint>> upstreams, TimeProvider time)
+{
+    public const int Port = 53;
+
+    // ExternalName Services can form a CNAME loop.
+    private const int AliasesMax = 8;
+
+    // libc resolvers wait five seconds, which leaves time to try two servers.
+    private static readonly TimeSpan UpstreamTimeout = TimeSpan.FromSeconds(2);
+
+    private readonly TaskCompletionSource _synced = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile ClusterZone? _zone;
+
+    /// <summary>Returns the host's name servers.</summary>
+    public static IEnumerable<IPEndPoint> HostServers() => ResolvConf.OfHost().Servers
+        .Where(server => IPAddress.IsValid(server)).Select(server => new IPEndPoint(IPAddress.Parse(server), Port));
+
+    public void Set(ClusterZone names)
+    {
+        _zone = names;
+        _synced.TrySetResult();
+    }
+
+    /// <returns>The response, or null if the message is not a query and should be dropped.</returns>
+    public async Task<byte[]?> ResolveAsync(byte[] message, bool isTcp, CancellationToken cancellationToken)
+    {
+        if (DnsQuery.Read(message) is not { } question) return null;
+        var sizeMaxBytes = isTcp ? ushort.MaxValue : question.DatagramSizeBytes;
+        if (question.Rejection is { } rejection) return question.BuildResponse(rejection, [], sizeMaxBytes);
+        var isInside = ClusterZone.IsInClusterDomain(question.Name);
+
+        // The first pod on a node can send a query before the agent has listed the Services.
+        if (isInside && _zone is null)
+        {
+            await Task.WhenAny(_synced.Task, Task.Delay(UpstreamTimeout, time, cancellationToken));
+        }
+
+        var names = _zone;
+        if (names is not null && (isInside || names.Find(question.Name) is not null))
+        {
+            return await ResolveInZoneAsync(names, question, sizeMaxBytes, cancellationToken);
+        }
+
+        foreach (var server in isInside ? [] : upstreams())
+        {
+            if (await ForwardAsync(server, message, isTcp, cancellationToken) is { } response) return response;
+        }
+
+        return question.BuildResponse(DnsResponseCode.ServerFailure, [], sizeMaxBytes);
+    }
+
+    private async Task<byte[]> ResolveInZoneAsync(
+        ClusterZone names, DnsQuery question, int sizeMaxBytes, CancellationToken cancellationToken)
+    {
+        // Stub resolvers do not follow CNAMEs themselves.
+        var (records, aliases) = (names.Find(question.Name), new List<DnsRecord>());
+        while (question.Type is not (RecordType.Cname or RecordType.Any) && aliases.Count < AliasesMax
+            && records?.FirstOrDefault() is { Type: RecordType.Cname, Target: { } target } alias)
+        {
+            aliases.Add(alias);
+            if (!ClusterZone.IsInClusterDomain(target))
+            {
+                var upstream = await LookUpAsync(target, question.Type, cancellationToken);
+                return question.BuildResponse(upstream?.Code ?? DnsResponseCode.ServerFailure,
+                    [.. aliases, .. upstream?.Records ?? []], sizeMaxBytes);
+            }
+
+            records = names.Find(target);
+        }
+
+        // Shuffle, since most clients use the first address.
+        var found = (records ?? []).Where(record => record.Type == question.Type || question.Type == RecordType.Any)
+            .Shuffle().ToList();
+        return question.BuildResponse(
+            records is null ? DnsResponseCode.NoSuchName : DnsResponseCode.Found, [.. aliases, .. found],
+            sizeMaxBytes, found.Count == 0 && ClusterZone.IsInClusterDomain(question.Name)
+                ? ClusterZone.Authority : null);
+    }
+
+    /// <returns>Null if no upstream server returned a usable response.</returns>
+    private async Task<DnsResponse?> LookUpAsync(string name, RecordType type, CancellationToken cancellationToken)
+    {
+        var query = DnsQuery.NewQuery(name, type);
+        async Task<DnsResponse?> QueryAsync(IPEndPoint server, bool isTcp) =>
+            await ForwardAsync(server, query, isTcp, cancellationToken) is { } bytes
+                ? DnsResponse.Read(bytes, query) : null;
+        foreach (var server in upstreams())
+        {
+            var response = await QueryAsync(server, isTcp: false);
+            if (response is { IsTruncated: true }) response = await QueryAsync(server, isTcp: true);
+            if (response is { IsTruncated: false, Code: DnsResponseCode.Found or DnsResponseCode.NoSuchName })
+            {
+                return response;
+            }
+        }
+
+        return null;
+    }
+
+    /// <returns>Null if the server did not respond.</returns>
+    private async Task<byte[]?> ForwardAsync(
+        IPEndPoint server, byte[] message, bool isTcp, CancellationToken cancellationToken)
+    {
+        using var timeout = new CancellationTokenSource(UpstreamTimeout, time);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        try
+        {
+            using var socket = new Socket(
+                server.AddressFamily, isTcp ? SocketType.Stream : SocketType.Dgram, ProtocolType.Unspecified);
+            await socket.ConnectAsync(server, linked.Token);
+            if (isTcp)
+            {
+                await using var stream = new NetworkStream(socket);
+                await DnsTcpFraming.WriteAsync(stream, message, linked.Token);
+                return await DnsTcpFraming.ReadAsync(stream, linked.Token);
+            }
+
+            await socket.SendAsync(message, linked.Token);
+            var response = new byte[DnsQuery.DatagramSizeMaxBytes];
+            return response[..await socket.ReceiveAsync(response, linked.Token)];
+        }
+        catch (Exception failure) when (failure is SocketException or IOException or OperationCanceledException)
+        {
+            return null;
+        }
+    }
+}

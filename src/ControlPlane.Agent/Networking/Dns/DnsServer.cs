@@ -1,0 +1,106 @@
+using System.Net;
+using System.Net.Sockets;
+using ControlPlane.Agent.Linux;
+
+namespace ControlPlane.Agent.Networking.Dns;
+
+/// <summary>
+/// Serves DNS over UDP and TCP on a loopback port. An nftables rule redirects port 53 to it, so it does not conflict
+/// with a DNS server on the host.
+/// </summary>
+internal sealed class DnsServer : IAsyncDisposable
+{
+    // Limits concurrent queries and connections, since each can hold a socket. Local queries release their slot
+    // quickly.
+    private const int ConcurrencyMax = 512;
+
+    private static readonly TimeSpan ConnectionTimeMax = TimeSpan.FromSeconds(10);
+
+    private readonly DnsResolver _resolver;
+    private readonly Socket _datagrams;
+    private readonly Socket _connections;
+    private readonly ConnectionLimiter _limiter;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _serving;
+
+    /// <param name="udpPort">
+    /// The preferred port, or 0 for any. Another is used if it is taken, and likewise for TCP.
+    /// </param>
+    public DnsServer(DnsResolver resolver, int udpPort, int tcpPort, TimeProvider time)
+    {
+        _resolver = resolver;
+        _limiter = new(ConcurrencyMax, time, _stopping.Token);
+        _datagrams = Bind(SocketType.Dgram, ProtocolType.Udp, udpPort);
+        _connections = Bind(SocketType.Stream, ProtocolType.Tcp, tcpPort);
+        _connections.Listen();
+        (Udp, Tcp) = ((IPEndPoint)_datagrams.LocalEndPoint!, (IPEndPoint)_connections.LocalEndPoint!);
+        _serving = Task.WhenAll(
+            _limiter.AcceptLoopAsync(ReceiveDatagramAsync), _limiter.AcceptLoopAsync(AcceptConnectionAsync));
+    }
+
+    public IPEndPoint Udp { get; }
+
+    public IPEndPoint Tcp { get; }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _serving;
+        await _limiter.CloseAsync();
+        _datagrams.Dispose();
+        _connections.Dispose();
+        _stopping.Dispose();
+    }
+
+    private static Socket Bind(SocketType type, ProtocolType protocol, int port)
+    {
+        var socket = new Socket(AddressFamily.InterNetwork, type, protocol);
+        try
+        {
+            socket.Bind(new IPEndPoint(IPAddress.Loopback, port));
+        }
+        catch (SocketException) when (port != 0)
+        {
+            socket.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        }
+
+        return socket;
+    }
+
+    private async Task ReceiveDatagramAsync()
+    {
+        var buffer = new byte[DnsQuery.DatagramSizeMaxBytes];
+        var received = await _datagrams.ReceiveFromAsync(buffer, Udp, _stopping.Token);
+        // Drop the query if the limit is reached. The client retries.
+        _limiter.TryServe(async () =>
+        {
+            var response = await _resolver.ResolveAsync(
+                buffer[..received.ReceivedBytes], isTcp: false, _stopping.Token);
+            if (response is not null) await _datagrams.SendToAsync(response, received.RemoteEndPoint, _stopping.Token);
+        });
+    }
+
+    private async Task AcceptConnectionAsync()
+    {
+        var client = await _connections.AcceptAsync(_stopping.Token);
+
+        // Reserve half of the slots for UDP, so that idle connections cannot starve it.
+        if (_limiter.FreeCount <= ConcurrencyMax / 2 || !_limiter.TryServe(() => ServeConnectionAsync(client)))
+        {
+            client.Dispose();
+        }
+    }
+
+    private async Task ServeConnectionAsync(Socket client)
+    {
+        await using var stream = new NetworkStream(client, ownsSocket: true);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
+        deadline.CancelAfter(ConnectionTimeMax);
+        while (await _resolver.ResolveAsync(
+            await DnsTcpFraming.ReadAsync(stream, deadline.Token), isTcp: true, deadline.Token)
+            is { } response)
+        {
+            await DnsTcpFraming.WriteAsync(stream, response, deadline.Token);
+        }
+    }
+}

@@ -1,0 +1,315 @@
+using System.Collections.Immutable;
+using System.Net;
+using System.Net.Sockets;
+using ControlPlane.Agent.Networking.Dns;
+using ControlPlane.Agent.Networking.Netlink;
+using ControlPlane.Agent.Networking.Nftables;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Pods.Environments;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Services;
+
+namespace ControlPlane.Agent.Networking;
+
+/// <summary>
+/// Sets up pod networking on this host, as far as the host supports it. Missing features are reported as pod events.
+/// </summary>
+/// <param name="data">
+/// The agent's data directory. The node's pod CIDR is saved there, so that pods can start while the API is unavailable.
+/// </param>
+/// <param name="nodeAddress">The address at which other nodes reach this one.</param>
+/// <param name="name">The node name.</param>
+internal sealed class HostNetworking(
+    string data, IPAddress nodeAddress, string name, IPodEventRecorder journal, TimeProvider time) : IAsyncDisposable
+{
+    private const string Forwarding = "/proc/sys/net/ipv4/ip_forward";
+
+    private readonly PodNetworks _networks = new();
+    private readonly NftablesRules _rules = new(Path.GetFullPath(data), time);
+    private readonly HostFirewall _firewall = new();
+    private readonly NodeTunnel _tunnel = new(nodeAddress);
+    private readonly DnsResolver _resolver = new(DnsResolver.HostServers, time);
+    private readonly Lock _starting = new();
+    private readonly NetworkCache _cache = new(data);
+    private volatile ClusterRanges _cluster = new NetworkCache(data).Ranges;
+    private bool _isRestored;
+    private DnsServer? _dnsServer;
+    private string? _warning;
+    private readonly string _rangeFile = Path.Combine(data, "pod-range");
+    private IPNetwork? _range = RangeIn(Path.Combine(data, "pod-range"));
+
+    private readonly TaskCompletionSource _used = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>Completes when the first pod uses cluster networking.</summary>
+    public Task WhenUsed => _used.Task;
+
+    /// <summary>The node's pod CIDR, or null if none is assigned.</summary>
+    public IPNetwork? PodCidr => _range;
+
+    public ClusterRanges Cluster => _cluster;
+
+    /// <summary>A description of the networking features that this host lacks, or null if none are known.</summary>
+    public string? Warning =>
+        $"{_warning ?? _rules.Warning} {_firewall.Warning}".Trim() is { Length: > 0 } limit ? limit : null;
+
+    /// <summary>Restores the allow rules if the host firewall was enabled or reloaded since the last check.</summary>
+    public void SyncFirewall() => _firewall.Open(recheck: true);
+
+    /// <summary>Updates the DNS records and DNAT rules for Services.</summary>
+    /// <exception cref="NetlinkException">The update failed and the rules are unchanged.</exception>
+    public void SetServices(IReadOnlyList<Service> services, IReadOnlyList<EndpointSlice> slices,
+        Action<Service, Exception>? onFailure = null)
+    {
+        // Rules before DNS: a connection opened before its rule exists never reaches the Service.
+        if (_range is { } range)
+        {
+            _rules.Set("services", range, ServiceDnatRules.Of(services, slices, name, onFailure));
+        }
+
+        _resolver.Set(new(services, slices));
+        _cache.Save(services, slices);
+    }
+
+    /// <summary>Updates the routes to pods on other nodes.</summary>
+    /// <exception cref="NetlinkException">The update failed.</exception>
+    public void SetNodes(IReadOnlyList<Node> nodes)
+    {
+        _cache.Save(nodes);
+        if (_range is { } range) _tunnel.Set(range, NodeTunnel.PeersOf(nodes, nodeAddress, range, _cluster));
+    }
+
+    /// <summary>Applies the cluster's address ranges, as read from the API.</summary>
+    /// <exception cref="NetlinkException">The update failed.</exception>
+    public void SetCluster(ClusterRanges cluster)
+    {
+        lock (_starting)
+        {
+            if (cluster == _cluster) return;
+            _cache.Save(cluster);
+            _cluster = cluster;
+            ApplyClusterPods();
+        }
+    }
+
+    /// <summary>Records the pod CIDR from this host's Node object.</summary>
+    public void OnNodeChanged(Node node)
+    {
+        if (Parse(node.Spec.PodCIDR) is not { } range || range == _range) return;
+        File.WriteAllText(_rangeFile, range.ToString());
+        _range = range;
+    }
+
+    /// <summary>Returns a pod's network, creating it if necessary.</summary>
+    /// <param name="container">The container being started, for events.</param>
+    /// <param name="directory">The pod's network directory.</param>
+    /// <param name="isFirst">
+    /// Whether this is the pod's first start, in which case missing features are reported as events.
+    /// </param>
+    /// <returns>Null if the pod uses the host's network, by request or as a fallback.</returns>
+    /// <exception cref="IOException">No address is free, or the setup failed.</exception>
+    public PodNetwork? SetUpPod(Pod pod, int container, string directory, bool isFirst)
+    {
+        if (pod.Spec.HostNetwork == true) return null;
+        if (_networks.UnsupportedReason is null && _range is { } range)
+        {
+            var network = PodNetworks.Find(directory) ?? _networks.Create(directory, range);
+            return Connect(pod, container, network, PodNetworks.LinkOf(directory), isFirst);
+        }
+
+        _warning = $"Pods share the host's network, so their ports can conflict. {Reason(_networks.UnsupportedReason)}";
+        if (isFirst) journal.RecordEvent(pod, container, "Warning", "NetworkMissing", _warning);
+        return null;
+    }
+
+    /// <summary>Sets up Services, DNS and host ports for a pod with an address in <see cref="PodCidr"/>.</summary>
+    /// <param name="link">The host interface that leads to the pod.</param>
+    /// <param name="isFirst">See <see cref="SetUpPod"/>.</param>
+    public PodNetwork Connect(Pod pod, int container, PodNetwork network, string link, bool isFirst)
+    {
+        var range = _range!.Value;
+        var rejection = TryAddRules(pod, network, link, range);
+        _firewall.Open(recheck: false);
+        _warning = rejection is null ? null
+            : $"Pods cannot reach other hosts, and Services and hostPorts do not work: {rejection}";
+        if (isFirst && Warning is { } limit) journal.RecordEvent(pod, container, "Warning", "NetworkMissing", limit);
+        _used.TrySetResult();
+        return rejection is null ? network with { NameServer = range.BaseAddress } : network;
+    }
+
+    /// <summary>
+    /// Returns the address of the cluster DNS server for a pod, or null if it uses the host's resolvers.
+    /// </summary>
+    /// <param name="network">The pod's own network, or null.</param>
+    /// <exception cref="IOException">
+    /// The rules for a host-network pod that uses cluster DNS could not be added.
+    /// </exception>
+    public IPAddress? NameServerFor(Pod pod, PodNetwork? network)
+    {
+        if (!UsesClusterDnsOnHost(pod) || _range is not { } range) return network?.NameServer;
+        Restore(range);
+        EnableIpForwarding();
+        _rules.Set("names", range, EnsureDnsServer(range));
+        _used.TrySetResult();
+        return range.BaseAddress;
+    }
+
+    /// <summary>Returns whether a pod gets, or had, its own network namespace.</summary>
+    public bool HasOwnNetwork(Pod pod) => pod.Spec.HostNetwork != true && _range is not null
+        && _networks.UnsupportedReason is null;
+
+    /// <summary>
+    /// Adjusts the host information for a pod's network. An API server on the host's loopback is exposed at the first
+    /// Service address, as in other clusters.
+    /// </summary>
+    public HostInfo AsSeenFrom(PodNetwork network, HostInfo node)
+    {
+        node = node with { PodAddress = network.Address.ToString() };
+        if (_range is not { } range || node.ApiPort is not { } port || !IPAddress.TryParse(node.ApiHost, out var host)
+            || !IPAddress.IsLoopback(host)) return node;
+        const int httpsPort = 443;
+        var address = IPAddress.Parse(_cluster.ApiAddress);
+        try
+        {
+            _rules.Set("api", range, [new(address, DnatRule.Tcp, httpsPort, [new(host, port)])]);
+            return node with { ApiHost = address.ToString(), ApiPort = httpsPort };
+        }
+        catch (NetlinkException)
+        {
+            // The missing rules have already been reported in an event.
+            return node;
+        }
+    }
+
+    /// <summary>Adopts a running pod's network and existing rules after an agent restart.</summary>
+    /// <param name="network">Null if the pod's containers use the host's network.</param>
+    public void AdoptPod(Pod pod, PodNetwork? network)
+    {
+        if (_range is not { } range || network is null && !UsesClusterDnsOnHost(pod)) return;
+        Restore(range);
+        _rules.Adopt("names", range, EnsureDnsServer(range));
+        _rules.Adopt(
+            pod.Metadata.Uid, range, network is null ? [] : [.. DnatRule.ForHostPorts(pod, network.Address)]);
+        _used.TrySetResult();
+    }
+
+    /// <summary>Tears down the network of a terminated pod and releases its address.</summary>
+    public void TearDownPod(Pod pod, string directory)
+    {
+        PodNetworks.Remove(directory);
+        _rules.Remove(pod.Metadata.Uid);
+    }
+
+    /// <summary>Removes the rules and the tunnel. Call when no pod needs them.</summary>
+    public void Clear()
+    {
+        _rules.Clear();
+        _firewall.Close();
+        _tunnel.Clear();
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _rules.DisposeAsync();
+        if (_dnsServer is not null) await _dnsServer.DisposeAsync();
+    }
+
+    /// <summary>
+    /// Loads the cached state, so that pods have DNS, Services and routes before any server responds. Runs only once,
+    /// before <see cref="WhenUsed"/> completes and thus before any live data arrives.
+    /// </summary>
+    private void Restore(IPNetwork range)
+    {
+        lock (_starting)
+        {
+            if (_isRestored) return;
+            _isRestored = true;
+            ApplyClusterPods();
+            try
+            {
+                if (_cache is { Services: { } services, Slices: { } slices })
+                {
+                    _resolver.Set(new(services, slices));
+                    // Ignore invalid Services here. They are logged once the API is available.
+                    _rules.Adopt("services", range, ServiceDnatRules.Of(services, slices, name, (_, _) => { }));
+                }
+
+                if (_cache.Nodes is { } nodes) SetNodes(nodes);
+            }
+            catch (NetlinkException)
+            {
+                // The same failure occurs with live data and is logged then.
+            }
+        }
+    }
+
+    private void ApplyClusterPods()
+    {
+        var pods = ImmutableArray.CreateRange(_cluster.Pods, range => IPNetwork.Parse(range.ToString()));
+        _firewall.ClusterPodCidrs = pods;
+        _rules.SetClusterPodCidrs(pods);
+    }
+
+    /// <summary>Starts the DNS server if it is not running.</summary>
+    /// <returns>The DNAT rules that expose it at the pod CIDR's first address, which no pod gets.</returns>
+    private ImmutableArray<DnatRule> EnsureDnsServer(IPNetwork range)
+    {
+        lock (_starting)
+        {
+            if (_dnsServer is null)
+            {
+                // Reuse the previous ports, so that the existing rules keep working while the API is unavailable.
+                var file = Path.Combine(data, "name-ports");
+                var last = File.Exists(file) ? File.ReadAllLines(file) : [];
+                int PortAt(int line) => ushort.TryParse(last.ElementAtOrDefault(line), out var port) ? port : 0;
+                _dnsServer = new(_resolver, PortAt(0), PortAt(1), time);
+                File.WriteAllText(file, $"{_dnsServer.Udp.Port}\n{_dnsServer.Tcp.Port}\n");
+            }
+
+            return
+            [
+                new(range.BaseAddress, DnatRule.Udp, DnsResolver.Port, [_dnsServer.Udp]),
+                new(range.BaseAddress, DnatRule.Tcp, DnsResolver.Port, [_dnsServer.Tcp]),
+            ];
+        }
+    }
+
+    /// <returns>The error message, or null on success.</returns>
+    private string? TryAddRules(Pod pod, PodNetwork network, string link, IPNetwork range)
+    {
+        try
+        {
+            Restore(range);
+            EnableIpForwarding();
+
+            // Install the rule that protects loopback listeners before enabling route_localnet.
+            _rules.Set("names", range, EnsureDnsServer(range));
+            _rules.Set(pod.Metadata.Uid, range, [.. DnatRule.ForHostPorts(pod, network.Address)]);
+            if (_rules.Warning is null) PodNetworks.AllowLoopback(link);
+            return null;
+        }
+        catch (Exception rejection) when (rejection is IOException or UnauthorizedAccessException)
+        {
+            return rejection.Message;
+        }
+    }
+
+    private static void EnableIpForwarding()
+    {
+        if (File.ReadAllText(Forwarding).Trim() == "0") File.WriteAllText(Forwarding, "1");
+    }
+
+    private static bool UsesClusterDnsOnHost(Pod pod) =>
+        pod.Spec is { HostNetwork: true, DnsPolicy: "ClusterFirstWithHostNet" };
+
+    private static string Reason(string? missing) => missing is null
+        ? "This node has no spec.podCIDR."
+        : $"The agent cannot create network namespaces: {missing}.";
+
+    private static IPNetwork? RangeIn(string file) => File.Exists(file) ? Parse(File.ReadAllText(file)) : null;
+
+    // Only IPv4 ranges with usable host addresses are supported.
+    private static IPNetwork? Parse(string? text) =>
+        IPNetwork.TryParse(text, out var range) && range.BaseAddress.AddressFamily == AddressFamily.InterNetwork
+            && range.PrefixLength is >= 8 and <= 30 ? range : null;
+}

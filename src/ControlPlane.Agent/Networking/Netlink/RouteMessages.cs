@@ -1,0 +1,128 @@
+using System.Net;
+
+namespace ControlPlane.Agent.Networking.Netlink;
+
+/// <summary>Builds rtnetlink messages for links, addresses, neighbors and routes.</summary>
+internal static class RouteMessages
+{
+    private const int NewLink = 16, DeleteLink = 17, NewAddress = 20;
+    private const int NewRoute = 24, DeleteRoute = 25, NewNeighbor = 28;
+    private const int Create = 0x400, Replace = 0x100, Exclusive = 0x200;
+    private const byte Ipv4 = 2, Permanent = 0x80;
+    private const int AddressBits = 32;
+
+    /// <summary>Creates a veth pair, with both ends down.</summary>
+    /// <param name="name">The name of the end in this namespace.</param>
+    /// <param name="network">The descriptor of the peer's namespace, where it becomes <c>eth0</c> with index 2.</param>
+    /// <param name="mtu">The MTU of both ends.</param>
+    public static void AddVethPair(this NetlinkSocket socket, string name, ReadOnlySpan<byte> address, int network,
+        ReadOnlySpan<byte> otherAddress, int mtu)
+    {
+        var (own, other) = (address.ToArray(), otherAddress.ToArray());
+        socket.Add($"create veth link {name}", NewLink, Create | Exclusive, new NetlinkMessage(Link(0))
+            .PutString(3, name).Put(1, own).PutInt32(4, mtu)
+            .Nest(18, kind => kind.PutString(1, "veth").Nest(2, data => data.Nest(1, peer => peer.Fixed(Link(PodLink))
+                .PutString(3, "eth0").Put(1, other).PutInt32(4, mtu).PutInt32(28, network)))));
+    }
+
+    /// <summary>Creates a VXLAN link, down and with learning disabled.</summary>
+    public static void AddVxlan(
+        this NetlinkSocket socket, string name, byte[] address, int networkId, int port, int mtu)
+    {
+        const int id = 1, learning = 7, udpPort = 15;
+        socket.Add($"create VXLAN link {name}", NewLink, Create | Exclusive, new NetlinkMessage(Link(0))
+            .PutString(3, name).Put(1, address).PutInt32(4, mtu)
+            .Nest(18, kind => kind.PutString(1, "vxlan").Nest(2, data =>
+                data.PutInt32(id, networkId).Put(learning, 0).Put(udpPort, (byte)(port >> 8), (byte)port))));
+    }
+
+    /// <summary>Adds an FDB entry that maps a MAC address to a remote VXLAN endpoint.</summary>
+    public static void AddFdbEntry(this NetlinkSocket socket, int link, byte[] linkAddress, IPAddress remote)
+    {
+        const byte bridge = 7, ofLinkItself = 2;
+        socket.Add($"add a tunnel to {remote}", NewNeighbor, Create | Replace,
+            new NetlinkMessage([bridge, 0, 0, 0, .. BitConverter.GetBytes(link), Permanent, 0, ofLinkItself, 0])
+                .Put(1, remote.GetAddressBytes()).Put(2, linkAddress));
+    }
+
+    /// <summary>Adds an onlink route to a CIDR, with the CIDR's first address as the gateway.</summary>
+    public static void AddRangeRoute(this NetlinkSocket socket, IPNetwork range, int link) =>
+        socket.Add($"add a route to {range}", NewRoute, Create | Replace, RangeRoute(range, link));
+
+    public static void RemoveRangeRoute(this NetlinkSocket socket, IPNetwork range, int link) =>
+        socket.Add($"remove the route to {range}", DeleteRoute, 0, RangeRoute(range, link));
+
+    /// <summary>Adds or removes a <c>local</c> route, which makes all addresses of a CIDR local to the host.</summary>
+    public static void SetLocalRoute(this NetlinkSocket socket, IPNetwork range, bool isLocal)
+    {
+        const byte localTable = 255, staticProtocol = 4, hostScope = 254, local = 2;
+        byte[] route = [Ipv4, (byte)range.PrefixLength, 0, 0, localTable, staticProtocol, hostScope, local];
+        socket.Add($"change the local route to {range}", isLocal ? NewRoute : DeleteRoute,
+            isLocal ? Create | Replace : 0,
+            new NetlinkMessage([.. route, 0, 0, 0, 0])
+                .Put(1, range.BaseAddress.GetAddressBytes()).PutInt32(4, LoopbackLink));
+    }
+
+    /// <summary>Changes a link's MAC address, which flushes its neighbor entries.</summary>
+    public static void SetLinkAddress(this NetlinkSocket socket, int link, byte[] address) =>
+        socket.Add($"set the address of link {link}", NewLink, 0, new NetlinkMessage(Link(link)).Put(1, address));
+
+    /// <summary>The interface index of <c>eth0</c> in a pod's namespace.</summary>
+    public const int PodLink = 2;
+
+    public const int LoopbackLink = 1;
+
+    public static void SetUp(this NetlinkSocket socket, int link)
+    {
+        const int up = 1;
+        socket.Add($"set link {link} up", NewLink, 0, new(Link(link, up)));
+    }
+
+    public static void RemoveLink(this NetlinkSocket socket, string name) =>
+        socket.Add($"remove link {name}", DeleteLink, 0, new NetlinkMessage(Link(0)).PutString(3, name));
+
+    public static void AddAddress(this NetlinkSocket socket, int link, IPAddress address)
+    {
+        var bytes = address.GetAddressBytes();
+        socket.Add($"add address {address}", NewAddress, Create | Replace,
+            new NetlinkMessage([Ipv4, AddressBits, 0, 0, .. BitConverter.GetBytes(link)]).Put(2, bytes).Put(1, bytes));
+    }
+
+    /// <summary>Adds a link-scope route to a single address.</summary>
+    /// <param name="isExclusive">Whether to fail if the route already exists.</param>
+    public static void AddRoute(this NetlinkSocket socket, IPAddress to, int link, bool isExclusive = false)
+    {
+        const byte linkScope = 253;
+        socket.Add($"add a route to {to}", NewRoute, Create | (isExclusive ? Exclusive : Replace),
+            new NetlinkMessage(Route(AddressBits, linkScope)).Put(1, to.GetAddressBytes()).PutInt32(4, link));
+    }
+
+    public static void AddDefaultRoute(this NetlinkSocket socket, IPAddress gateway, int link) =>
+        socket.Add("add a default route", NewRoute, Create | Replace,
+            new NetlinkMessage(Route(0, 0)).Put(5, gateway.GetAddressBytes()).PutInt32(4, link));
+
+    /// <summary>Adds a permanent neighbor entry, so that no ARP request is needed.</summary>
+    public static void AddNeighbor(
+        this NetlinkSocket socket, int link, IPAddress address, ReadOnlySpan<byte> linkAddress)
+    {
+        socket.Add($"add neighbor {address}", NewNeighbor, Create | Replace,
+            new NetlinkMessage([Ipv4, 0, 0, 0, .. BitConverter.GetBytes(link), Permanent, 0, 0, 0])
+                .Put(1, address.GetAddressBytes()).Put(2, linkAddress));
+    }
+
+    private static byte[] Link(int index, int flags = 0) =>
+        [0, 0, 0, 0, .. BitConverter.GetBytes(index), .. BitConverter.GetBytes(flags), .. BitConverter.GetBytes(flags)];
+
+    private static NetlinkMessage RangeRoute(IPNetwork range, int link)
+    {
+        const byte isOnLink = 4;
+        var first = range.BaseAddress.GetAddressBytes();
+        return new NetlinkMessage(Route(range.PrefixLength, 0, isOnLink)).Put(1, first).Put(5, first).PutInt32(4, link);
+    }
+
+    private static byte[] Route(int bits, byte scope, byte flags = 0)
+    {
+        const byte mainTable = 254, staticProtocol = 4, unicast = 1;
+        return [Ipv4, (byte)bits, 0, 0, mainTable, staticProtocol, scope, unicast, flags, 0, 0, 0];
+    }
+}

@@ -1,0 +1,57 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using ControlPlane.Agent.Pods.Environments;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Resources;
+
+namespace ControlPlane.Agent.Networking;
+
+/// <summary>
+/// The last known Services, EndpointSlices, nodes and address ranges, stored in <c>&lt;data&gt;/network-cache</c>. An
+/// agent that starts while the API is unavailable builds DNS, DNAT rules and routes from them.
+/// </summary>
+internal sealed class NetworkCache(string data)
+{
+    private readonly string _directory = Path.Combine(data, "network-cache");
+
+    public IReadOnlyList<Service>? Services => Load<Service>();
+
+    public IReadOnlyList<EndpointSlice>? Slices => Load<EndpointSlice>();
+
+    public IReadOnlyList<Node>? Nodes => Load<Node>();
+
+    public ClusterRanges Ranges =>
+        CacheFile.Read(PathOf("ranges"), json => ClusterRanges.Read(json.AsObject())) ?? ClusterRanges.Default;
+
+    public void Save(ClusterRanges ranges) => CacheFile.Write(PathOf("ranges"), ranges.ToData());
+
+    public void Save(IEnumerable<Service> services, IEnumerable<EndpointSlice> slices)
+    {
+        Write(services.Select(service => new Service { Metadata = Trim(service.Metadata), Spec = service.Spec }));
+        Write(slices.Select(slice => slice with
+        {
+            Metadata = Trim(slice.Metadata) with { Labels = slice.Metadata.Labels },
+        }));
+    }
+
+    // Omit conditions, so that heartbeats cause no writes.
+    public void Save(IEnumerable<Node> nodes) => Write(nodes.Select(node => new Node
+    {
+        Metadata = Trim(node.Metadata),
+        Spec = new() { PodCIDR = node.Spec.PodCIDR },
+        Status = new() { Addresses = node.Status.Addresses },
+    }));
+
+    private static ObjectMeta Trim(ObjectMeta metadata) =>
+        new() { Name = metadata.Name, Namespace = metadata.Namespace, CreationTimestamp = metadata.CreationTimestamp };
+
+    private void Write<T>(IEnumerable<T> items) where T : class, IResource<T> => CacheFile.Write(
+        PathOf(T.Resource.Plural),
+        new JsonArray([.. items.Select(one => JsonSerializer.SerializeToNode(one, T.TypeInfo))]));
+
+    private List<T>? Load<T>() where T : class, IResource<T> => CacheFile.Read(PathOf(T.Resource.Plural),
+        json => json.AsArray().Select(item => item.Deserialize(T.TypeInfo)).OfType<T>().ToList());
+
+    private string PathOf(string name) => Path.Combine(_directory, $"{name}.json");
+}

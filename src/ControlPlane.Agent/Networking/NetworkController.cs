@@ -1,0 +1,166 @@
+using System.Text.Json.Nodes;
+using System.Threading.Channels;
+using ControlPlane.Agent.Networking.Netlink;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.ConfigMaps;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.Services;
+using ControlPlane.Api.Resources;
+using ControlPlane.Client.Informers;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.Agent.Networking;
+
+/// <summary>
+/// Keeps the host's nftables rules, DNS records and routes in sync with Services and nodes. It starts when the first
+/// pod uses cluster networking, so an agent without such pods leaves the host untouched.
+/// </summary>
+internal sealed class NetworkController(
+    IResourceClient client, HostNetworking network, TimeProvider time, Random random, ILogger logger)
+{
+    // Debounces updates, since a rollout changes a Service's endpoints one by one.
+    private static readonly TimeSpan DebounceInterval = TimeSpan.FromMilliseconds(50);
+
+    // Pods lose connectivity for up to this long after a firewall is enabled. A check costs a few netlink queries.
+    private static readonly TimeSpan FirewallInterval = TimeSpan.FromSeconds(5);
+
+    private static readonly TimeSpan RangesTimeout = TimeSpan.FromSeconds(5);
+
+    // The pod CIDRs that were outside the cluster's ranges when those were last read.
+    private HashSet<string?> _foreignRanges = [];
+
+    /// <summary>Reads the cluster's address ranges. Call before starting pods received from the API.</summary>
+    /// <returns>False if the request failed, in which case the last known ranges stay in effect.</returns>
+    public async Task<bool> ReadRangesAsync(CancellationToken cancellationToken)
+    {
+        using var timeout = new CancellationTokenSource(RangesTimeout, time);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
+        try
+        {
+            var map = await client.GetAsync(
+                new(ConfigMap.Resource, ClusterRanges.ConfigMapNamespace, ClusterRanges.ConfigMapName), linked.Token);
+            network.SetCluster(ClusterRanges.Read(map.ToDocument()["data"] as JsonObject));
+            return true;
+        }
+        catch (ApiException absent) when (absent.Status.Code is 404 or 403)
+        {
+            // The cluster uses the default ranges. Servers of older releases return 403.
+            return true;
+        }
+        catch (Exception failure) when (failure is ApiException or HttpRequestException or IOException
+            or FormatException or OperationCanceledException)
+        {
+            if (!cancellationToken.IsCancellationRequested)
+            {
+                logger.LogWarning("cannot read the cluster's address ranges: {Reason}", failure.Message);
+            }
+
+            return false;
+        }
+    }
+
+    /// <summary>Runs until canceled.</summary>
+    public Task RunAsync(CancellationToken cancellationToken)
+    {
+        var services = CreateInformer(Service.Resource, ListQuery.All);
+        var slices = CreateInformer(EndpointSlice.Resource, ListQuery.All);
+        var nodes = CreateInformer(Node.Resource, new(LabelSelector: $"{Node.SimulatedLabel}!=true"));
+        Task SetServicesAsync()
+        {
+            network.SetServices(All<Service>(services), All<EndpointSlice>(slices),
+            (service, error) => logger.LogError(error, "service {Namespace}/{Name} gets no DNAT rules",
+                service.Metadata.Namespace, service.Metadata.Name));
+            return Task.CompletedTask;
+        }
+
+        return Task.WhenAll(
+            SyncFirewallLoopAsync(cancellationToken),
+            SyncLoopAsync([services, slices], SetServicesAsync, "services", cancellationToken),
+            SyncLoopAsync([nodes], () => SetNodesAsync(All<Node>(nodes), cancellationToken), "pods on other nodes",
+                cancellationToken));
+    }
+
+    // A range added to the cluster matters only once a node's pod CIDR is allocated from it.
+    private async Task SetNodesAsync(List<Node> nodes, CancellationToken cancellationToken)
+    {
+        var foreign = nodes.Select(node => node.Spec.PodCIDR)
+            .Where(text => text is not null && !network.Cluster.IsNodeRange(text)).ToHashSet();
+        while (!foreign.IsSubsetOf(_foreignRanges) && !await ReadRangesAsync(cancellationToken))
+        {
+            await Task.Delay(RangesTimeout, time, cancellationToken);
+        }
+
+        _foreignRanges = foreign;
+        network.SetNodes(nodes);
+    }
+
+    private static List<T> All<T>(Informer informer) where T : class, IResource<T> =>
+        [.. informer.Cache.All().Select(item => item.As<T>())];
+
+    private Informer CreateInformer(ResourceDescriptor resource, ListQuery query) =>
+        new(client, resource, query, indexes: [], time: time, chance: random);
+
+    private async Task SyncLoopAsync(
+        Informer[] informers, Func<Task> apply, string subject, CancellationToken cancellationToken)
+    {
+        // One pending signal suffices, since each sync reads the whole state.
+        var changes = Channel.CreateBounded<bool>(
+            new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+        foreach (var informer in informers) informer.OnChange(_ => changes.Writer.TryWrite(true));
+        var watching = Task.CompletedTask;
+        try
+        {
+            await network.WhenUsed.WaitAsync(cancellationToken);
+            watching = Task.WhenAll(informers.Select(informer => informer.RunAsync(cancellationToken)));
+            foreach (var informer in informers) await informer.WhenSynced(cancellationToken);
+            do
+            {
+                changes.Reader.TryRead(out _);
+                await ApplyAsync(apply, subject);
+                await Task.Delay(DebounceInterval, time, cancellationToken);
+            }
+            while (await changes.Reader.WaitToReadAsync(cancellationToken));
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            // Shutting down. Rules and routes stay in place for the pods that keep running.
+        }
+
+        await watching;
+    }
+
+    private async Task SyncFirewallLoopAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await network.WhenUsed.WaitAsync(cancellationToken);
+            using var timer = new PeriodicTimer(FirewallInterval, time);
+            do
+            {
+                network.SyncFirewall();
+            }
+            while (await timer.WaitForNextTickAsync(cancellationToken));
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            // Shutting down.
+        }
+    }
+
+    private async Task ApplyAsync(Func<Task> apply, string subject)
+    {
+        try
+        {
+            await apply();
+        }
+        catch (NetlinkException rejection)
+        {
+            logger.LogWarning("{Goal} cannot be reached from this node: {Reason}", subject, rejection.Message);
+        }
+        catch (Exception error)
+        {
+            logger.LogError(error, "failed to update the rules for {Goal}; retrying at the next change", subject);
+        }
+    }
+}

@@ -1,0 +1,175 @@
+using System.Net;
+using ControlPlane.Agent.Networking.Netlink;
+
+namespace ControlPlane.Agent.Networking.Nftables;
+
+/// <summary>
+/// Builds nftables expressions. Register 1 holds 16 bytes, and registers 8 to 11 alias its four 32-bit words.
+/// </summary>
+internal static class NftablesExpressions
+{
+    public const int AddressType = 7, ProtocolType = 12, PortType = 13;
+    public const int TypeBits = 6;
+
+    private const int Register1 = 1, Word0 = 8, Word1 = 9, Word2 = 10;
+    private const int Link = 4, Protocol = 16;
+    private const int NetworkHeader = 1, TransportHeader = 2;
+    private const int SourceAt = 12, DestinationAt = 16, AddressBytes = 4;
+
+    /// <summary>Looks up the destination address, protocol and port in a verdict map.</summary>
+    public static void DispatchByDestination(this NetlinkMessage rule, string map)
+    {
+        rule.Load(Word0, NetworkHeader, DestinationAt, AddressBytes);
+        rule.LoadMeta(Word1, Protocol);
+        rule.Load(Word2, TransportHeader, 2, 2);
+        rule.LookUp(map, Word0, 0);
+    }
+
+    /// <summary>Looks up the protocol and port in a verdict map, for packets to a local address.</summary>
+    public static void DispatchByPort(this NetlinkMessage rule, string map)
+    {
+        const uint kindOfAddress = 3, byDestination = 2;
+        rule.Add("fib",
+            data => data.PutBigEndian(1, Register1).PutBigEndian(2, kindOfAddress).PutBigEndian(3, byDestination));
+        rule.Compare([2, 0, 0, 0]);
+        rule.LoadMeta(Word0, Protocol);
+        rule.Load(Word1, TransportHeader, 2, 2);
+        rule.LookUp(map, Word0, 0);
+    }
+
+    /// <summary>Matches packets whose (source, destination) pair is in a set.</summary>
+    public static void RequirePair(this NetlinkMessage rule, string set)
+    {
+        rule.Load(Word0, NetworkHeader, SourceAt, AddressBytes);
+        rule.Load(Word1, NetworkHeader, DestinationAt, AddressBytes);
+        rule.LookUp(set, Word0, null);
+    }
+
+    public static void RequireSource(this NetlinkMessage rule, IPNetwork network, bool isIn = true) =>
+        rule.RequireAddress(SourceAt, network, isIn);
+
+    public static void RequireDestination(this NetlinkMessage rule, IPNetwork network, bool isIn = true) =>
+        rule.RequireAddress(DestinationAt, network, isIn);
+
+    /// <summary>Matches packets whose source address ends in the given byte.</summary>
+    public static void RequireSourceEnding(this NetlinkMessage rule, byte last)
+    {
+        rule.Load(Register1, NetworkHeader, SourceAt + AddressBytes - 1, 1);
+        rule.Compare([last]);
+    }
+
+    /// <summary>Matches packets that did not arrive on the loopback interface.</summary>
+    public static void RequireNotFromLoopback(this NetlinkMessage rule)
+    {
+        rule.LoadMeta(Register1, Link);
+        rule.Compare(BitConverter.GetBytes(RouteMessages.LoopbackLink), isEqual: false);
+    }
+
+    /// <summary>Matches packets of connections that were DNATed.</summary>
+    public static void RequireDnat(this NetlinkMessage rule)
+    {
+        const uint status = 2;
+        const byte hasOtherDestination = 0x20;
+        rule.Add("ct", data => data.PutBigEndian(1, Register1).PutBigEndian(2, status));
+        rule.Mask([hasOtherDestination, 0, 0, 0]);
+        rule.Compare(new byte[AddressBytes], isEqual: false);
+    }
+
+    /// <summary>Matches packets in conntrack state NEW.</summary>
+    public static void RequireNewConnection(this NetlinkMessage rule)
+    {
+        const uint state = 0;
+        const byte isNew = 8;
+        rule.Add("ct", data => data.PutBigEndian(1, Register1).PutBigEndian(2, state));
+        rule.Mask([isNew, 0, 0, 0]);
+        rule.Compare(new byte[AddressBytes], isEqual: false);
+    }
+
+    /// <summary>Rejects TCP with a reset, which unlike ICMP is not rate-limited.</summary>
+    public static void ResetTcp(this NetlinkMessage rule)
+    {
+        const uint reset = 1;
+        rule.LoadMeta(Register1, Protocol);
+        rule.Compare([DnatRule.Tcp]);
+        rule.Add("reject", data => data.PutBigEndian(1, reset));
+    }
+
+    /// <summary>Rejects with ICMP port unreachable.</summary>
+    public static void Reject(this NetlinkMessage rule)
+    {
+        const byte unreachable = 0, port = 3;
+        rule.Add("reject", data => data.PutBigEndian(1, unreachable).Put(2, port));
+    }
+
+    /// <summary>Randomly matches one in <c>oneIn</c> packets.</summary>
+    public static void RequireOneIn(this NetlinkMessage rule, int oneIn)
+    {
+        const uint random = 1;
+        rule.Add("numgen", data =>
+            data.PutBigEndian(1, Register1).PutBigEndian(2, (uint)oneIn).PutBigEndian(3, random).PutBigEndian(4, 0));
+        rule.Compare(new byte[AddressBytes]);
+    }
+
+    /// <summary>DNATs the connection to a target.</summary>
+    public static void Dnat(this NetlinkMessage rule, IPEndPoint target)
+    {
+        const uint destination = 1, ipv4 = 2;
+        rule.Set(Word0, target.Address.GetAddressBytes());
+        rule.Set(Word1, [(byte)(target.Port >> 8), (byte)target.Port]);
+        rule.Add("nat", data => data.PutBigEndian(1, destination).PutBigEndian(2, ipv4).PutBigEndian(3, Word0)
+            .PutBigEndian(4, Word0).PutBigEndian(5, Word1).PutBigEndian(6, Word1));
+    }
+
+    /// <summary>SNATs the connection to the address of the outgoing interface.</summary>
+    public static void Masquerade(this NetlinkMessage rule) => rule.Add("masq", _ => { });
+
+    public static void Count(this NetlinkMessage rule) => rule.Add("counter", _ => { });
+
+    public static void Drop(this NetlinkMessage rule) => rule.AddVerdict(0);
+
+    public static void Accept(this NetlinkMessage rule) => rule.AddVerdict(1);
+
+    /// <summary>Writes a <c>goto</c> verdict as the value of a map element.</summary>
+    public static void GoTo(this NetlinkMessage element, string chain)
+    {
+        const uint goTo = unchecked((uint)-4);
+        element.Nest(2, verdict => verdict.PutBigEndian(1, goTo).PutString(2, chain));
+    }
+
+    private static void AddVerdict(this NetlinkMessage rule, uint code) => rule.Add("immediate", data =>
+        data.PutBigEndian(1, 0).Nest(2, value => value.Nest(2, verdict => verdict.PutBigEndian(1, code))));
+
+    private static void RequireAddress(this NetlinkMessage rule, int offset, IPNetwork network, bool isIn)
+    {
+        rule.Load(Register1, NetworkHeader, offset, AddressBytes);
+        var mask = (int)(uint.MaxValue << 32 - network.PrefixLength);
+        rule.Mask(BitConverter.GetBytes(IPAddress.HostToNetworkOrder(mask)));
+        rule.Compare(network.BaseAddress.GetAddressBytes(), isIn);
+    }
+
+    private static void Add(this NetlinkMessage rule, string name, Action<NetlinkMessage> write) =>
+        rule.Nest(1, expression => expression.PutString(1, name).Nest(2, write));
+
+    private static void Load(this NetlinkMessage rule, int register, int header, int offset, int length) =>
+        rule.Add("payload", data => data.PutBigEndian(1, (uint)register).PutBigEndian(2, (uint)header)
+            .PutBigEndian(3, (uint)offset).PutBigEndian(4, (uint)length));
+
+    private static void LoadMeta(this NetlinkMessage rule, int register, int key) =>
+        rule.Add("meta", data => data.PutBigEndian(1, (uint)register).PutBigEndian(2, (uint)key));
+
+    private static void Set(this NetlinkMessage rule, int register, byte[] value) =>
+        rule.Add("immediate", data => data.PutBigEndian(1, (uint)register).Nest(2, content => content.Put(1, value)));
+
+    private static void Mask(this NetlinkMessage rule, byte[] mask) => rule.Add("bitwise", data =>
+        data.PutBigEndian(1, Register1).PutBigEndian(2, Register1).PutBigEndian(3, AddressBytes)
+            .Nest(4, value => value.Put(1, mask)).Nest(5, value => value.Put(1, new byte[AddressBytes])));
+
+    private static void Compare(this NetlinkMessage rule, byte[] value, bool isEqual = true) => rule.Add("cmp", data =>
+        data.PutBigEndian(1, Register1).PutBigEndian(2, isEqual ? 0u : 1u).Nest(3, content => content.Put(1, value)));
+
+    private static void LookUp(this NetlinkMessage rule, string set, int from, int? to) => rule.Add("lookup", data =>
+    {
+        data.PutString(1, set).PutBigEndian(2, (uint)from);
+        if (to is { } register) data.PutBigEndian(3, (uint)register);
+    });
+}

@@ -1,0 +1,337 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using System.Globalization;
+using System.Net;
+using System.Security.Cryptography;
+using System.Text;
+using ControlPlane.Agent.Networking.Netlink;
+using ControlPlane.Agent.Networking.Nftables;
+using ControlPlane.Api.Kinds.Nodes;
+
+namespace ControlPlane.Agent.Networking;
+
+/// <summary>
+/// Manages the agent's nftables table, which holds the NAT and filter rules for pod traffic and is replaced atomically.
+/// Falls back to <see cref="UserspaceProxy"/> on kernels without nf_tables.
+/// </summary>
+/// <param name="data">The agent's data directory. Each agent on a host has its own table.</param>
+internal sealed class NftablesRules(string data, TimeProvider time) : IAsyncDisposable
+{
+    private const string ByAddress = "addresses", ByPort = "ports", HairpinSet = "themselves";
+    private const string Rejecting = "no-endpoints";
+    private const string TablePrefix = "controlplane-";
+
+    private static readonly IPNetwork Loopback = new(IPAddress.Parse("127.0.0.0"), 8);
+
+    private readonly string _table = TableOf(data);
+    private readonly string _proxyMarkerFile = Path.Combine(data, "relays-ports");
+    private readonly Lock _lock = new();
+    private readonly Dictionary<string, ImmutableArray<DnatRule>> _rulesByOwner = [];
+    private IPNetwork? _written;
+    private ImmutableArray<IPNetwork> _clusterPodCidrs = [IPNetwork.Parse(ClusterNetwork.Pods)];
+
+    // The rules that this process last wrote. If null, the kernel's table may be stale or missing.
+    private List<DnatRule>? _applied;
+    private bool _canReject = true;
+    private bool _isClosed;
+    private bool _hasNftables;
+    private UserspaceProxy? _proxies;
+
+    /// <summary>A description of the limitations of the userspace fallback, or null if nftables works.</summary>
+    public string? Warning => _proxies is null ? null : ("This kernel has no nf_tables. Pods cannot reach addresses "
+        + "outside the cluster. The agent proxies Service traffic in userspace, which is slower and pauses while "
+        + $"it restarts. {_proxies.Error}").TrimEnd();
+
+    /// <summary>Returns the table name for an agent's data directory.</summary>
+    public static string TableOf(string data) =>
+        TablePrefix + Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(data)))[..8];
+
+    public static bool IsTableOfAgent(string table) => table.StartsWith(TablePrefix, StringComparison.Ordinal);
+
+    /// <summary>Sets the DNAT rules of one owner, such as a pod. Rewrites the table only if they changed.</summary>
+    /// <param name="range">This node's pod CIDR.</param>
+    /// <exception cref="NetlinkException">The update failed and the table is unchanged.</exception>
+    public void Set(string owner, IPNetwork range, ImmutableArray<DnatRule> forwards)
+    {
+        lock (_lock)
+        {
+            var before = _rulesByOwner.GetValueOrDefault(owner, []);
+            if (_isClosed || _applied is not null && _written == range && IsSame(before, forwards)) return;
+            if (forwards.IsEmpty) _rulesByOwner.Remove(owner);
+            else _rulesByOwner[owner] = forwards;
+            _written = null;
+            Write(range);
+            _written = range;
+        }
+    }
+
+    /// <summary>
+    /// Registers rules that were installed before the agent restarted. The existing table stays until the first
+    /// <see cref="Set"/>, so it keeps working while the API is unavailable.
+    /// </summary>
+    public void Adopt(string owner, IPNetwork range, ImmutableArray<DnatRule> forwards)
+    {
+        lock (_lock)
+        {
+            if (!forwards.IsEmpty) _rulesByOwner[owner] = forwards;
+            _written ??= range;
+            // Userspace proxies died with the previous agent, and a table written since then lacks this owner's rules.
+            if (File.Exists(_proxyMarkerFile) || _applied is not null && !forwards.IsEmpty) Write(range);
+        }
+    }
+
+    /// <summary>Sets the cluster's pod CIDRs. Traffic to them is not masqueraded.</summary>
+    /// <exception cref="NetlinkException">The update failed.</exception>
+    public void SetClusterPodCidrs(ImmutableArray<IPNetwork> ranges)
+    {
+        lock (_lock)
+        {
+            _clusterPodCidrs = ranges;
+            if (!_isClosed && _applied is not null && _written is { } range) Write(range);
+        }
+    }
+
+    /// <summary>Removes an owner's rules.</summary>
+    /// <exception cref="NetlinkException">The update failed.</exception>
+    public void Remove(string owner)
+    {
+        lock (_lock)
+        {
+            if (_rulesByOwner.Remove(owner) && !_isClosed && _written is { } range) Write(range);
+        }
+    }
+
+    /// <summary>Removes all rules. Later updates are ignored.</summary>
+    /// <exception cref="NetlinkException">The removal failed.</exception>
+    public void Clear()
+    {
+        lock (_lock)
+        {
+            _isClosed = true;
+            _proxies?.Clear();
+            if (_written is null || _proxies is not null) return;
+            using var socket = NetlinkSocket.ForNetfilter();
+            NftablesBatch.Replacing(socket, _table).Commit();
+        }
+    }
+
+    public ValueTask DisposeAsync() => _proxies?.DisposeAsync() ?? ValueTask.CompletedTask;
+
+    private void Write(IPNetwork range)
+    {
+        // If two rules claim the same port, the first wins, as with bind(2).
+        List<DnatRule> forwards = [.. _rulesByOwner.Values.SelectMany(own => own)
+            .DistinctBy(forward => (forward.Address, forward.Protocol, forward.Port))];
+        try
+        {
+            if (_proxies is null) WriteTableWithFallback(range, forwards);
+        }
+        catch (NetlinkException rejection) when (rejection.IsPermanent && !_hasNftables)
+        {
+            File.WriteAllBytes(_proxyMarkerFile, []);
+            _proxies = new(time);
+        }
+
+        _hasNftables = _proxies is null;
+        if (_hasNftables) File.Delete(_proxyMarkerFile);
+        _proxies?.Set(forwards);
+        var before = _applied ?? [];
+        _applied = forwards;
+        try
+        {
+            if (_hasNftables) UdpFlows.DeleteStale(before, forwards);
+        }
+        catch (NetlinkException rejection) when (rejection.IsPermanent)
+        {
+            // The kernel lacks ctnetlink. Stale flows then expire once their clients go idle.
+        }
+    }
+
+    private void WriteTableWithFallback(IPNetwork range, List<DnatRule> forwards)
+    {
+        try
+        {
+            WriteTable(range, forwards);
+        }
+        catch (NetlinkException rejection) when (rejection.IsNotFound && _canReject && forwards.Any(IsRejecting))
+        {
+            // The kernel lacks the nft_reject module.
+            _canReject = false;
+            WriteTable(range, forwards);
+        }
+    }
+
+    private bool IsRejecting(DnatRule forward) =>
+        _canReject && forward is { Targets.IsEmpty: true, DropsPackets: false };
+
+    private void WriteTable(IPNetwork range, List<DnatRule> forwards)
+    {
+        using var socket = NetlinkSocket.ForNetfilter();
+        var batch = NftablesBatch.Replacing(socket, _table);
+        batch.AddTable();
+        AddDnatRules(batch, [.. forwards.Where(forward => !IsRejecting(forward))]);
+        AddRejectRules(batch, [.. forwards.Where(IsRejecting)]);
+
+        // Pods must not reach sockets that listen only on the host's loopback.
+        const int rawPriority = -300;
+        batch.AddChain("guard", "filter", NetfilterHook.Prerouting, rawPriority);
+        batch.AddRule("guard", rule =>
+        {
+            rule.RequireDestination(Loopback);
+            rule.RequireNotFromLoopback();
+            rule.Drop();
+        });
+
+        // Masquerade hairpin traffic. A pod that reaches itself through a Service would otherwise reply to itself
+        // directly.
+        const int srcNatPriority = 100;
+        const int pair =
+            NftablesExpressions.AddressType << NftablesExpressions.TypeBits | NftablesExpressions.AddressType;
+        var pairs = AddressesOf(range).Select(address => (byte[])[.. address, .. address]);
+        batch.AddSet(HairpinSet, pair, 8, [.. pairs]);
+        batch.AddChain("senders", "nat", NetfilterHook.Postrouting, srcNatPriority);
+        batch.AddRule("senders", rule =>
+        {
+            rule.RequirePair(HairpinSet);
+            rule.Masquerade();
+        });
+
+        // Replies must return through this node, which did the DNAT. Replies from local pods do so anyway, so those
+        // pods see the client's address.
+        batch.AddRule("senders", rule =>
+        {
+            rule.RequireDnat();
+            foreach (var pods in _clusterPodCidrs) rule.RequireSource(pods, isIn: false);
+            rule.RequireDestination(range, isIn: false);
+            rule.Masquerade();
+        });
+
+        // With a loopback source address, the pod would reply to its own loopback.
+        batch.AddRule("senders", rule =>
+        {
+            rule.RequireDnat();
+            rule.RequireSource(Loopback);
+            rule.Masquerade();
+        });
+
+        // Hosts outside the cluster have no route to pods.
+        batch.AddRule("senders", rule =>
+        {
+            rule.RequireSource(range);
+            foreach (var pods in _clusterPodCidrs) rule.RequireDestination(pods, isIn: false);
+            rule.Masquerade();
+        });
+        batch.Commit();
+    }
+
+    private static void AddDnatRules(NftablesBatch batch, IReadOnlyList<DnatRule> forwards)
+    {
+        static string ChainOf(DnatRule forward) => string.Create(CultureInfo.InvariantCulture,
+            $"to-{forward.Address?.ToString() ?? "machine"}-{forward.Protocol}-{forward.Port}");
+        foreach (var forward in forwards)
+        {
+            var name = ChainOf(forward);
+            batch.AddChain(name);
+            if (forward is { IsSticky: true, Targets.Length: > 1 }) AddStickyTargets(batch, name, forward);
+            else AddTargets(batch, name, forward.Targets);
+        }
+
+        AddMaps(batch, "", forwards, ChainOf);
+        const int dstNatPriority = -100;
+        foreach (var (chain, hook) in (ReadOnlySpan<(string, NetfilterHook)>)
+            [("arriving", NetfilterHook.Prerouting), ("own", NetfilterHook.OwnPacket)])
+        {
+            batch.AddChain(chain, "nat", hook, dstNatPriority);
+            batch.AddRule(chain, rule => rule.DispatchByDestination(ByAddress));
+            batch.AddRule(chain, rule => rule.DispatchByPort(ByPort));
+        }
+    }
+
+    // Use filter chains, since kernels before 5.11 cannot reject in prerouting.
+    private static void AddRejectRules(NftablesBatch batch, IReadOnlyList<DnatRule> forwards)
+    {
+        if (forwards.Count == 0) return;
+        batch.AddChain(Rejecting);
+        batch.AddRule(Rejecting, rule => rule.ResetTcp());
+        batch.AddRule(Rejecting, rule => rule.Reject());
+        AddMaps(batch, $"{Rejecting}-", forwards, _ => Rejecting);
+        const int beforeFirewalls = -10;
+        foreach (var hook in (ReadOnlySpan<NetfilterHook>)[NetfilterHook.Input,
+            NetfilterHook.Forward, NetfilterHook.OwnPacket])
+        {
+            var chain = $"{Rejecting}-{hook.ToString().ToLowerInvariant()}";
+            batch.AddChain(chain, "filter", hook, beforeFirewalls);
+            batch.AddRule(chain, rule =>
+            {
+                rule.RequireNewConnection();
+                if (hook == NetfilterHook.Input) rule.DispatchByPort($"{Rejecting}-{ByPort}");
+                else rule.DispatchByDestination($"{Rejecting}-{ByAddress}");
+            });
+        }
+    }
+
+    /// <summary>Adds the two verdict maps: by address, protocol and port, and by protocol and port alone.</summary>
+    private static void AddMaps(
+        NftablesBatch batch, string prefix, IReadOnlyList<DnatRule> forwards, Func<DnatRule, string> chainOf)
+    {
+        const int port3 =
+            NftablesExpressions.ProtocolType << NftablesExpressions.TypeBits | NftablesExpressions.PortType;
+        const int address3 = NftablesExpressions.AddressType << 2 * NftablesExpressions.TypeBits | port3;
+        var elements = forwards.ToLookup(forward => forward.Address is not null, forward => ((byte[])
+        [
+            .. forward.Address?.GetAddressBytes() ?? [], forward.Protocol, 0, 0, 0,
+            (byte)(forward.Port >> 8), (byte)forward.Port, 0, 0,
+        ], chainOf(forward)));
+        batch.AddMap(prefix + ByAddress, address3, 12, [.. elements[true]]);
+        batch.AddMap(prefix + ByPort, port3, 8, [.. elements[false]]);
+    }
+
+    /// <summary>
+    /// Adds one rule per target. Each matches 1/n of the remaining connections, which spreads them evenly.
+    /// </summary>
+    private static void AddTargets(NftablesBatch batch, string chain, ImmutableArray<IPEndPoint> targets)
+    {
+        if (targets.IsEmpty) batch.AddRule(chain, rule => rule.Drop());
+        for (var i = 0; i < targets.Length; i++)
+        {
+            var (target, left) = (targets[i], targets.Length - i);
+            batch.AddRule(chain, rule =>
+            {
+                if (left > 1) rule.RequireOneIn(left);
+                rule.Dnat(target);
+            });
+        }
+    }
+
+    private static void AddStickyTargets(NftablesBatch batch, string chain, DnatRule forward)
+    {
+        foreach (var client in Enumerable.Range(0, byte.MaxValue + 1).Select(number => (byte)number))
+        {
+            batch.AddRule(chain, rule =>
+            {
+                rule.RequireSourceEnding(client);
+                rule.Dnat(forward.TargetFor(client));
+            });
+        }
+    }
+
+    private static IEnumerable<byte[]> AddressesOf(IPNetwork range)
+    {
+        // The servers never allocate larger ranges. Pods beyond this limit get no hairpin NAT.
+        const int countMax = 1 << 12;
+        var first = BinaryPrimitives.ReadUInt32BigEndian(range.BaseAddress.GetAddressBytes());
+        for (var i = 0; i < Math.Min(countMax, 1L << 32 - range.PrefixLength); i++)
+        {
+            var bytes = new byte[sizeof(uint)];
+            BinaryPrimitives.WriteUInt32BigEndian(bytes, first + (uint)i);
+            yield return bytes;
+        }
+    }
+
+    private static bool IsSame(ImmutableArray<DnatRule> left, ImmutableArray<DnatRule> right) =>
+        left.Length == right.Length && left.Zip(right).All(pair =>
+            pair.First with { Targets = default, Draining = default }
+                == pair.Second with { Targets = default, Draining = default }
+                && pair.First.Targets.SequenceEqual(pair.Second.Targets)
+                && pair.First.Draining.SequenceEqual(pair.Second.Draining));
+}

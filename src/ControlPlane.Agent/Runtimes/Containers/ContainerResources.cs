@@ -1,0 +1,42 @@
+using ControlPlane.Agent.Linux;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Quantities;
+
+namespace ControlPlane.Agent.Runtimes.Containers;
+
+/// <summary>Translates a container's requests and limits into kernel settings, by the kubelet's rules. Pure.</summary>
+internal static class ContainerResources
+{
+    private const int GuaranteedScore = -997, BestEffortScore = 1000;
+
+    /// <summary>
+    /// Returns the cgroup limits. A container without its own limit gets the one in the pod's <c>spec.resources</c>.
+    /// </summary>
+    public static CgroupLimits LimitsOf(Pod pod, Container container)
+    {
+        Quantity? Limit(string name) =>
+            Find(container.Resources?.Limits, name) ?? Find(pod.Spec.Resources?.Limits, name);
+        return CgroupLimits.Of(Limit("memory")?.Value ?? 0, Limit("cpu")?.MilliValue ?? 0,
+            Find(container.Resources?.Requests, "cpu")?.MilliValue ?? 0);
+    }
+
+    /// <summary>
+    /// Returns the <c>oom_score_adj</c>. The less memory a container requests, the sooner the OOM killer picks it.
+    /// </summary>
+    /// <param name="node">The node's resources by name.</param>
+    public static int OomScoreOf(Pod pod, Container container, IReadOnlyDictionary<string, Quantity> node)
+    {
+        if (pod.Spec.PriorityClassName == "system-node-critical" || pod.Status.QosClass == "Guaranteed")
+        {
+            return GuaranteedScore;
+        }
+
+        if (pod.Status.QosClass != "Burstable") return BestEffortScore;
+        var share = node.TryGetValue("memory", out var capacity) && capacity.Value > 0
+            ? (double)(Find(container.Resources?.Requests, "memory")?.Value ?? 0) / capacity.Value : 0;
+        return Math.Clamp(1000 - (int)(1000 * Math.Min(share, 1)), 1000 + GuaranteedScore, BestEffortScore - 1);
+    }
+
+    private static Quantity? Find(IReadOnlyDictionary<string, string>? amounts, string name) =>
+        Quantity.TryParse(amounts?.GetValueOrDefault(name) ?? "", out var amount) && !amount.IsZero ? amount : null;
+}

@@ -1,0 +1,250 @@
+using ControlPlane.Agent.Images.Registries;
+using ControlPlane.Agent.Logs;
+using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Pods.Environments;
+using ControlPlane.Agent.Runtimes.Containers;
+using ControlPlane.Agent.Runtimes.Processes;
+using ControlPlane.Api.Kinds.Pods;
+
+namespace ControlPlane.Agent.Runtimes.Cri;
+
+/// <summary>
+/// Runs every container with containerd, regardless of the pod's runtime choice (ADR 52). The agent still handles
+/// environment variables, volumes, DNS, Services and logs.
+/// </summary>
+internal sealed class OciRuntime : IHostRuntime
+{
+    // The maximum delay before a container exit or a log line is noticed.
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(200);
+
+    private static readonly TimeSpan SweepInterval = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan LastSweepTimeout = TimeSpan.FromSeconds(10);
+
+    private readonly string _data;
+    private readonly Func<HostInfo> _node;
+    private readonly HostNetworking _network;
+    private readonly TimeProvider _time;
+    private readonly CriClient _cri;
+    private readonly CriConfigs _configs;
+    private readonly CriSandboxes _sandboxes;
+    private readonly CriRuns _runs;
+    private readonly PodImages _images;
+    private readonly ContainerDependencies _dependencies;
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _working;
+    private string? _pollError;
+    private string? _sweepError;
+
+    /// <param name="socket">The path of containerd's socket, or null for the default.</param>
+    /// <param name="node">Called at every container start.</param>
+    /// <param name="network">Disposed by the runtime.</param>
+    public OciRuntime(string? socket, string data, Func<HostInfo> node, ISourceReader sources,
+        IPodEventRecorder journal,
+        HostNetworking network, TimeProvider time, long logSizeMaxBytes)
+    {
+        (_data, _node, _network, _time) = (Path.GetFullPath(data), node, network, time);
+        _cri = new(socket ?? "/run/containerd/containerd.sock");
+        _configs = new(_data);
+        _sandboxes = new(_cri, _configs, _data);
+        _runs = new(_cri, _configs, new(time, logSizeMaxBytes), time);
+        _images = new(_cri, sources, journal, time);
+        _dependencies = new(_data, sources);
+        Access = new CriContainerAccess(
+            _cri, _sandboxes, (pod, index, attempt) => _runs.IdOf(StemOf(pod, index, attempt)));
+        Directory.CreateDirectory(PodDirectory.Root(_data));
+        PinnedPaths.CleanUp(_data);
+        _working = Task.WhenAll(RepeatAsync(_runs.PollAsync, PollInterval, error => _pollError = error),
+            RepeatAsync(_sandboxes.SweepAsync, SweepInterval, error => _sweepError = error));
+    }
+
+    public string Scheme => "oci";
+
+    public IContainerAccess Access { get; }
+
+    public string Limitations => $"{_pollError ?? _sweepError} {_network.Warning}".Trim();
+
+    public async Task<PodInput> StartAsync(
+        Pod pod, int container, int attempt, Action<PodInput> report, CancellationToken cancellationToken)
+    {
+        var (specification, directory) = (pod.Spec.ContainerAt(container), DirectoryOf(pod));
+        try
+        {
+            directory.Create();
+            var image = await _images.FindAsync(pod, container);
+            var sandbox = await _sandboxes.EnsureAsync(pod, _network.PodCidr, cancellationToken);
+            var network = _sandboxes.NetworkOf(pod) is not { } made ? null : _network.Connect(
+                pod, container, made, PodNetworks.LinkTo(made.Address), isFirst: container == 0 && attempt == 0);
+            var node = network is null ? _node() : _network.AsSeenFrom(network, _node());
+            var (variables, volumes) = await _dependencies.ResolveAsync(
+                pod, specification, node, image, cancellationToken);
+            var target = await RemoveOldRunsAsync(sandbox, specification, cancellationToken);
+            var stem = directory.PrepareRun(specification.Name, attempt);
+            using var pinned = new PinnedPaths(_data);
+            var mounts = EtcFiles.AddTo(volumes, pod, directory.Etc, network, _network.NameServerFor(pod, network))
+                .Select(pinned.Pin);
+            var config = _configs.ContainerOf(pod, specification, attempt, image, variables,
+                TerminationMessages.AddMount(mounts, specification, stem), target,
+                ContainerResources.OomScoreOf(pod, specification, node.Allocatable));
+            var sandboxConfig = await _sandboxes.ConfigOfAsync(pod, cancellationToken);
+            var id = await RunAsync(
+                new() { SandboxId = sandbox, Sandbox = sandboxConfig, Config = config }, stem, cancellationToken);
+            _runs.Track(stem, id, container, attempt, WithMessage(report, pod));
+            return new PodInput.Started(container, attempt, _time.GetUtcNow(), image.Digest);
+        }
+        catch (Exception failure) when (StartFailures.Classify(failure, container, attempt) is { } response)
+        {
+            return response;
+        }
+    }
+
+    public void Signal(Pod pod, int container, int attempt, bool isKill) =>
+        _runs.Signal(StemOf(pod, container, attempt), isKill);
+
+    public void Persist(Pod pod, PodState state) => DirectoryOf(pod).Save(pod, state, Release);
+
+    public PodState? Recover(Pod pod, Action<PodInput> report)
+    {
+        var now = _time.GetUtcNow();
+        if (DirectoryOf(pod).LoadState() is not { } known) return LostRuns.Of(pod, now);
+        if (!known.IsOver) _network.AdoptPod(pod, _sandboxes.NetworkOf(pod));
+        var state = PodStateMachine.Resume(known);
+        foreach (var (index, container) in state.Containers.Index().Where(pair => pair.Item.IsAlive))
+        {
+            var attempt = container.StartCount - 1;
+            var stem = StemOf(pod, index, attempt);
+            PodInput input = LostRuns.InterruptedStart(index, attempt);
+            if (File.Exists(IdFileOf(stem)))
+            {
+                input = new PodInput.Started(index, attempt, container.StartedAt ?? now, container.ImageId);
+                _runs.Track(stem, File.ReadAllText(IdFileOf(stem)), index, attempt, WithMessage(report, pod));
+                // The previous agent may have exited before it sent the stop request.
+                if (container.TermSent || container.KillSent) _runs.Signal(stem, container.KillSent);
+            }
+
+            var starting = state.With(index, container with { Phase = ContainerPhase.Starting });
+            state = PodStateMachine.Apply(pod, starting, input, now);
+        }
+
+        return state;
+    }
+
+    public IEnumerable<Pod> PersistedPods() => PodDirectory.PodsIn(_data);
+
+    public string? AddressOf(Pod pod, string node) =>
+        pod.Spec.HostNetwork == true ? node : _sandboxes.NetworkOf(pod)?.Address.ToString();
+
+    public int? SessionOf(Pod pod, int container, int attempt) => _runs.PidOf(StemOf(pod, container, attempt));
+
+    public async Task ResizeAsync(Pod pod, int container, int attempt, CancellationToken cancellationToken)
+    {
+        if (_runs.IdOf(StemOf(pod, container, attempt)) is not { } id) return;
+
+        // An update does not change the OOM score.
+        var limits = CriConfigs.LimitsOf(pod, pod.Spec.ContainerAt(container), oomScore: 0);
+        await _cri.CallAsync(
+            _cri.Runtime.UpdateContainerResourcesAsync, new ResizeRun { Id = id, Limits = limits }, cancellationToken);
+    }
+
+    public async Task<long> UsedBytesAsync(Pod pod, int container, int attempt, CancellationToken cancellationToken)
+    {
+        var logs = DirectoryOf(pod).UsedBytes(pod.Spec.ContainerAt(container).Name);
+        if (_runs.IdOf(StemOf(pod, container, attempt)) is not { } id) return logs;
+        var stats = await _cri.CallAsync(
+            _cri.Runtime.ContainerStatsAsync, new CriName { Text = id }, cancellationToken);
+        return logs + (stats.Stats?.WritableLayer?.UsedBytes?.Value ?? 0);
+    }
+
+    public LogSource? OpenLog(Pod pod, string container, int attempt) =>
+        FileLogSource.Open(DirectoryOf(pod).Stem(container, attempt));
+
+    public void Release(Pod pod)
+    {
+        // Once this directory is gone, the next sweep removes the sandbox.
+        _network.TearDownPod(pod, DirectoryOf(pod).Network);
+        DirectoryOf(pod).UnmountVolumes(pod);
+    }
+
+    public void ReleaseAll()
+    {
+        foreach (var pod in PersistedPods()) Release(pod);
+        _network.Clear();
+    }
+
+    public void Remove(Pod pod)
+    {
+        _images.Forget(pod);
+        Release(pod);
+        DirectoryOf(pod).Delete();
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync();
+        await _working;
+        // If this fails, the sandboxes are swept when the agent next starts.
+        using var limit = new CancellationTokenSource(LastSweepTimeout, _time);
+        await _sandboxes.SweepAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _images.DisposeAsync();
+        await _network.DisposeAsync();
+        _cri.Dispose();
+        _stopping.Dispose();
+    }
+
+    /// <summary>Removes a container's earlier runs.</summary>
+    /// <returns>The ID of its target container, or null if it has none.</returns>
+    private async Task<string?> RemoveOldRunsAsync(
+        string sandbox, Container container, CancellationToken cancellationToken)
+    {
+        var ofPod = new ListRuns { Filter = new() { SandboxId = sandbox } };
+        var runs = (await _cri.CallAsync(_cri.Runtime.ListContainersAsync, ofPod, cancellationToken)).Items;
+        foreach (var run in runs.Where(run => run.Metadata.Name == container.Name))
+        {
+            await _cri.CallAsync(_cri.Runtime.RemoveContainerAsync, new CriName { Text = run.Id }, cancellationToken);
+        }
+
+        if (container.TargetContainerName is not { Length: > 0 } name) return null;
+        return runs.FirstOrDefault(run => run.Metadata.Name == name && run.State == RunState.Running)?.Id
+            ?? throw new CannotRunException($"target container {name} is not running: omit --target");
+    }
+
+    /// <returns>The ID of a container that has started, or may have.</returns>
+    private async Task<string> RunAsync(CreateRun run, string stem, CancellationToken cancellationToken)
+    {
+        var id = await _cri.CallAsync(_cri.Runtime.CreateContainerAsync, run, cancellationToken);
+        File.WriteAllBytes(stem + ".log", []);
+        File.WriteAllText(IdFileOf(stem), id.Text);
+        try
+        {
+            await _cri.CallAsync(_cri.Runtime.StartContainerAsync, id, cancellationToken);
+            return id.Text;
+        }
+        catch (CriException failure)
+        {
+            // Without a response, the container may be running and must not be started twice. The next poll finds out.
+            return failure.IsOutcomeUnknown ? id.Text : throw new CannotRunException(failure.Message);
+        }
+    }
+
+    /// <param name="onResult">Called after each round with the error message, or null on success.</param>
+    private async Task RepeatAsync(Func<CancellationToken, Task> work, TimeSpan interval, Action<string?> onResult)
+    {
+        while (!_stopping.IsCancellationRequested)
+        {
+            var round = work(_stopping.Token);
+            await round.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            onResult(round.Exception?.InnerException?.Message);
+            await Task.Delay(interval, _time, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private Action<PodInput> WithMessage(Action<PodInput> report, Pod pod) =>
+        input => report(TerminationMessages.AddTo(input, pod, DirectoryOf(pod)));
+
+    private static string IdFileOf(string stem) => stem + ".id";
+
+    private PodDirectory DirectoryOf(Pod pod) => new(_data, pod.Metadata.Uid);
+
+    private string StemOf(Pod pod, int container, int attempt) =>
+        DirectoryOf(pod).Stem(pod.Spec.ContainerAt(container).Name, attempt);
+}

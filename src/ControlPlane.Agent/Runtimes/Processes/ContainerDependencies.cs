@@ -1,0 +1,81 @@
+using ControlPlane.Agent.Images;
+using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Pods.Environments;
+using ControlPlane.Agent.Volumes;
+using ControlPlane.Api.Kinds.Pods;
+
+namespace ControlPlane.Agent.Runtimes.Processes;
+
+/// <summary>Resolves a container's environment and volumes, for any runtime.</summary>
+/// <param name="data">The absolute path of the agent's data directory.</param>
+internal sealed class ContainerDependencies(string data, ISourceReader reader)
+{
+    private readonly VolumeDirectories _volumes = new(data);
+
+    /// <summary>
+    /// Reads the objects that the container references and populates its volumes. Throws the exceptions that
+    /// <see cref="StartFailures"/> handles.
+    /// </summary>
+    /// <param name="image">Null for a host process.</param>
+    public async Task<(Dictionary<string, string> Environment, List<BindMount> Mounts)> ResolveAsync(
+        Pod pod, Container container, HostInfo node, StoredImage? image, CancellationToken cancellationToken)
+    {
+        var sources = new Dictionary<SourceName, SourceData?>();
+        var volumes = new PodVolumes(pod, new(data, pod.Metadata.Uid), image is not null || Sandbox.IsPossible);
+        var mounted = volumes.VolumesOf(container).ToList();
+        foreach (var source in
+            ContainerEnvironment.SourcesOf(container).Union(mounted.SelectMany(ProjectedFiles.SourcesOf)))
+        {
+            sources[source] = await reader.ReadAsync(pod, source, cancellationToken);
+        }
+
+        var services = await reader.ServicesAsync(pod, cancellationToken);
+        var environment = ContainerEnvironment.Build(pod, container, node, sources, services, image?.Program.Variables);
+        var paths = new Dictionary<string, string>();
+        foreach (var volume in mounted)
+        {
+            paths[volume.Name] = volume switch
+            {
+                { HostPath: { } host } => HostPaths.Prepare(volume.Name, host),
+                { EmptyDir: not null } => volumes.CreateEmptyDir(volume),
+                _ when ProjectedFiles.IsProjected(volume) => volumes.Project(volume, node, sources),
+                _ when volume.ClaimNameIn(pod.Metadata.Name) is { } claim =>
+                    await ClaimDirectoryAsync(pod, claim, node.Name, cancellationToken),
+                _ => throw new CannotRunException($"volume {volume.Name} has an unsupported type; supported types: "
+                    + "emptyDir, hostPath, configMap, secret, downwardAPI, projected, persistentVolumeClaim "
+                    + "and ephemeral"),
+            };
+        }
+
+        return (environment, volumes.Bind(container, paths, environment));
+    }
+
+    private async Task<string> ClaimDirectoryAsync(
+        Pod pod, string claim, string node, CancellationToken cancellationToken)
+    {
+        if (await reader.VolumeAsync(pod, claim, cancellationToken) is not { } volume)
+        {
+            throw new VolumePendingException($"persistentvolumeclaim \"{claim}\" is not bound yet");
+        }
+
+        if (volume.Spec.HostPath is { } host) return HostPaths.Prepare(claim, host);
+        if (volume.Spec.Local is { } local) return HostPaths.Prepare(claim, new(local.Path, "Directory"));
+        if (volume.FolderNode == node)
+        {
+            var directory = _volumes.Ensure(volume);
+            if (pod.Spec.SecurityContext is not { FsGroup: { } group } security) return directory;
+            if (security.FsGroupChangePolicy == "Always") VolumeOwnership.ApplyAlways(directory, group);
+            else VolumeOwnership.ApplyOnRootMismatch(directory, group);
+            return directory;
+        }
+
+        throw new CannotRunException(volume.FolderNode is { } other
+            ? $"persistentvolumeclaim \"{claim}\" is on node {other}, not on {node}: remove spec.nodeName"
+            : $"volume {volume.Metadata.Name} of persistentvolumeclaim \"{claim}\" has an unsupported type; "
+                + "supported are storage class local, and hostPath and local volumes");
+    }
+}
+
+/// <summary>A claim is not bound to a volume yet.</summary>
+internal sealed class VolumePendingException(string message) : Exception(message);

@@ -1,0 +1,107 @@
+using ControlPlane.Agent.Pods;
+using ControlPlane.Agent.Pods.Environments;
+using ControlPlane.Agent.Volumes;
+using ControlPlane.Api.Kinds.Pods;
+
+namespace ControlPlane.Agent.Runtimes.Processes;
+
+/// <summary>
+/// Keeps the ConfigMap, Secret, downward API and projected volumes of running pods up to date. It polls, because an
+/// agent is authorized to get the objects that its pods use but not to list or watch them.
+/// </summary>
+/// <param name="data">The absolute path of the agent's data directory.</param>
+internal sealed class VolumeRefresher(Func<IEnumerable<PodActor>> pods, string data, ISourceReader reader,
+    Func<HostInfo> node, IPodEventRecorder journal, TimeProvider time)
+{
+    private static readonly TimeSpan IntervalMin = TimeSpan.FromSeconds(2);
+
+    // Limits a node to five requests per second on average, however many objects its pods mount.
+    private static readonly TimeSpan IntervalPerRead = TimeSpan.FromMilliseconds(200);
+
+    // The errors of the previous round, so that each is recorded as an event only once.
+    private HashSet<(string Pod, string Message)> _reported = [];
+
+    /// <summary>Runs until canceled.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            for (var reads = 0; ; reads = await RefreshAsync(cancellationToken))
+            {
+                var pause = IntervalPerRead * reads;
+                await Task.Delay(pause > IntervalMin ? pause : IntervalMin, time, cancellationToken);
+            }
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            // Shutting down. The volumes keep their content.
+        }
+    }
+
+    /// <returns>The number of objects polled. Pods in the same namespace share requests.</returns>
+    private async Task<int> RefreshAsync(CancellationToken cancellationToken)
+    {
+        // Capture the versions before the first request, since a concurrent container start can write newer content.
+        var mounted = (
+            from actor in pods()
+            where actor.State is { IsOver: false }
+            let pod = actor.Pod
+            from volume in pod.Spec.Volumes.Where(ProjectedFiles.IsProjected)
+            let path = new PodDirectory(data, actor.Uid).Volume(volume.Name)
+            where Directory.Exists(path)
+            select (pod, volume, path, AtomicWriter.VersionOf(path))).ToList();
+        var fetched = new Dictionary<string, Dictionary<SourceName, SourceData?>>();
+        var errors = new HashSet<(string, string)>();
+        foreach (var (pod, volume, path, version) in mounted)
+        {
+            var podNamespace = pod.Metadata.Namespace!;
+            if (!fetched.TryGetValue(podNamespace, out var sources)) fetched[podNamespace] = sources = [];
+            try
+            {
+                var volumeLock = new PodDirectory(data, pod.Metadata.Uid).VolumeLock;
+                var files = await FilesOfAsync(pod, volume, sources, cancellationToken);
+                lock (volumeLock)
+                {
+                    if (AtomicWriter.IsCurrent(path, files)) continue;
+                }
+
+                // Read a changed object again for this pod to update its offline cache. Otherwise an outage would
+                // restore the old content.
+                files = await FilesOfAsync(pod, volume, [], cancellationToken);
+                lock (volumeLock)
+                {
+                    if (!Directory.Exists(path) || AtomicWriter.VersionOf(path) != version) continue;
+                    AtomicWriter.Write(path, files, pod.Spec.SecurityContext?.FsGroup);
+                }
+            }
+            catch (SourceUnavailableException)
+            {
+                // The API is unreachable. The next round tries again.
+                continue;
+            }
+            catch (Exception failure) when (!cancellationToken.IsCancellationRequested)
+            {
+                var error = (pod.Metadata.Uid, new VolumeMountException(volume.Name, failure.Message).Message);
+                if (errors.Add(error) && !_reported.Contains(error)) Report(pod, error.Message);
+            }
+        }
+
+        _reported = errors;
+        return fetched.Values.Sum(sources => sources.Count);
+    }
+
+    /// <param name="sources">The objects read so far. Missing ones are read and added.</param>
+    private async Task<Dictionary<string, VolumeFile>> FilesOfAsync(
+        Pod pod, Volume volume, Dictionary<SourceName, SourceData?> sources, CancellationToken cancellationToken)
+    {
+        foreach (var name in ProjectedFiles.SourcesOf(volume).Where(name => !sources.ContainsKey(name)))
+        {
+            sources[name] = await reader.ReadAsync(pod, name, cancellationToken);
+        }
+
+        return ProjectedFiles.Of(pod, volume, node(), sources);
+    }
+
+    private void Report(Pod pod, string message) => journal.RecordEvent(
+        pod, pod.Spec.InitContainers.Length, "Warning", "FailedMount", $"{message}; the volume keeps its files");
+}

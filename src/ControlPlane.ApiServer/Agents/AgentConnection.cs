@@ -1,0 +1,199 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using System.Collections.Concurrent;
+using System.Net.WebSockets;
+using System.Text.Json;
+using System.Threading.Channels;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Wire;
+using ControlPlane.ApiServer.Authentication;
+
+namespace ControlPlane.ApiServer.Agents;
+
+/// <summary>An agent's stream to this server. One task reads it, and any request can send on it.</summary>
+internal sealed class AgentConnection(WebSocket socket, AgentConnections connections, NodeScope? scope)
+{
+    // The chunks buffered for a slow log reader. Beyond that the whole stream blocks, and TCP applies backpressure to
+    // the agent.
+    private const int ChunksMax = 256;
+    private const int MessageBytesMax = 1024 * 1024;
+
+    private readonly ConcurrentDictionary<int, AgentResponse> _responses = new();
+    private readonly SemaphoreSlim _sending = new(1, 1);
+    private int _lastId;
+
+    /// <summary>Reads messages until the agent disconnects or the server stops.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            await SendAsync(new AgentStreamMessage { Settings = connections.Settings }, cancellationToken);
+            var buffer = new ArrayBufferWriter<byte>(64 * 1024);
+            while (await ReadMessageAsync(buffer, cancellationToken) is { } type)
+            {
+                if (type == WebSocketMessageType.Text)
+                {
+                    await HandleAsync(
+                        JsonSerializer.Deserialize(buffer.WrittenSpan, AgentStreamJson.Default.AgentStreamMessage),
+                        cancellationToken);
+                }
+                else await HandleBytesAsync(buffer.WrittenMemory, cancellationToken);
+                buffer.ResetWrittenCount();
+            }
+        }
+        finally
+        {
+            connections.Remove(this);
+            foreach (var log in _responses.Values)
+            {
+                log.Chunks.Writer.TryComplete(new IOException("the agent's stream has ended"));
+            }
+        }
+    }
+
+    /// <summary>Requests a log from the agent.</summary>
+    /// <param name="request">Its ID is assigned here.</param>
+    public Task<AgentResponse> OpenAsync(LogRequest request, CancellationToken cancellationToken) =>
+        SendRequestAsync(id => new() { OpenLog = request with { Id = id } }, cancellationToken);
+
+    /// <summary>Requests a <see cref="UsageReport"/> from the agent.</summary>
+    /// <param name="node">Null for all of the agent's nodes.</param>
+    public Task<AgentResponse> RequestUsageAsync(string? node, CancellationToken cancellationToken) =>
+        SendRequestAsync(id => new() { ReadUsage = new(id, node) }, cancellationToken);
+
+    /// <summary>Asks the agent to open a <see cref="PodSession"/> with this server.</summary>
+    public Task DialSessionAsync(string key, CancellationToken cancellationToken) =>
+        SendAsync(new AgentStreamMessage { DialSession = key }, cancellationToken);
+
+    private async Task<AgentResponse> SendRequestAsync(
+        Func<int, AgentStreamMessage> createRequest, CancellationToken cancellationToken)
+    {
+        var response = new AgentResponse(this, Interlocked.Increment(ref _lastId));
+        _responses[response.Id] = response;
+        await SendAsync(createRequest(response.Id), cancellationToken);
+        return response;
+    }
+
+    private async Task CloseAsync(AgentResponse log)
+    {
+        if (!_responses.TryRemove(log.Id, out _)) return;
+        try
+        {
+            await SendAsync(new AgentStreamMessage { Close = new StreamReference(log.Id) }, CancellationToken.None);
+        }
+        catch (Exception exception) when (
+            exception is WebSocketException or InvalidOperationException or OperationCanceledException)
+        {
+            // The agent has disconnected, so there is nothing to close.
+            return;
+        }
+    }
+
+    private async Task SendAsync(AgentStreamMessage message, CancellationToken cancellationToken)
+    {
+        var bytes = JsonSerializer.SerializeToUtf8Bytes(message, AgentStreamJson.Default.AgentStreamMessage);
+        // A WebSocket allows only one concurrent send.
+        await _sending.WaitAsync(cancellationToken);
+        try
+        {
+            await socket.SendAsync(bytes, WebSocketMessageType.Text, endOfMessage: true, cancellationToken);
+        }
+        finally
+        {
+            _sending.Release();
+        }
+    }
+
+    // Otherwise an agent could serve logs for another agent's pods, or send heartbeats for a dead node.
+    private void RequireOwn(IReadOnlyList<string>? nodes)
+    {
+        if (nodes is null || nodes.Any(string.IsNullOrEmpty)) throw new InvalidDataException("a node has no name");
+        if (scope is { } own && nodes.FirstOrDefault(node => !own.Covers(node)) is { } foreign)
+        {
+            throw new InvalidDataException(
+                $"this agent may not act for node {foreign}: its certificate is for {own}");
+        }
+    }
+
+    private async Task HandleAsync(AgentStreamMessage? message, CancellationToken cancellationToken)
+    {
+        if (message?.Beat is { } heartbeat)
+        {
+            RequireOwn(heartbeat.Nodes);
+            var response = connections.OnHeartbeat?.Invoke(heartbeat);
+            if (response is not null) await SendAsync(new() { Heard = response }, cancellationToken);
+        }
+
+        if (message?.Hello is { } hello)
+        {
+            RequireOwn(hello.Nodes);
+            connections.Register(this, hello.Nodes, hello.IsMore);
+        }
+
+        if (message?.End is { } end && _responses.TryRemove(end.Id, out var log))
+        {
+            var rejection = end.Status is { } status
+                ? new ApiException(new ApiStatus(status.Code, status.Reason, status.Message))
+                : null;
+            log.Chunks.Writer.TryComplete(rejection);
+        }
+    }
+
+    private async ValueTask HandleBytesAsync(ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
+    {
+        if (message.Length < 4) throw new InvalidDataException("a binary frame of an agent has no request id");
+        var id = BinaryPrimitives.ReadInt32LittleEndian(message.Span);
+        // An unknown ID means that the reader has closed and the agent has not processed that yet.
+        if (_responses.TryGetValue(id, out var log)) await log.AddAsync(message[4..].ToArray(), cancellationToken);
+    }
+
+    private async Task<WebSocketMessageType?> ReadMessageAsync(
+        ArrayBufferWriter<byte> buffer, CancellationToken cancellationToken)
+    {
+        while (true)
+        {
+            var read = await socket.ReceiveAsync(buffer.GetMemory(16 * 1024), cancellationToken);
+            if (read.MessageType == WebSocketMessageType.Close) return null;
+            buffer.Advance(read.Count);
+            if (buffer.WrittenCount > MessageBytesMax)
+            {
+                throw new InvalidDataException($"a message of an agent is larger than {MessageBytesMax} bytes");
+            }
+
+            if (read.EndOfMessage) return read.MessageType;
+        }
+    }
+
+    /// <summary>A streamed response from an agent. Disposing it cancels the request.</summary>
+    public sealed class AgentResponse(AgentConnection connection, int id) : IAsyncDisposable
+    {
+        private readonly CancellationTokenSource _closed = new();
+
+        public int Id => id;
+
+        public Channel<byte[]> Chunks { get; } = Channel.CreateBounded<byte[]>(
+            new BoundedChannelOptions(ChunksMax) { SingleReader = true, SingleWriter = true });
+
+        public async ValueTask AddAsync(byte[] chunk, CancellationToken cancellationToken)
+        {
+            if (Chunks.Writer.TryWrite(chunk)) return;
+            try
+            {
+                using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, _closed.Token);
+                await Chunks.Writer.WriteAsync(chunk, either.Token);
+            }
+            catch (Exception exception) when (exception is ChannelClosedException
+                || (exception is OperationCanceledException && !cancellationToken.IsCancellationRequested))
+            {
+                // The reader has closed, so drop the rest of the log.
+                return;
+            }
+        }
+
+        public async ValueTask DisposeAsync()
+        {
+            await _closed.CancelAsync();
+            await connection.CloseAsync(this);
+        }
+    }
+}

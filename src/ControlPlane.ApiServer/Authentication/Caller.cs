@@ -1,0 +1,30 @@
+using System.Collections.Immutable;
+
+namespace ControlPlane.ApiServer.Authentication;
+
+/// <summary>An authenticated user. REST, the hub and in-process clients share this identity.</summary>
+/// <param name="Name">Such as <c>admin</c> or <c>system:node:n1</c>.</param>
+/// <param name="Groups">Such as <c>system:masters</c>.</param>
+public sealed record Caller(string Name, ImmutableArray<string> Groups)
+{
+    public const string Masters = "system:masters";
+
+    public const string Nodes = "system:nodes";
+
+    /// <summary>The group of join token holders, who may only join as a node.</summary>
+    public const string Joining = "system:bootstrappers";
+
+    public const string Authenticated = "system:authenticated";
+
+    public const string Unauthenticated = "system:unauthenticated";
+
+    /// <summary>A caller without credentials.</summary>
+    public static readonly Caller Anonymous = new("system:anonymous", [Unauthenticated]);
+
+    /// <summary>The identity of in-process components: controllers, the scheduler and bootstrap.</summary>
+    public static readonly Caller Server = new("system:apiserver", [Masters, Authenticated]);
+
+    public bool IsAnonymous => ReferenceEquals(this, Anonymous);
+
+    public bool IsIn(string group) => Groups.Contains(group);
+}

@@ -1,0 +1,22 @@
+namespace ControlPlane.ApiServer.Authentication;
+
+/// <summary>
+/// Issues join tokens and node certificates. The executable implements it, because it holds the CA key.
+/// </summary>
+public interface INodeAuthority
+{
+    /// <summary>The path at which an agent exchanges a join token for a certificate, and later renews it.</summary>
+    const string JoinPath = "/controlplane/v1/join";
+
+    /// <summary>Returns whether a bearer token is an unexpired join token.</summary>
+    bool IsJoinToken(string secret);
+
+    /// <summary>Issues a join token, in the form that an agent takes, and returns its expiry.</summary>
+    (string Token, DateTimeOffset Expires) IssueJoinToken(TimeSpan lifetime);
+
+    /// <summary>Signs a node certificate.</summary>
+    /// <param name="scope">The nodes that the certificate is for.</param>
+    /// <param name="certificateRequestPem">A PKCS #10 request with a P-256 key. Only the key is used.</param>
+    /// <exception cref="FormatException">The request is invalid; the message gives the reason.</exception>
+    string IssueNode(NodeScope scope, string certificateRequestPem);
+}

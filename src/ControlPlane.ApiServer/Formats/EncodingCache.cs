@@ -1,0 +1,51 @@
+using System.Runtime.CompilerServices;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Wire;
+
+namespace ControlPlane.ApiServer.Formats;
+
+/// <summary>
+/// The encodings of one version of an object. Each is created on first use and shared by all watchers.
+/// </summary>
+internal sealed class EncodingCache(ResourceObject source)
+{
+    private byte[]? _protobuf;
+    private Encoded? _metadata;
+    private Encoded? _row;
+    private StrongBox<ReadOnlyMemory<byte>>? _json;
+
+    public ResourceObject Source => source;
+
+    /// <summary>The whole object as JSON.</summary>
+    public ReadOnlyMemory<byte> Json => (_json ??= new(source.Json)).Value;
+
+    /// <summary>Returns the object encoded for a watch event. For a Table, returns only the row.</summary>
+    /// <param name="now">Used for ages. A shared event shows the age at the time it was first encoded.</param>
+    public ReadOnlyMemory<byte> Get(ResponseFormat form, DateTimeOffset now)
+    {
+        if (form.Shape == ResponseShape.Table)
+        {
+            return Shared(ref _row, form, () => ObjectEncoder.TableRow(source, form, now));
+        }
+
+        if (form.Shape == ResponseShape.PartialObjectMetadata)
+        {
+            return Shared(ref _metadata, form, () => ObjectEncoder.PartialMetadata(source, form.MetaVersion));
+        }
+
+        return form.Media == MediaKind.Protobuf
+            ? _protobuf ??= ProtobufTranscoder.TryEncode(source.ToDocument()) ?? []
+            : Json;
+    }
+
+    // One slot is enough, because in practice all watchers of a kind use the same format. Format and bytes are one
+    // object, so a concurrent reader never sees a mismatched pair.
+    private static byte[] Shared(ref Encoded? slot, ResponseFormat form, Func<byte[]> encode)
+    {
+        var made = Volatile.Read(ref slot);
+        if (made is null || made.Form != form) Volatile.Write(ref slot, made = new Encoded(form, encode()));
+        return made.Bytes;
+    }
+
+    private sealed record Encoded(ResponseFormat Form, byte[] Bytes);
+}

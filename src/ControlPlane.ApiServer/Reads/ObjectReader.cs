@@ -1,0 +1,130 @@
+using System.Text;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Context;
+using ControlPlane.ApiServer.Storage;
+using ControlPlane.Store;
+using ControlPlane.Store.States;
+
+namespace ControlPlane.ApiServer.Reads;
+
+/// <summary>Serves gets and lists.</summary>
+internal sealed class ObjectReader(PipelineContext context)
+{
+    // The time a read waits for a revision that this server has not applied yet.
+    private static readonly TimeSpan FutureRevisionTimeout = TimeSpan.FromSeconds(3);
+
+    /// <exception cref="ApiException">404 if the object does not exist.</exception>
+    public async ValueTask<ResourceObject> GetAsync(
+        ResourceKey key, Freshness freshness, CancellationToken cancellationToken)
+    {
+        var view = await ViewAsync(freshness, cancellationToken);
+        var record = context.Require(view, key);
+        return StoredObjects.ToObject(key.Resource, record);
+    }
+
+    /// <exception cref="ApiException">
+    /// 410 if the revision is compacted, 504 if a future revision does not arrive in time.
+    /// </exception>
+    public async ValueTask<ListPage> ListAsync(ListRequest request, CancellationToken cancellationToken)
+    {
+        var selection = request.Selection;
+        var prefix = ObjectKeys.Prefix(selection.Resource, selection.Namespace);
+        ReadOnlyMemory<byte> start = prefix;
+        StoreView view;
+        if (request.Continue is { } text)
+        {
+            var token = ContinueToken.Decode(text);
+            view = await ViewAsync(Freshness.Exactly(token.Revision), cancellationToken, isPage: true);
+            start = Encoding.UTF8.GetBytes(Encoding.UTF8.GetString(prefix) + token.Start[1..]);
+        }
+        else
+        {
+            view = await ViewAsync(request.Freshness, cancellationToken);
+        }
+
+        if (selection.ExactName is { } name && (selection.Namespace is not null
+            || !selection.Resource.IsNamespaced) && request.Continue is null)
+        {
+            var only = context.Find(view, new ResourceKey(selection.Resource, selection.Namespace, name));
+            return new ListPage(
+                only is not null && selection.Matches(only) ? [only] : [], view.Revision.Value, null, null);
+        }
+
+        return List(view, request, prefix, start);
+    }
+
+    /// <summary>Returns a view of the store with the requested consistency.</summary>
+    public async ValueTask<StoreView> ViewAsync(
+        Freshness freshness, CancellationToken cancellationToken, bool isPage = false)
+    {
+        switch (freshness.Kind)
+        {
+            case FreshnessKind.Any:
+                return context.Store.Latest;
+            case FreshnessKind.Consistent:
+                return await context.Store.ReadAsync(cancellationToken);
+        }
+
+        var latest = await AtLeastAsync(new Revision(freshness.Revision), cancellationToken);
+        if (freshness.Kind == FreshnessKind.NotOlderThan || latest.Revision.Value == freshness.Revision) return latest;
+        return latest.At(new Revision(freshness.Revision)) ?? throw ApiErrors.Expired(isPage
+            ? "The provided continue parameter is too old to display a consistent list result. Start a new list"
+                + " without the continue parameter."
+            : $"The resourceVersion for the provided list is too old: {freshness.Revision} ({latest.Floor})");
+    }
+
+    private ListPage List(StoreView view, ListRequest request, byte[] prefix, ReadOnlyMemory<byte> start)
+    {
+        ReadOnlyMemory<byte> end = ObjectKeys.EndOf(prefix);
+        var selection = request.Selection;
+        var countMax = request.CountMax is > 0 and { } limit ? (int)Math.Min(limit, int.MaxValue) : int.MaxValue;
+        var records = new List<Record>();
+        var damagedCount = 0;
+        foreach (var found in view.Range(start, end))
+        {
+            if (context.Values.Check(selection.Resource, found) is not { } record)
+            {
+                damagedCount++;
+                continue;
+            }
+
+            if (!selection.Matches(record)) continue;
+            if (records.Count == countMax)
+            {
+                // There is another match, so there is a next page. It starts just after the last returned key.
+                var last = records[^1].Key;
+                var next = Encoding.UTF8.GetString(last.Span[prefix.Length..]) + '\0';
+                long? remaining = selection.IsEverything ? view.Count(record.Key, end) : null;
+                return new ListPage(
+                    records, view.Revision.Value, new ContinueToken(view.Revision.Value, "/" + next).Encode(),
+                    remaining, damagedCount);
+            }
+
+            records.Add(record);
+        }
+
+        return new ListPage(records, view.Revision.Value, null, null, damagedCount);
+    }
+
+    private async ValueTask<StoreView> AtLeastAsync(Revision revision, CancellationToken cancellationToken)
+    {
+        var view = context.Store.Latest;
+        if (view.Revision >= revision) return view;
+        view = await context.Store.ReadAsync(cancellationToken);
+        if (view.Revision >= revision) return view;
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        using var timer = context.Time.CreateTimer(
+            static state => ((CancellationTokenSource)state!).Cancel(), timeout, FutureRevisionTimeout,
+            Timeout.InfiniteTimeSpan);
+        try
+        {
+            await context.Store.WaitForChangeAsync(new Revision(revision.Value - 1), timeout.Token);
+            return context.Store.Latest;
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw ApiErrors.FutureRevision(revision.Value, view.Revision.Value);
+        }
+    }
+}

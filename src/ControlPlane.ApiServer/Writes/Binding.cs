@@ -1,0 +1,114 @@
+using System.Buffers;
+using System.Collections.Immutable;
+using System.Text;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Admission;
+using ControlPlane.ApiServer.Context;
+using ControlPlane.ApiServer.Storage;
+using ControlPlane.Store.Commands;
+using ControlPlane.Store.States;
+
+namespace ControlPlane.ApiServer.Writes;
+
+/// <summary>
+/// Binds a pod to a node. A scheduling round commits as one log entry, with a separate comparison for each pod.
+/// </summary>
+internal sealed class Binding(PipelineContext context, PodBinding binding, bool isDryRun) : Write([])
+{
+    // None of these needs escaping in JSON.
+    private static readonly SearchValues<char> NameCharacters =
+        SearchValues.Create("abcdefghijklmnopqrstuvwxyz0123456789-.");
+
+    public override ApiException ConflictError() => ApiErrors.StaleConflict(Pod.Resource, binding.Name);
+
+    protected override Transaction? BuildTransaction(StoreView view)
+    {
+        var record = context.Require(view, new(Pod.Resource, binding.Namespace, binding.Name));
+        if (!isDryRun && Splice(record.Value.Span) is { } bound)
+        {
+            return Transaction.PutIf(record.Key, record.Modified, bound);
+        }
+
+        var pod = StoredObjects.ToDocument(record);
+        var metadata = pod.Metadata();
+        if (binding.Uid.Length > 0 && binding.Uid != metadata.Text("uid"))
+        {
+            throw Conflict($"the UID in the precondition ({binding.Uid}) does not match the UID in record"
+                + $" ({metadata.Text("uid")})."
+                + " The object might have been deleted and then recreated");
+        }
+
+        if (metadata["deletionTimestamp"] is not null)
+        {
+            throw Conflict($"pod {binding.Name} is being deleted, cannot be assigned to a host");
+        }
+
+        if (pod["spec"] is not JsonObject spec) throw ApiErrors.Internal($"pod {binding.Name} has no spec");
+        if (spec.Text("nodeName") is { Length: > 0 } node)
+        {
+            throw Conflict($"pod {binding.Name} is already assigned to node \"{node}\"");
+        }
+
+        if (binding.NodeName.Length == 0)
+        {
+            var errors = new FieldErrors();
+            errors.Required("target.name");
+            throw ApiErrors.Invalid(new GroupVersionKind("", "v1", "Binding"), binding.Name, errors);
+        }
+
+        spec["nodeName"] = binding.NodeName;
+        foreach (var (name, value) in binding.Annotations ?? ImmutableDictionary<string, string>.Empty)
+        {
+            metadata.ObjectOrNew("annotations")[name] = value;
+        }
+
+        pod.SetCondition(new JsonObject
+        {
+            ["type"] = "PodScheduled",
+            ["status"] = "True",
+            ["lastProbeTime"] = null,
+            ["lastTransitionTime"] = Timestamps.Format(context.Now),
+        });
+        var claims = ClaimPlacement.Assign(view, pod, binding.NodeName);
+        var stored = WriteSteps.Encode(pod, Pod.Resource);
+        return isDryRun ? null : Transaction.PutIf(record.Key, record.Modified, stored).With(claims);
+    }
+
+    /// <summary>
+    /// The fast path: inserts the node name and the condition into the stored bytes without parsing them.
+    /// </summary>
+    /// <returns>Null if the pod needs the general path or the binding might be rejected.</returns>
+    private byte[]? Splice(ReadOnlySpan<byte> pod)
+    {
+        var isPlain = binding is { Annotations: null, NodeName.Length: > 0 }
+            && !binding.NodeName.AsSpan().ContainsAnyExcept(NameCharacters)
+            && pod.Length + binding.NodeName.Length < WriteSteps.SplicedSizeMax
+            && pod.IndexOf("nodeName\":"u8) < 0 && pod.IndexOf("conditions"u8) < 0
+            && pod.IndexOf("deletionTimestamp"u8) < 0 && pod.IndexOf("persistentVolumeClaim"u8) < 0
+            && pod.IndexOf("volumeClaimTemplate"u8) < 0;
+        if (!isPlain || StoredMetadata.Uid(pod) != binding.Uid) return null;
+        var spec = JsonSearch.Find(pod, "spec"u8);
+        var status = JsonSearch.FindBehind(pod, spec, "status"u8);
+        if (!spec.StartsWith("{\""u8) || !status.StartsWith("{\""u8)) return null;
+        var (inSpec, inStatus) = (JsonSearch.EndOf(pod, spec) - 1, JsonSearch.EndOf(pod, status) - 1);
+        if (inStatus < inSpec) return null;
+        var node = $",\"nodeName\":\"{binding.NodeName}\"";
+        var condition = ""","conditions":[{"type":"PodScheduled","status":"True","lastProbeTime":null,"""
+            + $"\"lastTransitionTime\":\"{Timestamps.Format(context.Now)}\"}}]";
+        // Both strings are ASCII.
+        var bound = new byte[pod.Length + node.Length + condition.Length];
+        pod[..inSpec].CopyTo(bound);
+        Encoding.ASCII.GetBytes(node, bound.AsSpan(inSpec));
+        pod[inSpec..inStatus].CopyTo(bound.AsSpan(inSpec + node.Length));
+        Encoding.ASCII.GetBytes(condition, bound.AsSpan(inStatus + node.Length));
+        pod[inStatus..].CopyTo(bound.AsSpan(inStatus + node.Length + condition.Length));
+        return bound;
+    }
+
+    private ApiException Conflict(string detail) => ApiErrors.Conflict(Pod.Resource, binding.Name, detail);
+}

@@ -1,0 +1,169 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Rules;
+using ControlPlane.ApiServer.Admission;
+using ControlPlane.ApiServer.Context;
+using ControlPlane.ApiServer.Storage;
+using ControlPlane.Store;
+using ControlPlane.Store.Commands;
+using ControlPlane.Store.States;
+
+namespace ControlPlane.ApiServer.Writes;
+
+/// <param name="Object">The deleted or terminating object.</param>
+/// <param name="IsGone">False if finalizers or a grace period delay its removal.</param>
+internal readonly record struct DeleteResult(ResourceObject Object, bool IsGone);
+
+/// <summary>
+/// Deletes an object, or sets its deletionTimestamp if finalizers or a grace period delay its removal.
+/// </summary>
+internal class Deletion(
+    PipelineContext context, ResourceKey key, DeleteRequest request) : Write(request.Warnings)
+{
+    private const string ForegroundFinalizer = "foregroundDeletion";
+    private const string OrphanFinalizer = "orphan";
+
+    private readonly KindRules _rules = KindTable.RulesOf(key.Resource);
+
+    private Record? _record;
+    private JsonObject _document = [];
+    private bool _isGone;
+
+    protected PipelineContext Context => context;
+
+    protected ResourceKey Key => key;
+
+    public DeleteResult Result
+    {
+        get
+        {
+            var revision = Revision > 0 ? Revision : _record!.Modified.Value;
+            return new DeleteResult(
+                WriteSteps.ToObject(_document, WriteSteps.Encode(_document, key.Resource), key.Resource).At(revision),
+                _isGone);
+        }
+    }
+
+    /// <summary>Returns whether an object is terminating and has no finalizers or grace period left.</summary>
+    public static bool IsGone(JsonObject document, ResourceDescriptor resource)
+    {
+        var metadata = document.Metadata();
+        if (metadata["deletionTimestamp"] is null || metadata.Texts("finalizers").Count > 0) return false;
+        return !KindTable.RulesOf(resource).IsHeld(document);
+    }
+
+    public override ApiException ConflictError() => ApiErrors.StaleConflict(key.Resource, key.Name);
+
+    protected override Transaction? BuildTransaction(StoreView view)
+    {
+        _rules.AdmitDeletion(key);
+        if (request.Propagation is null && _rules.DeletionWarning is { } warning) request.Warnings.Add(warning);
+        _record = view.Get(ObjectKeys.Of(key)) ?? throw ApiErrors.NotFound(key.Resource, key.Name);
+        _document = context.Values.Check(key.Resource, _record) is { } whole
+            ? StoredObjects.ToDocument(whole)
+            : Placeholder();
+        RequirePreconditions();
+        var isLeaving = Admit(view, _record, _document);
+        _isGone = isLeaving && MarkTerminating();
+        if (request.DryRun) return null;
+        if (_isGone)
+        {
+            var charges = QuotaAdmission.Charge(context.Values, view, key.Resource, key.Namespace, _document, null);
+            LockKey = charges.Count > 0 ? key.Namespace : null;
+            return Transaction.DeleteIf(_record.Key, _record.Modified).With(charges);
+        }
+
+        var stored = WriteSteps.Encode(_document, key.Resource);
+        return stored.AsSpan().SequenceEqual(_record.Value.Span)
+            ? null
+            : Transaction.PutIf(_record.Key, _record.Modified, stored);
+    }
+
+    /// <summary>Admits the delete before the object is marked as terminating. May modify the document.</summary>
+    /// <returns>False to store the changes without deleting the object.</returns>
+    /// <exception cref="ApiException">The delete is rejected.</exception>
+    protected virtual bool Admit(StoreView view, Record record, JsonObject document) => true;
+
+    // A placeholder for a corrupt value, so that the object can still be deleted.
+    private JsonObject Placeholder()
+    {
+        var metadata = new JsonObject { ["name"] = key.Name };
+        if (key.Namespace is not null) metadata["namespace"] = key.Namespace;
+        return new JsonObject
+        {
+            ["apiVersion"] = key.Resource.Kind.ApiVersion,
+            ["kind"] = key.Resource.Kind.Kind,
+            ["metadata"] = metadata,
+        };
+    }
+
+    private void RequirePreconditions()
+    {
+        var uid = _document.Metadata().Text("uid");
+        if (request.Uid is { } expectedUid && expectedUid != uid)
+        {
+            throw ApiErrors.PreconditionFailed(key.Resource.Kind, key.Name,
+                $"the UID in the precondition ({expectedUid}) does not match the UID in record ({uid}). The object"
+                    + " might have been deleted and then recreated");
+        }
+
+        if (request.ResourceVersion is not { } version || version == _record!.Modified.ToString()) return;
+        throw ApiErrors.PreconditionFailed(
+            key.Resource.Kind, key.Name, $"the ResourceVersion in the precondition ({version})"
+            + $" does not match the ResourceVersion in record ({_record.Modified}). The object might have"
+                + " been modified");
+    }
+
+    // Marks the document as terminating. Returns true if it can be removed now.
+    private bool MarkTerminating()
+    {
+        var metadata = _document.Metadata();
+        SetPropagationFinalizers(metadata);
+        var grace = _rules.GraceSecondsOf(_document, request.GracePeriodSeconds);
+        if (metadata["deletionTimestamp"] is null)
+        {
+            metadata["deletionTimestamp"] = Timestamps.Format(Saturating.Add(
+                context.Now, Saturating.Seconds(grace)));
+            _rules.MarkDeleted(_document, grace);
+            if (metadata.Number("generation") is > 0 and { } generation) metadata["generation"] = generation + 1;
+        }
+        else if (metadata.Number("deletionGracePeriodSeconds") is { } previous && grace < previous)
+        {
+            // The grace period can be shortened but not extended.
+            metadata.TryGetTime(out var marked, "deletionTimestamp");
+            metadata["deletionTimestamp"] = Timestamps.Format(Saturating.Add(
+                marked, Saturating.Seconds(grace - previous)));
+            metadata["deletionGracePeriodSeconds"] = grace;
+        }
+
+        return IsGone(_document, key.Resource);
+    }
+
+    private void SetPropagationFinalizers(JsonObject metadata)
+    {
+        var finalizers = metadata.Texts("finalizers");
+        // Without an explicit policy, keep the one from an earlier delete.
+        if (request.Propagation is null && (finalizers.Contains(ForegroundFinalizer)
+            || finalizers.Contains(OrphanFinalizer)))
+        {
+            return;
+        }
+
+        var propagation = request.Propagation
+            ?? (_rules.LeavesDependents ? DeletePropagation.Orphan : DeletePropagation.Background);
+        var wanted = propagation switch
+        {
+            DeletePropagation.Foreground => ForegroundFinalizer,
+            DeletePropagation.Orphan => OrphanFinalizer,
+            _ => null,
+        };
+        finalizers.RemoveAll(finalizer => finalizer is ForegroundFinalizer or OrphanFinalizer && finalizer != wanted);
+        if (wanted is not null && !finalizers.Contains(wanted)) finalizers.Add(wanted);
+        metadata.SetTexts("finalizers", finalizers);
+    }
+}

@@ -1,0 +1,149 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.PodDisruptionBudgets;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
+using ControlPlane.ApiServer.Context;
+using ControlPlane.ApiServer.Storage;
+using ControlPlane.Store;
+using ControlPlane.Store.Commands;
+using ControlPlane.Store.States;
+
+namespace ControlPlane.ApiServer.Writes;
+
+/// <summary>
+/// Deletes a pod unless that violates its disruption budget or it is a workload's only replica. The pod and the budget
+/// change in one revision, so concurrent evictions cannot both use the last allowed disruption.
+/// </summary>
+internal sealed class Eviction(
+    PipelineContext context, ResourceKey key, DeleteRequest request) : Deletion(context, key, request)
+{
+    // Bounds the size of status.disruptedPods. Further evictions wait for the disruption controller.
+    private const int DisruptedPodsMax = 2000;
+
+    private Replacement? _budget;
+
+    /// <summary>Whether the eviction was recorded but postponed until a replacement is running.</summary>
+    public bool IsPostponed { get; private set; }
+
+    // kubectl drain retries after 429 but gives up after 409.
+    public override ApiException ConflictError() => ApiErrors.TooManyRequests(
+        $"pod {Key.Name} was not evicted: its disruption budget is being modified concurrently; try again", 1);
+
+    protected override Transaction? BuildTransaction(StoreView view)
+    {
+        (_budget, IsPostponed) = (null, false);
+        var deletion = base.BuildTransaction(view);
+        if (_budget is not { } budget) return deletion;
+        // Serialize evictions that share a budget, since they would conflict.
+        LockKey ??= Key.Namespace;
+        return deletion?.With([budget]);
+    }
+
+    protected override bool Admit(StoreView view, Record record, JsonObject pod)
+    {
+        // Evicting a terminated, pending or terminating pod is not a disruption.
+        if (pod.Metadata()["deletionTimestamp"] is not null) return true;
+        var phase = pod.Object("status").Text("phase");
+        if (phase is "Succeeded" or "Failed" or "Pending" or "") return true;
+        if (NeedsReplacementFirst(view, StoredObjects.ToObject(Pod.Resource, record).As<Pod>()))
+        {
+            IsPostponed = true;
+            pod.SetCondition(new JsonObject
+            {
+                ["type"] = PostponedEviction.Condition,
+                ["status"] = "True",
+                ["lastTransitionTime"] = Timestamps.Format(Context.Now),
+                ["reason"] = "ReplacementFirst",
+                ["message"] = "Eviction API: a replacement starts before this pod is evicted",
+            });
+            return false;
+        }
+
+        if (BudgetOf(view, record) is var (found, budget) && !IsExempt(budget, pod)) Charge(found, budget, pod);
+
+        pod.SetCondition(new JsonObject
+        {
+            ["type"] = "DisruptionTarget",
+            ["status"] = "True",
+            ["lastProbeTime"] = null,
+            ["lastTransitionTime"] = Timestamps.Format(Context.Now),
+            ["reason"] = "EvictionByEvictionAPI",
+            ["message"] = "Eviction API: evicting",
+        });
+        return true;
+    }
+
+    // Returns whether a replacement must start first.
+    private bool NeedsReplacementFirst(StoreView view, Pod pod)
+    {
+        var only = new OnlyReplica(Context, view);
+        if (!only.Is(pod) || PostponedEviction.IsOverdue(pod, Context.Now)) return false;
+        if (PostponedEviction.TimeLeft(pod, Context.Now) is null) return true;
+        if (only.HasUnschedulableReplacement(pod)) return false;
+        throw ApiErrors.OnlyReplica(pod.Metadata.Name);
+    }
+
+    private (Record Record, PodDisruptionBudget Budget)? BudgetOf(StoreView view, Record pod)
+    {
+        var labels = StoredMetadata.Labels(pod.Value.Span);
+        var covering = Context.Values.All<PodDisruptionBudget>(view, Key.Namespace)
+            .Where(found => found.Object.Covers(labels)).Take(2).ToList();
+        if (covering.Count > 1) throw ApiErrors.SeveralBudgets();
+        return covering.Count == 0 ? null : covering[0];
+    }
+
+    // An unready pod serves no traffic. It can be evicted if the budget's policy allows it or enough other pods are
+    // healthy.
+    private static bool IsExempt(PodDisruptionBudget budget, JsonObject pod)
+    {
+        var conditions = pod.Object("status")?["conditions"] as JsonArray ?? [];
+        var isReady = conditions.OfType<JsonObject>()
+            .Any(condition => condition.Text("type") == "Ready" && condition.Text("status") == "True");
+        if (isReady) return false;
+        if (budget.Spec.UnhealthyPodEvictionPolicy == "AlwaysAllow") return true;
+        return budget.Status.DesiredHealthy > 0 && budget.Status.CurrentHealthy >= budget.Status.DesiredHealthy;
+    }
+
+    private void Charge(Record record, PodDisruptionBudget budget, JsonObject pod)
+    {
+        var (name, status) = (budget.Metadata.Name, budget.Status);
+        if (status.ObservedGeneration < budget.Metadata.Generation || status.DisruptedPods?.Count >= DisruptedPodsMax)
+        {
+            throw ApiErrors.DisruptionBudget($"The disruption budget {name} is still being processed by the server.");
+        }
+
+        if (status.DisruptionsAllowed <= 0)
+        {
+            throw ApiErrors.DisruptionBudget(
+                $"The disruption budget {name} needs {status.DesiredHealthy} healthy pods and has"
+                    + $" {status.CurrentHealthy} currently");
+        }
+
+        var now = Timestamps.Format(Context.Now);
+        var document = StoredObjects.ToDocument(record);
+        var left = document.Object("status")!;
+        left["disruptionsAllowed"] = status.DisruptionsAllowed - 1;
+        if (left["disruptedPods"] is not JsonObject disrupted) left["disruptedPods"] = disrupted = [];
+
+        // Always later than the pod's creation, even with clock skew, so that the controller can distinguish it from a
+        // newer pod with the same name.
+        _ = Timestamps.TryParse(pod.Metadata().Text("creationTimestamp"), out var created);
+        disrupted[Key.Name] = created.AddSeconds(1) > Context.Now ? Timestamps.Format(created.AddSeconds(1)) : now;
+        if (status.DisruptionsAllowed == 1)
+        {
+            document.SetCondition(new JsonObject
+            {
+                ["type"] = "DisruptionAllowed",
+                ["status"] = "False",
+                ["observedGeneration"] = status.ObservedGeneration,
+                ["lastTransitionTime"] = now,
+                ["reason"] = "InsufficientPods",
+                ["message"] = "",
+            });
+        }
+
+        _budget = new Replacement(record, WriteSteps.Encode(document, PodDisruptionBudget.Resource));
+    }
+}

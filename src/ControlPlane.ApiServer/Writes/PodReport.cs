@@ -1,0 +1,66 @@
+using System.Runtime.InteropServices;
+using System.Text.Json;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Patches;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Schemas;
+using ControlPlane.ApiServer.Authentication;
+using ControlPlane.ApiServer.Authorization;
+using ControlPlane.ApiServer.Context;
+using ControlPlane.ApiServer.Storage;
+using ControlPlane.Store.Commands;
+using ControlPlane.Store.States;
+
+namespace ControlPlane.ApiServer.Writes;
+
+/// <summary>A pod status patch that is committed in a batch. It is validated like any other patch.</summary>
+/// <param name="patch">A JSON object without duplicate keys.</param>
+internal sealed class PodReport(PipelineContext context, ResourceKey pod, JsonElement patch, Caller caller) : Write([])
+{
+    public override ApiException ConflictError() => ApiErrors.StaleConflict(pod.Resource, pod.Name);
+
+    protected override Transaction? BuildTransaction(StoreView view)
+    {
+        var record = context.Require(view, pod);
+        if (NodeScope.Of(caller) is { } scope) NodeRestriction.CheckBound(scope, pod, record);
+        if (Splice(record.Value) is { } stored)
+        {
+            return record.Value.Span.SequenceEqual(stored)
+                ? null
+                : Transaction.PutIf(record.Key, record.Modified, stored);
+        }
+
+        var request = new WriteRequest(caller, FieldValidation.Strict, DryRun: false, []);
+        var document = DocumentReader.ParsePatch(JsonMarshal.GetRawUtf8Value(patch));
+        var update = Update.Of(context, pod, "status", PatchKind.StrategicMerge, document, request);
+        var command = update.Prepare(view);
+
+        // A pod that terminates changes its namespace's quota usage. That write needs the lock, so the agent must
+        // resend it separately.
+        Rejection = update.LockKey is null ? update.Rejection : ConflictError();
+        return Rejection is null ? command : null;
+    }
+
+    /// <summary>The fast path: merges a patch of only the UID and a plain status into the stored bytes.</summary>
+    /// <returns>
+    /// Null for other patches, for terminated or terminating pods, and if the patch might be rejected.
+    /// </returns>
+    private byte[]? Splice(ReadOnlyMemory<byte> stored)
+    {
+        var isPlain = patch.GetPropertyCount() == 2
+            && patch.TryGetProperty("metadata"u8, out var metadata)
+            && metadata.TextOrNull("uid") == StoredMetadata.Uid(stored.Span) && metadata.GetPropertyCount() == 1;
+        if (!isPlain || !patch.TryGetProperty("status"u8, out var status)) return null;
+        var sent = JsonMarshal.GetRawUtf8Value(status);
+        if (!PodStatusValidation.IsValidPatch(status)) return null;
+        return stored.Length + sent.Length < WriteSteps.SplicedSizeMax && sent.IndexOf("qosClass"u8) < 0
+            && !MayHaveEnded(sent) && !MayHaveEnded(stored.Span) && stored.Span.IndexOf("deletionTimestamp"u8) < 0
+            ? PlainStatusMerge.TryApply(pod.Resource, stored, status)
+            : null;
+    }
+
+    private static bool MayHaveEnded(ReadOnlySpan<byte> json) =>
+        json.IndexOf("\"Succeeded\""u8) >= 0 || json.IndexOf("\"Failed\""u8) >= 0;
+}

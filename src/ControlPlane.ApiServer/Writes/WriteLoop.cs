@@ -1,0 +1,109 @@
+using ControlPlane.Api.Errors;
+using ControlPlane.ApiServer.Context;
+using ControlPlane.Store.Commands;
+
+namespace ControlPlane.ApiServer.Writes;
+
+/// <summary>
+/// The optimistic concurrency loop for all writes: prepare against a view, propose on the condition that what was read
+/// is unchanged, and retry on conflict. The first attempt uses this server's possibly stale state, so a rejection or a
+/// no-op counts only after a linearizable read confirms it.
+/// </summary>
+internal static class WriteLoop
+{
+    // Enough to delete an object that a controller updates a thousand times per second.
+    private const int AttemptsMax = 200;
+
+    /// <summary>Completes when the write is committed or turns out to be a no-op.</summary>
+    /// <exception cref="ApiException">The write was rejected.</exception>
+    public static async Task ExecuteAsync(
+        this PipelineContext context, Write write, CancellationToken cancellationToken)
+    {
+        await context.ExecuteAsync([write], cancellationToken);
+        if (write.Rejection is { } rejection) throw rejection;
+    }
+
+    /// <summary>
+    /// Executes several writes in one log entry, each with its own comparisons. Each write records its own outcome.
+    /// </summary>
+    public static async Task ExecuteAsync(
+        this PipelineContext context, IReadOnlyList<Write> writes, CancellationToken cancellationToken)
+    {
+        var view = context.Store.Latest;
+        SemaphoreSlim? heldLock = null;
+        try
+        {
+            for (var attempt = 1; ; attempt++)
+            {
+                var proposed = new List<(Write Write, Transaction Command)>(writes.Count);
+                var open = new List<Write>();
+                foreach (var write in writes)
+                {
+                    if (write.Prepare(view) is { } command) proposed.Add((write, command));
+                    else if (attempt == 1) open.Add(write);
+                }
+
+                // Only single writes take a lock.
+                if (heldLock is null && proposed is [({ LockKey: { } name }, _)])
+                {
+                    heldLock = await context.Locks.AcquireAsync(name, cancellationToken);
+                    // The previous lock holder changed the quotas, so prepare again. This does not count as an attempt.
+                    view = context.Store.Latest;
+                    attempt--;
+                    continue;
+                }
+
+                var unconfirmedCount = open.Count;
+                if (proposed.Count > 0) await context.ProposeAsync(proposed, open, cancellationToken);
+                if (attempt == AttemptsMax)
+                {
+                    foreach (var write in open) write.Rejection = write.ConflictError();
+                    return;
+                }
+
+                if (open.Count == 0) return;
+                var newest = await context.Store.ReadAsync(cancellationToken);
+                if (open.Count == unconfirmedCount && ReferenceEquals(newest, view)) return;
+                (view, writes) = (newest, open);
+            }
+        }
+        finally
+        {
+            heldLock?.Release();
+        }
+    }
+
+    /// <param name="conflicted">Receives the writes whose comparisons failed.</param>
+    private static async Task ProposeAsync(
+        this PipelineContext context,
+        List<(Write Write, Transaction Command)> proposed,
+        List<Write> conflicted,
+        CancellationToken cancellationToken)
+    {
+        foreach (var (_, transaction) in proposed)
+        {
+            // The first operation is on the object itself.
+            if (transaction.Success is not [Operation.Put put, ..]) continue;
+            context.Values.NoteWritten(put.Key.Span, put.Value.Span);
+        }
+
+        if (proposed is [var (only, command)])
+        {
+            RecordOutcome(only, only.IsRenewal
+                ? await context.ProposeRenewalAsync(command, cancellationToken)
+                : await context.ProposeAsync<TransactionResult>(command, cancellationToken));
+            return;
+        }
+
+        var batch = new Batch([.. proposed.Select(one => one.Command)]);
+        var results = (await context.ProposeAsync<BatchResult>(batch, cancellationToken)).Transactions;
+        for (var i = 0; i < proposed.Count; i++) RecordOutcome(proposed[i].Write, results[i]);
+
+        void RecordOutcome(Write write, Result result)
+        {
+            if (result is RejectedResult rejected) write.Rejection = Proposals.ErrorFor(rejected);
+            else if (result is TransactionResult { Succeeded: true } stored) write.Revision = stored.Revision.Value;
+            else conflicted.Add(write);
+        }
+    }
+}

@@ -1,0 +1,17 @@
+using ControlPlane.Api.Schemas;
+using ControlPlane.ApiServer.Authentication;
+
+namespace ControlPlane.ApiServer.Writes;
+
+/// <summary>The caller and options of a write.</summary>
+/// <param name="DryRun">Validate and respond, but do not store.</param>
+/// <param name="Warnings">Receives the messages for <c>Warning</c> headers.</param>
+public sealed record WriteRequest(
+    Caller Caller, FieldValidation Validation, bool DryRun, List<string> Warnings, string? FieldManager = null)
+{
+    /// <summary>The paths of duplicate keys in the body.</summary>
+    public IReadOnlyList<string> DuplicateKeys { get; init; } = [];
+
+    /// <summary>The resourceVersion that a new object's controlling owner must still have, or null for any.</summary>
+    public long? OwnerVersion { get; init; }
+}

@@ -1,0 +1,290 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Definitions;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Rules;
+using ControlPlane.Api.Schemas;
+using ControlPlane.Api.Views;
+using ControlPlane.ApiServer.Admission;
+using ControlPlane.ApiServer.Context;
+using ControlPlane.ApiServer.Definitions;
+using ControlPlane.ApiServer.Storage;
+using ControlPlane.Store.States;
+
+namespace ControlPlane.ApiServer.Writes;
+
+/// <summary>
+/// The ordered steps that every document goes through before it is stored. Any step can reject it with an
+/// <see cref="ApiException"/>.
+/// </summary>
+internal static class WriteSteps
+{
+    /// <summary>
+    /// The largest object that a fast path handles. Larger ones take the general path, which enforces the size limit.
+    /// </summary>
+    public const int SplicedSizeMax = 256 * 1024;
+
+    // etcd's limit, so that data can move between our store and etcd.
+    private const int StoredSizeMax = 1536 * 1024;
+
+    // With 27^5 suffixes, a few attempts are enough to find a free name.
+    private const int GeneratedNamesMax = 8;
+
+    /// <returns>The bytes to store.</returns>
+    public static byte[] Run(PipelineContext context, Draft draft, StoreView view)
+    {
+        DocumentReader.RequireKind(draft.Document, draft.Resource.Kind);
+        RequireMatchingName(draft);
+        Clean(draft);
+        Default(context, draft, view);
+        Admit(context, draft, view);
+        Prepare(context, draft);
+        Validate(draft);
+        Allow(context, draft, view);
+        Warn(draft, view);
+        return Encode(draft.Document, draft.Resource);
+    }
+
+    /// <summary>Encodes a document for storage.</summary>
+    /// <exception cref="ApiException">413 if the object is too large.</exception>
+    public static byte[] Encode(JsonObject document, ResourceDescriptor resource)
+    {
+        var bytes = VersionConversion.Encode(document, resource);
+        if (bytes.Length <= StoredSizeMax) return bytes;
+        throw ApiErrors.TooLarge($"{resource.Kind.Kind} \"{document.Metadata().Text("name")}\" is too large:"
+            + $" {bytes.Length} bytes as stored, the limit is {StoredSizeMax}; split it up, or keep bulk"
+                + " data elsewhere");
+    }
+
+    /// <summary>
+    /// Creates a write's result, without a revision yet. A write holds this while it waits for the commit, because the
+    /// parsed document is much larger.
+    /// </summary>
+    public static ResourceObject ToObject(JsonObject document, byte[] stored, ResourceDescriptor resource)
+    {
+        var metadata = document.Metadata();
+        if (VersionConversion.NeedsConversion(resource)) stored = StoredForm.Encode(document);
+        var @namespace = resource.IsNamespaced ? metadata.Text("namespace") : null;
+        return new ResourceObject(resource, @namespace, metadata.Text("name"), metadata.Text("uid"), 0, stored);
+    }
+
+    /// <summary>Returns the result with its revision.</summary>
+    /// <param name="revision">0 for a dry-run create, which has none.</param>
+    public static ResourceObject At(this ResourceObject result, long revision) =>
+        revision > 0 ? ResourceObject.FromStored(result.Key, result.Uid, revision, result.Content) : result;
+
+    // The document's namespace and name must match the request's.
+    private static void RequireMatchingName(Draft draft)
+    {
+        var metadata = draft.Document.Metadata();
+        if (!draft.Resource.IsNamespaced)
+        {
+            metadata.Remove("namespace");
+        }
+        else
+        {
+            if (metadata.Text("namespace") is { Length: > 0 } given && given != draft.Namespace)
+            {
+                throw ApiErrors.BadRequest("the namespace of the provided object does not match the namespace sent"
+                    + " on the request");
+            }
+
+            metadata["namespace"] = draft.Namespace;
+        }
+
+        if (draft.Name is null) return;
+        if (metadata.Text("name") is { Length: > 0 } name && name != draft.Name)
+        {
+            throw ApiErrors.BadRequest($"the name of the object ({name}) does not match the name on the URL"
+                + $" ({draft.Name})");
+        }
+
+        metadata["name"] = draft.Name;
+    }
+
+    // Checks field types and handles unknown fields.
+    private static void Clean(Draft draft)
+    {
+        var request = draft.Request;
+        if (CustomKind.Of(draft.Resource) is { } custom)
+        {
+            custom.Clean(
+                draft.Document, draft.Patch, request.Validation, [.. request.DuplicateKeys], request.Warnings);
+        }
+        else if (draft.Patch is { } patch)
+        {
+            DocumentReader.CleanPatched(draft.Document, draft.Resource, patch, request.Validation, request.Warnings);
+        }
+        else DocumentReader.Clean(
+            draft.Document, draft.Resource, request.Validation, [.. request.DuplicateKeys], request.Warnings);
+    }
+
+    private static void Default(PipelineContext context, Draft draft, StoreView view)
+    {
+        var rules = KindTable.RulesOf(draft.Resource);
+        CanonicalForm.Apply(draft.Document, draft.Resource);
+        if (!draft.IsWithoutSpec) rules.Default(draft.Document);
+        // Normalize the stored object too, so that a form written by an earlier release does not count as a change. A
+        // status write keeps the stored spec as it is.
+        if (draft is { Existing: { } existing, Subresource: not "status", Resource.Custom: null })
+        {
+            CanonicalForm.Apply(existing, draft.Resource);
+            rules.Default(existing);
+        }
+
+        var metadata = draft.Document.Metadata();
+        if (draft.Existing is not null || metadata.Text("name").Length > 0) return;
+        if (metadata.Text("generateName") is not { Length: > 0 } prefix) return;
+        for (var attempt = 0; attempt < GeneratedNamesMax; attempt++)
+        {
+            var name = prefix + context.Ids.NewNameSuffix();
+            metadata["name"] = name;
+            if (view.Find(draft.Resource, draft.Namespace, name) is null) return;
+        }
+    }
+
+    private static void Admit(PipelineContext context, Draft draft, StoreView view)
+    {
+        if (draft.Existing is null)
+        {
+            draft.NamespaceRecord = NamespaceLifecycle.Find(view, draft.Resource, draft.Namespace);
+            NamespaceLifecycle.AdmitCreate(
+                draft.NamespaceRecord, draft.Resource, draft.Namespace, draft.Document.Metadata().Text("name"));
+        }
+
+        var others = StoredSurroundings.Of(view, context.NodeLoss);
+        var rules = KindTable.RulesOf(draft.Resource);
+        rules.Admit(draft.Document, draft.Existing is null, others);
+        if (rules.Limited == LimitedAmounts.ContainerResources && draft.Existing is null)
+        {
+            LimitRangeAdmission.Default(draft.Document, context.Values, view, draft.Namespace);
+        }
+
+        if (rules.HasOwnAddress && draft.Subresource is null)
+        {
+            draft.Condition = ServiceAdmission.Admit(draft.Document, draft.Existing, view);
+        }
+
+        if (rules.HasPodRange && draft.Subresource is null)
+        {
+            draft.Condition = NodeAdmission.Admit(draft.Document, draft.Existing, view, draft.Request.Warnings);
+        }
+    }
+
+    private static void Prepare(PipelineContext context, Draft draft)
+    {
+        var rules = KindTable.RulesOf(draft.Resource);
+        var metadata = draft.Document.Metadata();
+        if (draft.Existing is not { } existing)
+        {
+            SetCreateMetadata(context, metadata);
+            rules.PrepareForCreate(
+                draft.Document, new WriteContext(context.Now, metadata.Text("uid"), draft.Request.Caller.Name));
+            return;
+        }
+
+        RequirePreconditions(metadata, existing.Metadata(), draft);
+        CarryOverMetadata(metadata, existing.Metadata());
+        var writer = new WriteContext(context.Now, metadata.Text("uid"), draft.Request.Caller.Name);
+        rules.PrepareForUpdate(draft.Document, existing, draft.Subresource, writer);
+    }
+
+    private static void Validate(Draft draft)
+    {
+        var (document, resource) = (draft.Document, draft.Resource);
+        var errors = ObjectValidation.Validate(document, draft.Existing, resource, draft.Subresource);
+        if (errors.Any) throw ApiErrors.Invalid(resource.Kind, document.Metadata().Text("name"), errors);
+    }
+
+    // Applies namespace limits to a valid document.
+    private static void Allow(PipelineContext context, Draft draft, StoreView view)
+    {
+        var rules = KindTable.RulesOf(draft.Resource);
+        if (rules.Limited == LimitedAmounts.ContainerResources
+            && draft is { Existing: null } or { Subresource: "resize" })
+        {
+            LimitRangeAdmission.Check(draft.Document, context.Values, view, draft.Namespace);
+        }
+
+        if (rules.Limited == LimitedAmounts.Storage && draft.Subresource is null)
+        {
+            LimitRangeAdmission.CheckClaim(draft.Document, context.Values, view, draft.Namespace);
+        }
+
+        if (rules.CountsItsNamespace && draft.Subresource is null)
+        {
+            QuotaAdmission.Count(draft.Document, context.Values, view, context.Kinds.At(view), draft.Namespace!);
+        }
+
+        if (rules.NamesKinds) draft.Condition = NameAdmission.Admit(draft.Document, context.Values, view, context.Now);
+    }
+
+    private static void Warn(Draft draft, StoreView view)
+    {
+        if (draft.Subresource is not null) return;
+        KindTable.RulesOf(draft.Resource).Warn(draft.Document, draft.Request.Warnings);
+        new NodeFeatureWarnings(view, draft.Request.Warnings).Add(draft.Document, draft.Resource);
+    }
+
+    private static void SetCreateMetadata(PipelineContext context, JsonObject metadata)
+    {
+        if (metadata.Text("resourceVersion").Length > 0)
+        {
+            throw ApiErrors.BadRequest("resourceVersion should not be set on objects to be created");
+        }
+
+        metadata["uid"] = context.Ids.NewUid();
+        metadata["creationTimestamp"] = Timestamps.Format(context.Now);
+        // Only the server may set these.
+        foreach (var name in (ReadOnlySpan<string>)
+            ["deletionTimestamp", "deletionGracePeriodSeconds", "selfLink", "managedFields", "generation"])
+        {
+            metadata.Remove(name);
+        }
+    }
+
+    // Checks the resourceVersion and UID preconditions, and removes the resourceVersion from both documents.
+    private static void RequirePreconditions(JsonObject metadata, JsonObject existing, Draft draft)
+    {
+        var (expected, actual) = (metadata.Text("resourceVersion"), existing.Text("resourceVersion"));
+        metadata.Remove("resourceVersion");
+        existing.Remove("resourceVersion");
+        var name = existing.Text("name");
+        if (expected.Length > 0 && !RevisionNumber.TryParse(expected, out _))
+        {
+            var errors = new FieldErrors();
+            errors.Invalid(
+                "metadata.resourceVersion", $"\"{expected}\"", "must be the number that the server gave out");
+            throw ApiErrors.Invalid(draft.Resource.Kind, name, errors);
+        }
+
+        // "0" is unconditional, like an empty value.
+        if (expected.Length > 0 && expected != "0" && expected != actual)
+        {
+            throw ApiErrors.StaleConflict(draft.Resource, name);
+        }
+
+        var (uid, actualUid) = (metadata.Text("uid"), existing.Text("uid"));
+        // In a patch of the main resource, a different UID is an attempt to change it, which validation rejects.
+        if (uid.Length == 0 || uid == actualUid || draft is { Patch: not null, Subresource: null }) return;
+        throw ApiErrors.Conflict(
+            draft.Resource, name, $"Precondition failed: UID in precondition: {uid}, UID in object meta: {actualUid}");
+    }
+
+    // Copies omitted and server-managed metadata from the existing object.
+    private static void CarryOverMetadata(JsonObject updated, JsonObject existing)
+    {
+        foreach (var name in (ReadOnlySpan<string>)
+            ["uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds"])
+        {
+            if (updated[name] is null && existing[name] is { } value) updated[name] = value.DeepClone();
+        }
+
+        if (existing["generation"] is { } generation) updated["generation"] = generation.DeepClone();
+        else updated.Remove("generation");
+        updated.Remove("selfLink");
+        updated.Remove("managedFields");
+    }
+}

@@ -1,0 +1,93 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Patches;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Controllers.Scheduling.Status;
+
+namespace ControlPlane.Controllers.Scheduling.Preemption;
+
+/// <summary>
+/// Preempts pods for those that do not fit. Victims are lower-priority pods of the same queue, and pods with which
+/// other queues exceed their share.
+/// </summary>
+internal sealed class Preemptor(ControllerContext context, UnschedulableReporter reports)
+{
+    // Limits victim searches to a tenth of the wall time, regardless of the number of queues and pods.
+    private const int PauseFactor = 9;
+
+    private readonly VictimSelector _selector = new(context.Time);
+    private readonly GangReservation _reservation = new(context.Time);
+    private long _pausedAt;
+    private TimeSpan _pause;
+
+    /// <summary>Chooses nodes for the pods that may preempt, and deletes their victims.</summary>
+    /// <returns>Whether any nomination or reservation changed.</returns>
+    public async Task<bool> PreemptAsync(ClusterState state, CancellationToken cancellationToken)
+    {
+        if (!state.Waiting.Any() || context.Time.GetElapsedTime(_pausedAt) < _pause) return false;
+        var start = context.Time.GetTimestamp();
+        var evictions = _selector.Choose(state);
+        var isChanged = evictions.Count > 0
+            || _reservation.Update(state, gang => _selector.TryPreemptFor(state, gang, evictions));
+        _pausedAt = context.Time.GetTimestamp();
+        _pause = context.Time.GetElapsedTime(start, _pausedAt) * PauseFactor;
+        var isDone = true;
+        foreach (var eviction in evictions)
+        {
+            foreach (var victim in eviction.Victims)
+            {
+                isDone &= await EvictAsync(state, victim, eviction.Pod, cancellationToken);
+            }
+
+            await reports.ReportAsync(eviction.Pod, eviction.Message, eviction.Pod.NodeName, cancellationToken);
+        }
+
+        // An immediate retry would be rejected again.
+        if (!isDone) await Task.Delay(WriteRetry.Interval, context.Time, cancellationToken);
+        return isChanged;
+    }
+
+    /// <returns>False if the server rejected the deletion and the victim keeps running.</returns>
+    private async Task<bool> EvictAsync(
+        ClusterState state, ScheduledPod victim, ScheduledPod pod, CancellationToken cancellationToken)
+    {
+        var (purpose, cause) = victim.Queue == pod.Queue
+            ? ("a higher priority pod", "")
+            : ($"a pod of queue \"{pod.Queue.Name}\"",
+                $": queue \"{victim.Queue.Name}\" uses more than its share, and queue \"{pod.Queue.Name}\" less");
+        var condition = new JsonObject
+        {
+            ["type"] = "DisruptionTarget",
+            ["status"] = "True",
+            ["reason"] = "PreemptionByScheduler",
+            ["message"] = $"default-scheduler: preempting to accommodate {purpose}",
+            ["lastTransitionTime"] = Timestamps.Format(context.Time.GetUtcNow()),
+        };
+        var patch = new JsonObject { ["status"] = new JsonObject { ["conditions"] = new JsonArray(condition) } };
+        try
+        {
+            await context.Client.PatchAsync(victim.Pod.Key, "status", PatchKind.StrategicMerge,
+                PlanExecutor.Encode(patch), new(FieldManager: ClusterState.SchedulerName), cancellationToken);
+            await context.Client.DeleteAsync(victim.Pod.Key, new(Uid: victim.Pod.Uid), cancellationToken);
+            context.Events.Record(ClusterState.SchedulerName, new PlanStep.Event(
+                victim.Pod.Key, victim.Pod.Uid, victim.Pod.ResourceVersion.ToString(), "Normal", "Preempted",
+                $"Preempted by pod {pod.Pod.Uid} on node {pod.NodeName}{cause}"));
+        }
+        catch (ApiException gone) when (gone.IsNotFound || gone.IsConflict)
+        {
+            // The pod was deleted or replaced. The watch will report it.
+        }
+        catch (ApiException rejection)
+        {
+            state.SetVictim(victim, false);
+            context.Logger.Rejected(
+                ClusterState.SchedulerName, $"the deletion of {victim.Pod.Key}", rejection.Status.Message);
+            return false;
+        }
+
+        return true;
+    }
+}

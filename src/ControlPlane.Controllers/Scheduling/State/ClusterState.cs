@@ -1,0 +1,537 @@
+using ControlPlane.Api.Kinds.Namespaces;
+using ControlPlane.Api.Kinds.Nodes;
+using ControlPlane.Api.Kinds.PodDisruptionBudgets;
+using ControlPlane.Api.Kinds.PodGroups;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Api.Resources;
+using ControlPlane.Client.Informers;
+using ControlPlane.Controllers.Scheduling.Constraints;
+using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Kernels;
+using ControlPlane.Scheduler.Packing;
+using ControlPlane.Scheduler.Rounds;
+
+namespace ControlPlane.Controllers.Scheduling.State;
+
+/// <summary>
+/// The scheduler's cache: nodes in columnar form, and one record for each pod that is pending or holds resources. Not
+/// thread-safe.
+/// </summary>
+internal sealed class ClusterState
+{
+    public const string SchedulerName = "default-scheduler";
+
+    // The number of unused pod selections to tolerate. Each Deployment rollout can leave one behind, and pruning them
+    // requires a scan of all pods.
+    private const int SpareSelectionsMax = 1_000;
+
+    private readonly PodClasses _classes;
+    private readonly NodePacking _packing;
+    private int _selectionsMax = SpareSelectionsMax;
+
+    // All tracked pods by UID. The other collections index the pods on a node (which may not be known yet) and those
+    // whose binding is in flight. Pending pods are held by their queues.
+    private readonly Dictionary<string, ScheduledPod> _pods = [];
+    private readonly Dictionary<string, HashSet<ScheduledPod>> _podsOn = [];
+    private readonly HashSet<ScheduledPod> _inFlight = [];
+    private readonly HashSet<ScheduledPod> _terminating = [];
+    private long _lastArrival;
+
+    // Whether a claim, volume or storage class has changed since the pods' volume constraints were last updated.
+    private bool _haveClaimsChanged;
+
+    /// <param name="claims">The source of volume constraints, or null if no pod has claims.</param>
+    public ClusterState(VolumeConstraints? claims = null)
+    {
+        _classes = new(Nodes, claims);
+        Gangs = new(Nodes);
+        Queues = new(Nodes);
+        _packing = new(Nodes);
+    }
+
+    public NodeTable Nodes { get; } = new();
+
+    /// <summary>A test hook, called with each pod that enters a round, for fault injection.</summary>
+    public Action<ScheduledPod>? OnCandidate { get; init; }
+
+    public QueueMap Queues { get; }
+
+    /// <summary>Incremented on every change that can affect a queue's status.</summary>
+    public long Version { get; private set; }
+
+    public BudgetMap Budgets { get; } = new();
+
+    public GangMap Gangs { get; }
+
+    /// <summary>The terminating pods that still hold resources on a node.</summary>
+    public IReadOnlyCollection<ScheduledPod> Terminating => _terminating;
+
+    /// <summary>The pending pods, queue by queue, in scheduling order.</summary>
+    public IEnumerable<ScheduledPod> Waiting => Queues.All.SelectMany(queue => queue.Waiting);
+
+    /// <summary>Returns the pods in the given phase whose binding is in flight.</summary>
+    public List<ScheduledPod> InFlight(SchedulingPhase phase) => [.. _inFlight.Where(pod => pod.Phase == phase)];
+
+    /// <summary>
+    /// Applies a change to a Pod, Node, Queue, Namespace or one of the kinds of <see cref="VolumeConstraints"/>.
+    /// </summary>
+    public void Apply(CacheChange change)
+    {
+        Version++;
+        var kind = change.Latest.Resource.Kind;
+        if (kind == Node.Resource.Kind) ApplyNode(change);
+        else if (kind == Pod.Resource.Kind) ApplyPod(change);
+        else if (kind == Queue.Resource.Kind) Queues.Apply(change);
+        else if (kind == PodDisruptionBudget.Resource.Kind) Budgets.Apply(change);
+        else if (kind == PodGroup.Resource.Kind || kind == CompositePodGroup.Resource.Kind) ApplyGroup(change);
+        else if (kind == Namespace.Resource.Kind)
+        {
+            Queues.Apply(change);
+            _classes.AffinityTerms.Apply(change);
+        }
+        else
+        {
+            _haveClaimsChanged = true;
+        }
+    }
+
+    /// <summary>
+    /// Recomputes the state that depends on queues, namespaces, claims and inter-pod affinity. Call once after a batch
+    /// of changes.
+    /// </summary>
+    public void Refresh()
+    {
+        Queues.Refresh(_pods.Values);
+        RefreshAffinity();
+        if (!_haveClaimsChanged) return;
+        _haveClaimsChanged = false;
+        foreach (var waiting in Waiting) UpdateVolumeConstraints(waiting);
+    }
+
+    /// <summary>
+    /// Chooses nodes for pending pods and assumes the placements until <see cref="FinishBinding"/> or the watch reports the
+    /// result.
+    /// </summary>
+    /// <returns>The pods that were placed, or null if no pending pod could be tried.</returns>
+    public List<ScheduledPod>? Place(int placementsMax)
+    {
+        var candidates = new List<List<ScheduledPod>>();
+        var lines = new List<QueueBacklog>();
+        var reordered = new List<(PodQueue Queue, Overtaking Overtaking)>();
+        foreach (var queue in Queues.All)
+        {
+            if (queue.Node is not { } node) continue;
+            var gangs = new Dictionary<int, GangShape>();
+            var waiting = queue.Waiting.Where(pod => pod.Gang?.StartsWith is not null || CanTry(pod));
+            if (queue.OvertakingMax > 0)
+            {
+                var overtaking = new Overtaking(queue.OvertakingMax, pod => pod.Class.FitsBadly(_packing));
+                reordered.Add((queue, overtaking));
+                waiting = overtaking.Order(waiting);
+            }
+
+            var pods = CandidatesOf(waiting, placementsMax, gangs);
+            if (pods.Count == 0) continue;
+            if (OnCandidate is not null) pods.ForEach(OnCandidate);
+            candidates.Add(pods);
+            lines.Add(new(node, [.. pods.Select(pod => pod.Class)]) { Gangs = gangs });
+        }
+
+        if (lines.Count == 0) return null;
+        var placed = Place(lines, candidates, placementsMax);
+        foreach (var (queue, overtaking) in reordered) overtaking.Count(placed.Where(pod => pod.Queue == queue));
+        return placed;
+    }
+
+    /// <param name="candidates">The pods of each line.</param>
+    private List<ScheduledPod> Place(List<QueueBacklog> lines, List<List<ScheduledPod>> candidates, int placementsMax)
+    {
+        Round.Place(Nodes, Queues.Tree, lines, placementsMax, _packing);
+        var placed = new List<ScheduledPod>();
+        for (var line = 0; line < lines.Count; line++)
+        {
+            foreach (var (index, row, gpus) in lines[line].Placed)
+            {
+                var pod = candidates[line][index];
+                pod.Gpus = gpus;
+                Move(pod, SchedulingPhase.Assumed, Nodes.AttributesOf(row)!.Name, isAllocated: true);
+                placed.Add(pod);
+            }
+        }
+
+        for (var line = 0; line < lines.Count; line++)
+        {
+            foreach (var index in lines[line].RejectedGangs) candidates[line][index].Gang!.StartsWith!.MarkUnschedulable(this);
+        }
+
+        return placed;
+    }
+
+    /// <summary>
+    /// Returns the first pods of a queue to try in a round. A gang takes the position of its first pod.
+    /// </summary>
+    /// <param name="gangs">Receives the gangs. See <see cref="QueueBacklog.Gangs"/>.</param>
+    private List<ScheduledPod> CandidatesOf(
+        IEnumerable<ScheduledPod> waiting, int countMax, Dictionary<int, GangShape> gangs)
+    {
+        var pods = new List<ScheduledPod>();
+        foreach (var pod in waiting)
+        {
+            if (pods.Count >= countMax) break;
+            if (pod.Gang?.StartsWith is not { } gang)
+            {
+                pods.Add(pod);
+                continue;
+            }
+
+            if (gang.First != pod || gang.IsUnschedulable(this) || !gang.IsReady) continue;
+            if (gang.InitialPods(CanTry) is not var (together, shape)) continue;
+            gangs.Add(pods.Count, shape);
+            pods.AddRange(together);
+        }
+
+        return pods;
+    }
+
+    private bool CanTry(ScheduledPod pod) =>
+        !pod.Class.IsKnownUnschedulable(Nodes)
+            && Queues.Tree.FindExceededLimit(pod.Queue.Node!, pod.Class.Requests) is null;
+
+    /// <summary>Returns the pods that hold resources on a node.</summary>
+    public IReadOnlyCollection<ScheduledPod> PodsOn(string nodeName) => _podsOn.GetValueOrDefault(nodeName) ?? [];
+
+    /// <summary>Marks or unmarks a pod as a preemption victim.</summary>
+    public void SetVictim(ScheduledPod pod, bool isVictim)
+    {
+        pod.IsVictim = isVictim;
+        UpdateTerminating(pod);
+    }
+
+    /// <summary>Reserves resources for a pending pod on a node that other pods must leave first.</summary>
+    public void Nominate(ScheduledPod pod, int row) =>
+        Move(pod, SchedulingPhase.Nominated, Nodes.AttributesOf(row)!.Name);
+
+    /// <summary>Reserves resources for a pod until its whole gang fits.</summary>
+    public void Reserve(ScheduledPod pod, int row)
+    {
+        Nominate(pod, row);
+        pod.Gang!.StartsWith!.Reserved.Add(pod);
+    }
+
+    /// <summary>Releases a gang's reservation and returns its pods to pending.</summary>
+    public void Release(Gang gang)
+    {
+        foreach (var pod in gang.Reserved.ToList()) Release(pod);
+    }
+
+    /// <summary>Releases a pod's reservation and returns it to pending.</summary>
+    public void Release(ScheduledPod pod) => Move(pod, SchedulingPhase.Waiting, null);
+
+    /// <summary>Places the gangs with a reservation that now fit, and returns their pods for binding.</summary>
+    public List<ScheduledPod> PromoteReserved()
+    {
+        var ready = new List<ScheduledPod>();
+        foreach (var gang in Gangs.All)
+        {
+            if (gang.Reserved.Count == 0 || gang.IsUnschedulable(this)) continue;
+            // Retry the whole gang, because capacity may have been freed elsewhere.
+            var before = Nodes.AvailabilityVersion;
+            var places = gang.Reserved.ConvertAll(pod => (Pod: pod, Row: Nodes.RowOf(pod.NodeName!)));
+            Release(gang);
+            if (!gang.IsReady || gang.First!.Queue.Node is not { } queue) continue;
+            if (gang.InitialPods(pod => pod.Class.FitsEmptyNode(Nodes)) is not var (pods, shape)) continue;
+            var line = new QueueBacklog(queue, [.. pods.Select(pod => pod.Class)])
+            {
+                Gangs = new Dictionary<int, GangShape> { [0] = shape },
+            };
+            ready.AddRange(Place([line], [pods], pods.Count));
+            if (gang.HasStarted || places.Exists(place => place.Row == BestFit.None)) continue;
+            foreach (var (pod, row) in places) Reserve(pod, row);
+            Nodes.AvailabilityVersion = before;
+            gang.MarkUnschedulable(this);
+        }
+
+        return ready;
+    }
+
+    /// <summary>
+    /// Returns the nominated pods whose victims have terminated, for binding. Pods whose nomination can no longer
+    /// succeed return to pending.
+    /// </summary>
+    public List<ScheduledPod> PromoteNominated()
+    {
+        var ready = new List<ScheduledPod>();
+        foreach (var pod in InFlight(SchedulingPhase.Nominated))
+        {
+            if (pod.Gang?.SelfAndAncestors.Any(gang => gang.Reserved.Count > 0) == true) continue;
+            var row = Nodes.RowOf(pod.NodeName!);
+            var isPossible = row != BestFit.None && pod.Class.IsAdmittedBy(Nodes, row);
+            // The victims may have freed different GPUs than expected.
+            if (isPossible) pod.Gpus = Nodes.ReassignGpus(row, pod.Class.Requests, pod.Gpus);
+            if (isPossible && !pod.Class.IsOvercommitted(Nodes, row)
+                && !(pod.Queue.Node is { } queue && Queues.Tree.IsOverLimit(queue, pod.Class.Requests)))
+            {
+                Move(pod, SchedulingPhase.Assumed, pod.NodeName);
+                ready.Add(pod);
+            }
+            else if (!isPossible || !PodsOn(pod.NodeName!).Any(other => other.IsTerminating))
+            {
+                Move(pod, SchedulingPhase.Waiting, null);
+            }
+        }
+
+        return ready;
+    }
+
+    /// <summary>Applies the result of a binding write, unless the watch reported it first.</summary>
+    /// <param name="next">
+    /// <see cref="SchedulingPhase.Waiting"/> if the binding was rejected, which frees its resources. In other phases
+    /// the resources stay allocated, because the binding may have been stored.
+    /// </param>
+    public void FinishBinding(ScheduledPod pod, SchedulingPhase next)
+    {
+        if (!_inFlight.Contains(pod)) return;
+        Move(pod, next, next == SchedulingPhase.Waiting ? null : pod.NodeName);
+        // Its claims may have been assigned a node while the binding was in flight.
+        if (next == SchedulingPhase.Waiting) UpdateVolumeConstraints(pod);
+    }
+
+    /// <summary>Resolves a conflicting binding from the pod's current state on the server.</summary>
+    /// <param name="current">The pod as read after the binding was rejected, or null if it was deleted.</param>
+    public void ResolveConflict(ScheduledPod pod, ResourceObject? current)
+    {
+        if (pod.Phase != SchedulingPhase.Conflicted) return;
+        if (current is null || current.Uid != pod.Pod.Uid) Move(pod, SchedulingPhase.Untracked, null);
+        else UpsertPod(current, isLiveRead: true);
+    }
+
+    private PodClass ClassOf(Pod pod) => _classes.Of(pod, Gangs.Of(pod));
+
+    private void ApplyGroup(CacheChange change)
+    {
+        if (change.New?.Uid == change.Old?.Uid)
+        {
+            Gangs.Apply(change);
+            return;
+        }
+
+        // The group tree changes. Pods can be created before their group or outlive it.
+        var gang = Gangs.Of(change.Latest.Key);
+        var top = gang.SelfAndAncestors.Last();
+        foreach (var pod in InFlight(SchedulingPhase.Nominated))
+        {
+            if (pod.Gang?.SelfAndAncestors.Last() == top) Release(pod);
+        }
+
+        var affected = (top.IsInCycle ? top : gang).Pods.ToList();
+        Gangs.Apply(change);
+        foreach (var pod in affected) Reclassify(pod);
+    }
+
+    private void RefreshAffinity()
+    {
+        var neighbors = _classes.AffinityTerms;
+        if (neighbors.Count > _selectionsMax)
+        {
+            _classes.Clear();
+            foreach (var pod in _pods.Values) Reclassify(pod);
+            _selectionsMax = (2 * neighbors.Count) + SpareSelectionsMax;
+        }
+
+        while (neighbors.HasChanged)
+        {
+            foreach (var pod in neighbors.DrainAffected(_pods.Values)) Reclassify(pod);
+        }
+    }
+
+    /// <summary>Recomputes a pod's scheduling class.</summary>
+    private void Reclassify(ScheduledPod pod)
+    {
+        var next = ClassOf(pod.Pod.As<Pod>());
+        if (pod.NodeName is null)
+        {
+            if (pod.Phase == SchedulingPhase.Waiting) pod.Queue.ChangeClass(pod, next);
+            else pod.Class = next;
+            return;
+        }
+
+        // Once a pod has a node, only its requests and the selections that match it are relevant.
+        if (next.Affinity.Sets.SequenceEqual(pod.Class.Affinity.Sets)
+            && next.Requests.SequenceEqual(pod.Class.Requests))
+        {
+            return;
+        }
+
+        var row = Nodes.RowOf(pod.NodeName);
+        if (row != BestFit.None) pod.Deallocate(Nodes, row);
+        if (pod.Queue.Node is { } queue)
+        {
+            Queues.Tree.Release(queue, pod.Class.Requests);
+            Queues.Tree.Allocate(queue, next.Requests);
+        }
+
+        pod.Class = next;
+        if (row != BestFit.None) pod.Allocate(Nodes, row);
+    }
+
+    private void UpdateVolumeConstraints(ScheduledPod waiting)
+    {
+        var pod = waiting.Pod.As<Pod>();
+        if (VolumeConstraints.HasClaims(pod)) waiting.Queue.ChangeClass(waiting, ClassOf(pod));
+    }
+
+    private void ApplyNode(CacheChange change)
+    {
+        var name = change.Latest.Name;
+        var pods = _podsOn.GetValueOrDefault(name) ?? [];
+        if (change.IsDeleted)
+        {
+            if (Nodes.RowOf(name) is var old and not BestFit.None)
+            {
+                foreach (var pod in pods) pod.Deallocate(Nodes, old);
+            }
+
+            Nodes.Remove(name);
+            return;
+        }
+
+        var node = change.Latest.As<Node>();
+        var isNew = Nodes.RowOf(name) == BestFit.None;
+        var row = Nodes.Set(NodeConverter.FactsOf(node), NodeConverter.AllocatableOf(node, Nodes));
+        if (!isNew) return;
+        foreach (var pod in pods) pod.Allocate(Nodes, row);
+    }
+
+    private void ApplyPod(CacheChange change)
+    {
+        var item = change.Latest;
+        // A pod that was deleted and recreated between two observations is a different pod.
+        if (change.Old is { } old && old.Uid != item.Uid) Forget(old.Uid);
+        if (change.IsDeleted) Forget(item.Uid);
+        else UpsertPod(item, isLiveRead: false);
+    }
+
+    /// <param name="isLiveRead">
+    /// Whether the pod was read after its binding was rejected. A watch event can predate the binding, so an unbound
+    /// pod in one proves nothing.
+    /// </param>
+    private void UpsertPod(ResourceObject item, bool isLiveRead)
+    {
+        var view = item.As<Pod>();
+        var pod = _pods.GetValueOrDefault(item.Uid);
+        if (item.ResourceVersion < pod?.Pod.ResourceVersion) return;
+        if (view.IsFinished)
+        {
+            if (view.IsBound) Gangs.OnPodFinished(view);
+            Forget(item.Uid);
+        }
+        else if (view.IsBound)
+        {
+            pod ??= New(item, view);
+            UpdateAssignedPod(pod, item);
+            Move(pod, SchedulingPhase.Bound, view.Spec.NodeName);
+        }
+        else if (pod?.NodeName is not null && !isLiveRead
+            && (pod.Phase != SchedulingPhase.Nominated || IsSchedulable(view)))
+        {
+            // Its binding is in flight. The watch or the response will report the result.
+            UpdateAssignedPod(pod, item);
+        }
+        else if (!IsSchedulable(view))
+        {
+            Forget(item.Uid);
+        }
+        else
+        {
+            // Remove and re-add the pod, because its position in the queue may change.
+            if (pod is not null)
+            {
+                Move(pod, SchedulingPhase.Untracked, null);
+                pod.Update(item, ClassOf(view));
+            }
+
+            Move(pod ?? New(item, view), SchedulingPhase.Waiting, null);
+        }
+    }
+
+    /// <summary>Applies the new state of a pod that has a node.</summary>
+    private void UpdateAssignedPod(ScheduledPod pod, ResourceObject item)
+    {
+        var (before, now) = (pod.Pod.As<Pod>().Metadata, item.As<Pod>().Metadata);
+        pod.Update(item);
+        UpdateTerminating(pod);
+        // The spec has changed, perhaps by a resize.
+        if (before.Generation != now.Generation) Reclassify(pod);
+        // Label changes and termination both affect which selections match the pod.
+        if (_classes.AffinityTerms.Count == 0) return;
+        if (before.IsBeingDeleted != now.IsBeingDeleted || !(before.Labels ?? []).SequenceEqual(now.Labels ?? []))
+        {
+            Reclassify(pod);
+        }
+    }
+
+    private void UpdateTerminating(ScheduledPod pod)
+    {
+        if (pod.NodeName is not null && pod.IsTerminating) _terminating.Add(pod);
+        else _terminating.Remove(pod);
+    }
+
+    private ScheduledPod New(ResourceObject item, Pod view)
+    {
+        var wanted = ClassOf(view);
+        wanted.RecordArrival(Nodes, _packing);
+        return new(item, wanted) { Queue = Queues.Of(item.Namespace!), Gang = Gangs.Of(view) };
+    }
+
+    private static bool IsSchedulable(Pod pod) => !pod.Metadata.IsBeingDeleted && pod.Spec.SchedulingGates.IsEmpty
+        && (pod.Spec.SchedulerName ?? SchedulerName) == SchedulerName;
+
+    private void Forget(string uid)
+    {
+        if (!_pods.TryGetValue(uid, out var pod)) return;
+        Move(pod, SchedulingPhase.Untracked, null);
+        Gangs.Trim(pod.Gang);
+    }
+
+    /// <summary>
+    /// Performs every phase transition, and updates the indexes and the usage of the pod's node and queue.
+    /// </summary>
+    /// <param name="isAllocated">Whether the round has already allocated the resources.</param>
+    private void Move(ScheduledPod pod, SchedulingPhase next, string? nodeName, bool isAllocated = false)
+    {
+        var before = pod.NodeName;
+        Version++;
+        if (pod.Phase == SchedulingPhase.Waiting) pod.Queue.Remove(pod);
+        if (before is null && nodeName is not null) pod.StampAssignment(ref _lastArrival);
+        var phase = pod.Phase;
+        pod.MoveTo(next, nodeName);
+        pod.Gang?.OnPhaseChanged(pod, phase, next);
+        if (next == SchedulingPhase.Waiting) pod.Queue.Add(pod);
+        if (next == SchedulingPhase.Untracked) _pods.Remove(pod.Pod.Uid);
+        else _pods[pod.Pod.Uid] = pod;
+        var isStable = next is SchedulingPhase.Untracked or SchedulingPhase.Waiting or SchedulingPhase.Bound;
+        if (isStable) _inFlight.Remove(pod);
+        else _inFlight.Add(pod);
+        if (nodeName == before) return;
+
+        UpdateTerminating(pod);
+        if (before is not null)
+        {
+            _podsOn[before].Remove(pod);
+            if (_podsOn[before].Count == 0) _podsOn.Remove(before);
+            pod.Queue.RemoveAssigned(pod);
+            if (Nodes.RowOf(before) is var old and not BestFit.None) pod.Deallocate(Nodes, old);
+            pod.Gpus = default;
+            if (pod.Queue.Node is { } queue) Queues.Tree.Release(queue, pod.Class.Requests);
+        }
+
+        if (nodeName is null) return;
+        if (!_podsOn.TryGetValue(nodeName, out var pods)) _podsOn.Add(nodeName, pods = []);
+        pods.Add(pod);
+        pod.Queue.AddAssigned(pod);
+        if (isAllocated) return;
+        if (Nodes.RowOf(nodeName) is var row and not BestFit.None) pod.Allocate(Nodes, row);
+        if (pod.Queue.Node is { } queueNode) Queues.Tree.Allocate(queueNode, pod.Class.Requests);
+    }
+}

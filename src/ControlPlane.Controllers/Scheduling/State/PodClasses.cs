@@ -1,0 +1,109 @@
+using System.Collections.Immutable;
+using System.Text;
+using System.Text.Json;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Controllers.Scheduling.Constraints;
+using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Constraints;
+using ControlPlane.Scheduler.Rounds;
+
+namespace ControlPlane.Controllers.Scheduling.State;
+
+/// <summary>
+/// Groups pods into equivalence classes: two pods share a class if all their scheduling inputs are identical.
+/// </summary>
+/// <param name="claims">The source of volume constraints, read on each call. Null if no pod has claims.</param>
+internal sealed class PodClasses(NodeTable table, VolumeConstraints? claims = null)
+{
+    // Bounds memory if a workload creates ever-different pods. Evicting a class costs one re-evaluation.
+    private const int ClassCountMax = 10_000;
+    private const int SpecCountMax = 1_000;
+
+    private readonly Dictionary<string, PodClass> _classes = [];
+
+    // Pending pods of one owner share a spec instance.
+    private readonly Dictionary<PodSpec, SpecDemand> _specs = new(ReferenceEqualityComparer.Instance);
+
+    // Interns constraints, because the scheduler caches its evaluations by reference.
+    private readonly Dictionary<string, PlacementConstraints> _constraints = [];
+
+    /// <summary>The inter-pod affinity index. Changes to it can move pods to other classes.</summary>
+    public AffinityIndex AffinityTerms { get; } = new(table);
+
+    /// <summary>Clears all classes and affinity state. Every pod must then be reclassified.</summary>
+    public void Clear()
+    {
+        _classes.Clear();
+        AffinityTerms.Clear();
+    }
+
+    /// <param name="gang">The pod's gang, or null.</param>
+    public PodClass Of(Pod pod, Gang? gang = null)
+    {
+        var (demand, constraints, written) = Read(pod.Spec);
+        var volumes = VolumeConstraints.HasClaims(pod) ? claims?.AddTo(PlacementConstraints.None, pod) : null;
+        // Another component or a previous leader may have nominated a node.
+        var nominated = pod.IsBound || string.IsNullOrEmpty(pod.Status.NominatedNodeName)
+            ? null : pod.Status.NominatedNodeName;
+        if (nominated is not null) constraints = constraints with { NominatedNode = nominated };
+        var neighbors = AffinityTerms.Of(pod, constraints, gang, out var relations);
+        var key = written + KeyOf(volumes) + relations + (nominated is null ? "" : $"\nnominated {nominated}");
+        if (_classes.TryGetValue(key, out var known)) return known;
+        if (_classes.Count >= ClassCountMax) _classes.Clear();
+        var requests = demand.Select(amount => new ResourceAmount(table.ResourceId(amount.Key), amount.Value))
+            .ToImmutableArray();
+        // Best fit is meaningless for pods without requests, so they are spread.
+        var isSpreading = demand.GetValueOrDefault("cpu") == 0 && demand.GetValueOrDefault("memory") == 0;
+        if (volumes is not null)
+        {
+            constraints = constraints with { Volumes = volumes.Volumes, Obstacle = volumes.Obstacle };
+        }
+
+        return _classes[key] = new(requests, constraints, isSpreading) { Affinity = neighbors };
+    }
+
+    private SpecDemand Read(PodSpec spec)
+    {
+        if (_specs.TryGetValue(spec, out var known)) return known;
+        if (_specs.Count >= SpecCountMax) _specs.Clear();
+        var demand = PodDemand.Of(spec);
+        var key = KeyOf(spec);
+        if (_constraints.Count >= SpecCountMax) _constraints.Clear();
+        _constraints.TryAdd(key, PodConstraints.Of(spec));
+        return _specs[spec] = new(demand, _constraints[key], string.Concat(demand) + key);
+    }
+
+    // Must cover every field that PodConstraints reads.
+    private static string KeyOf(PodSpec spec)
+    {
+        var key = new StringBuilder();
+        foreach (var spread in spec.TopologySpreadConstraints)
+        {
+            key.Append($"\nspread {spread.TopologyKey} {spread.WhenUnsatisfiable}");
+        }
+
+        foreach (var (name, value) in (spec.NodeSelector ?? ImmutableDictionary<string, string>.Empty)
+            .OrderBy(label => label.Key, StringComparer.Ordinal))
+        {
+            key.Append('\n').Append(name).Append('=').Append(value);
+        }
+
+        // Affinity is rare, so compare it as JSON. The views are plain values, so equal JSON means equal constraints.
+        if (spec.Affinity is not null)
+        {
+            key.Append("\naffinity ").Append(JsonSerializer.Serialize(spec.Affinity, Affinity.TypeInfo));
+        }
+
+        foreach (var toleration in spec.Tolerations) key.Append('\n').Append(toleration);
+        return key.ToString();
+    }
+
+    // The reason identifies the claim and its node or volume, and a volume's nodes never change.
+    private static string KeyOf(PlacementConstraints? claims) => claims is null ? ""
+        : string.Concat(claims.Volumes.Select(place => $"\ndata {place.Reason}"))
+            + (claims.Obstacle is { } obstacle ? $"\nobstacle {obstacle}" : "");
+
+    /// <summary>The part of a class that depends only on the spec.</summary>
+    private sealed record SpecDemand(
+        ImmutableSortedDictionary<string, long> Demand, PlacementConstraints Constraints, string Key);
+}

@@ -1,0 +1,87 @@
+using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Queues;
+using ControlPlane.Scheduler.Rounds;
+
+namespace ControlPlane.Controllers.Scheduling.State;
+
+/// <summary>The pods of one queue.</summary>
+/// <param name="name">The name by which namespaces refer to the queue.</param>
+/// <param name="node">
+/// The queue's node in the tree. Null if the queue does not exist, in which case its pods stay pending.
+/// </param>
+internal sealed class PodQueue(string name, QueueNode? node)
+{
+    private readonly SortedSet<ScheduledPod> _waiting = new(ScheduledPod.QueueOrder);
+    private readonly SortedSet<ScheduledPod> _assigned = new(ScheduledPod.AssignedOrder);
+
+    private readonly Dictionary<PodClass, int> _classes = [];
+
+    public string Name => name;
+
+    public QueueNode? Node => node;
+
+    /// <summary>The maximum number of pods that may overtake a pod that packs badly. 0 disables overtaking.</summary>
+    public int OvertakingMax { get; init; }
+
+    /// <summary>The pending pods, in scheduling order.</summary>
+    public IReadOnlyCollection<ScheduledPod> Waiting => _waiting;
+
+    /// <summary>The pods that have a node, by descending priority and then by time of placement.</summary>
+    public IReadOnlyCollection<ScheduledPod> Assigned => _assigned;
+
+    /// <summary>
+    /// The lowest priority among the pods that have a node, or <c>int.MaxValue</c> if there are none.
+    /// </summary>
+    public int LowestPriority => _assigned.Max?.Priority ?? int.MaxValue;
+
+    /// <summary>The number of pending pods in each class.</summary>
+    public IReadOnlyDictionary<PodClass, int> Classes => _classes;
+
+    /// <summary>Returns the total requests of the pending pods, by resource.</summary>
+    /// <param name="nodes">If not null, excludes pods that would not fit even on an empty node.</param>
+    public Dictionary<int, Int128> Requested(NodeTable? nodes = null)
+    {
+        var sum = new Dictionary<int, Int128>();
+        foreach (var (wanted, count) in _classes)
+        {
+            if (nodes is not null && !wanted.FitsEmptyNode(nodes)) continue;
+            foreach (var (resource, amount) in wanted.Requests)
+            {
+                sum[resource] = sum.GetValueOrDefault(resource) + (count * (Int128)amount);
+            }
+        }
+
+        return sum;
+    }
+
+    /// <summary>Adds a pod that has a node.</summary>
+    public void AddAssigned(ScheduledPod pod) => _assigned.Add(pod);
+
+    /// <summary>Removes a pod that had a node.</summary>
+    public void RemoveAssigned(ScheduledPod pod) => _assigned.Remove(pod);
+
+    public void Add(ScheduledPod pod)
+    {
+        if (_waiting.Add(pod)) Count(pod, 1);
+    }
+
+    public void Remove(ScheduledPod pod)
+    {
+        if (_waiting.Remove(pod)) Count(pod, -1);
+    }
+
+    /// <summary>Moves a pending pod to another class without changing its position.</summary>
+    public void ChangeClass(ScheduledPod pod, PodClass next)
+    {
+        Count(pod, -1);
+        pod.Class = next;
+        Count(pod, 1);
+    }
+
+    private void Count(ScheduledPod pod, int change)
+    {
+        var count = _classes.GetValueOrDefault(pod.Class) + change;
+        if (count == 0) _classes.Remove(pod.Class);
+        else _classes[pod.Class] = count;
+    }
+}

@@ -1,0 +1,150 @@
+using ControlPlane.Api.Clients;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
+using ControlPlane.Api.Views;
+using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Rounds;
+
+namespace ControlPlane.Controllers.Scheduling.State;
+
+/// <summary>The scheduling loop's state for one pod.</summary>
+internal sealed class ScheduledPod
+{
+    private readonly DateTimeOffset _created;
+
+    /// <param name="podClass">The pod's scheduling class.</param>
+    public ScheduledPod(ResourceObject pod, PodClass podClass)
+    {
+        var view = pod.As<Pod>();
+        _created = view.Metadata.CreationTimestamp;
+        Reported = view.Status.Conditions.Find("PodScheduled") is { Status: "False" } condition
+            ? condition.Message
+            : null;
+        (Pod, Class) = (pod, podClass);
+        Update(pod, podClass);
+    }
+
+    /// <summary>The latest observed state of the pod.</summary>
+    public ResourceObject Pod { get; private set; }
+
+    /// <summary>The pod's requests and constraints. Must be changed together with its node's row.</summary>
+    public PodClass Class { get; set; }
+
+    public SchedulingPhase Phase { get; private set; }
+
+    /// <summary>The node on which it holds resources, or null.</summary>
+    public string? NodeName { get; private set; }
+
+    /// <summary>The GPUs that the scheduler has allocated to it on that node.</summary>
+    public GpuSet Gpus { get; set; }
+
+    /// <summary>The queue that it is charged to.</summary>
+    public required PodQueue Queue { get; set; }
+
+    /// <summary>Its gang, or null if it is not in a group.</summary>
+    public Gang? Gang { get; init; }
+
+    public int Priority { get; private set; }
+
+    /// <summary>
+    /// A sort key for the time of placement (lower is earlier). Set before the pod is assigned a node.
+    /// </summary>
+    public long AssignedAt { get; private set; }
+
+    /// <summary>The number of pods that were placed while <see cref="Overtaking"/> deferred this one.</summary>
+    public long OvertakenCount { get; set; }
+
+    /// <summary>Whether the scheduler is preempting it.</summary>
+    public bool IsVictim { get; set; }
+
+    /// <summary>Whether its resources will be freed without further action.</summary>
+    public bool IsTerminating => IsVictim || Pod.As<Pod>().Metadata.IsBeingDeleted;
+
+    /// <summary>The message in the pod's PodScheduled condition, or null.</summary>
+    public string? Reported { get; set; }
+
+    /// <summary>The time at which that message was written.</summary>
+    public DateTimeOffset ReportedAt { get; set; }
+
+    public PodBinding Binding => new(Pod.Namespace!, Pod.Name, Pod.Uid, NodeName!, Gpus.Count == 0 ? null
+        : new Dictionary<string, string> { [ControlPlane.Api.Kinds.Pods.Pod.GpusAnnotation] = Gpus.ToString() });
+
+    /// <summary>
+    /// The scheduling order: higher priority first, then older, then by name, so that every leader uses the same order.
+    /// </summary>
+    public static IComparer<ScheduledPod> QueueOrder { get; } = Comparer<ScheduledPod>.Create(static (left, right) =>
+    {
+        var order = right.Priority.CompareTo(left.Priority);
+        if (order == 0) order = left._created.CompareTo(right._created);
+        if (order == 0) order = string.CompareOrdinal(left.Pod.Namespace, right.Pod.Namespace);
+        if (order == 0) order = string.CompareOrdinal(left.Pod.Name, right.Pod.Name);
+        return order != 0 ? order : string.CompareOrdinal(left.Pod.Uid, right.Pod.Uid);
+    });
+
+    /// <summary>Higher priority first, then earlier placement.</summary>
+    public static IComparer<ScheduledPod> AssignedOrder { get; } = Comparer<ScheduledPod>.Create(static (left, right) =>
+    {
+        var order = right.Priority.CompareTo(left.Priority);
+        if (order == 0) order = left.AssignedAt.CompareTo(right.AssignedAt);
+        return order != 0 ? order : string.CompareOrdinal(left.Pod.Uid, right.Pod.Uid);
+    });
+
+    /// <summary>
+    /// Sets the placement sort key. A pod placed by this scheduler sorts after all earlier ones. A pod that was already
+    /// bound sorts by its creation time.
+    /// </summary>
+    /// <param name="last">The highest key so far.</param>
+    public void StampAssignment(ref long last)
+    {
+        AssignedAt = Phase == SchedulingPhase.Untracked ? _created.UtcTicks : Math.Max(last + 1, _created.UtcTicks);
+        last = Math.Max(last, AssignedAt);
+    }
+
+    /// <summary>
+    /// Allocates its resources on a row. Prefers the GPUs named in its binding, then those that it had, then any.
+    /// </summary>
+    public void Allocate(NodeTable nodes, int row)
+    {
+        var view = Pod.As<Pod>();
+        var named = view.Metadata.Annotations?.GetValueOrDefault(ControlPlane.Api.Kinds.Pods.Pod.GpusAnnotation);
+        var gpus = view.IsBound ? GpuSet.Parse(named) : null;
+        Gpus = Class.Assign(nodes, row, gpus ?? Gpus);
+    }
+
+    /// <summary>Releases its resources.</summary>
+    public void Deallocate(NodeTable nodes, int row) => Class.Unassign(nodes, row, Gpus);
+
+    /// <summary>Updates the pod and its class. The pod must not hold resources.</summary>
+    public void Update(ResourceObject pod, PodClass podClass)
+    {
+        Invariant.That(NodeName is null);
+        Class = podClass;
+        Priority = pod.As<Pod>().Spec.Priority ?? 0;
+        Update(pod);
+    }
+
+    /// <summary>Updates the pod after a change that does not affect scheduling.</summary>
+    public void Update(ResourceObject pod) => Pod = pod;
+
+    /// <param name="nodeName">The node on which it holds resources in the next phase, or null.</param>
+    public void MoveTo(SchedulingPhase next, string? nodeName)
+    {
+        var isLegal = (Phase, next) switch
+        {
+            (_, SchedulingPhase.Untracked) => true,
+            // Another client can bind a pod at any time, even while our binding is in flight.
+            (_, SchedulingPhase.Bound) => true,
+            (SchedulingPhase.Bound, _) => false,
+            (SchedulingPhase.Untracked, SchedulingPhase.Waiting) => true,
+            (SchedulingPhase.Waiting, SchedulingPhase.Assumed or SchedulingPhase.Nominated) => true,
+            (SchedulingPhase.Nominated, SchedulingPhase.Assumed or SchedulingPhase.Waiting) => true,
+            (SchedulingPhase.Assumed or SchedulingPhase.Unacknowledged,
+                SchedulingPhase.Waiting or SchedulingPhase.Unacknowledged or SchedulingPhase.Conflicted) => true,
+            (SchedulingPhase.Conflicted, SchedulingPhase.Waiting) => true,
+            _ => false,
+        };
+        Invariant.That(isLegal);
+        Invariant.That(nodeName is null == next is SchedulingPhase.Untracked or SchedulingPhase.Waiting);
+        (Phase, NodeName) = (next, nodeName);
+    }
+}

@@ -1,0 +1,45 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.PodGroups;
+using ControlPlane.Api.Patches;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.Scheduling.State;
+
+namespace ControlPlane.Controllers.Scheduling.Status;
+
+/// <summary>Sets the scheduled condition on each group once enough of its members have been scheduled.</summary>
+internal sealed class GangStatusWriter(ControllerContext context)
+{
+    public async Task WriteAsync(ClusterState state, CancellationToken cancellationToken)
+    {
+        foreach (var gang in state.Gangs.All)
+        {
+            if (!gang.WasScheduled || gang.IsReported || gang.Group is not { } group) continue;
+            gang.IsReported = true;
+            var condition = new JsonObject
+            {
+                ["type"] = PodGroupStatus.InitiallyScheduledOf(group.Resource),
+                ["status"] = "True",
+                ["reason"] = "Scheduled",
+                ["message"] = $"{gang.MinCount} {gang.Members} were scheduled together",
+                ["lastTransitionTime"] = Timestamps.Format(context.Time.GetUtcNow()),
+            };
+            var status = new JsonObject { ["conditions"] = new JsonArray(condition) };
+            try
+            {
+                await context.Client.PatchAsync(group.Key, "status", PatchKind.Merge,
+                    PlanExecutor.Encode(new JsonObject { ["status"] = status }),
+                    new(FieldManager: ClusterState.SchedulerName), cancellationToken);
+            }
+            catch (ApiException rejection)
+            {
+                // Retry in the next pass, unless the group was deleted.
+                gang.IsReported = rejection.IsNotFound;
+                if (rejection.IsNotFound) continue;
+                context.Logger.Rejected(
+                    ClusterState.SchedulerName, $"the status of {group.Key}", rejection.Status.Message);
+            }
+        }
+    }
+}

@@ -1,0 +1,103 @@
+using ControlPlane.Api.Kinds.Queues;
+using ControlPlane.Api.Kinds.Workloads;
+using ControlPlane.Controllers.Scheduling.Constraints;
+using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Scheduler.Rounds;
+
+namespace ControlPlane.Controllers.Scheduling.Status;
+
+/// <summary>A human-readable explanation of why a pod is pending.</summary>
+/// <param name="Text">The reason. Stable as long as the cluster does not change much.</param>
+/// <param name="Advice">The smallest change that would let the pod run now. May change at any time.</param>
+internal sealed record PendingReason(string Text, string Advice)
+{
+    /// <summary>Explains why a pod could not be placed.</summary>
+    /// <param name="explanations">This round's explanations, cached per pod class.</param>
+    /// <param name="shares">Used to report that other queues take precedence. Null omits that part.</param>
+    public static PendingReason Of(ClusterState state, ScheduledPod pod,
+        Dictionary<PodClass, FitDiagnosis> explanations, QueueShares? shares = null)
+    {
+        if (pod.Queue.Node is not { } queue)
+        {
+            return new(
+                $"namespace \"{pod.Pod.Namespace}\" belongs to queue \"{pod.Queue.Name}\", which does not exist.",
+                $"Create the queue, or change the namespace's label {Queue.NamespaceLabel}.");
+        }
+
+        if (pod.Gang?.StartsWith is { } gang && pod.Class.FitsEmptyNode(state.Nodes)) return Of(pod.Gang, gang);
+        if (state.Queues.Tree.FindExceededLimit(queue, pod.Class.Requests) is var (limited, resource))
+        {
+            var name = state.Nodes.ResourceName(resource);
+            var limit = limited.Settings.Limit.First(amount => amount.Resource == resource).Amount;
+            var used = state.Queues.Tree.UsageOf(limited, resource);
+            var requested = pod.Class.Requests.First(amount => amount.Resource == resource).Amount;
+            return new(
+                $"queue \"{limited.Name}\" has reached its limit of {name}: {Format(name, limit)}.",
+                $"It uses {Format(name, used)}, and the pod requests {Format(name, requested)}.");
+        }
+
+        if (!explanations.TryGetValue(pod.Class, out var explanation))
+        {
+            explanations.Add(pod.Class, explanation = FitDiagnosis.Of(state.Nodes, pod.Class));
+        }
+
+        var others = shares?.HasShareWithout(pod) == true
+            ? $" Queue \"{pod.Queue.Name}\" has its share of the cluster, and other queues need the rest." : "";
+        return new(explanation + others, AdviceOf(explanation.Nearest));
+    }
+
+    /// <param name="own">The pod's own group.</param>
+    /// <param name="whole">The gang with which the pod starts.</param>
+    private static PendingReason Of(Gang own, Gang whole)
+    {
+        if (whole.Group is null) return new($"{whole} does not exist.", "Create it.");
+        if (whole.IsInCycle) return new($"{whole} is its own ancestor.", "Recreate it without a parent.");
+        if (own.IsTooDeep)
+        {
+            return new($"{own} is nested more than {Workload.LevelsMax} levels deep.", "Recreate it higher up.");
+        }
+
+        var lacking = own.SelfAndAncestors.FirstOrDefault(
+            gang => !gang.HasStarted && gang.WaitingMemberCount < gang.MinCount);
+        if (whole.Reserved.Count == 0 && lacking is not null)
+        {
+            var state = lacking.IsComposite ? " with enough pods" : "";
+            return new($"{Start(lacking)} has {lacking.WaitingMemberCount}{state}.", "");
+        }
+
+        var places = own.SelfAndAncestors.Where(gang => gang.Together is not null)
+            .Select(gang => $" in one {gang.Together!.Label}");
+        return new($"{Start(whole)} there is not enough capacity{string.Concat(places)}.",
+            whole.Reserved.Count > 0 ? "Capacity is reserved for it as it becomes free." : "");
+
+        static string Start(Gang gang) => $"{gang} must start {gang.MinCount} {gang.Members} at once, and";
+    }
+
+    public override string ToString() => Advice.Length == 0 ? Text : $"{Text} {Advice}";
+
+    private static string AdviceOf(NearestFit? nearest)
+    {
+        if (nearest is null) return "";
+        if (nearest.Rejection is not null)
+        {
+            return nearest.Shortages.IsEmpty
+                ? $"{nearest.NodeName} has enough capacity but {ToSingular(nearest.Rejection)}."
+                : "";
+        }
+
+        // If none of the resource is free, a smaller request would not help.
+        var shortages = nearest.Shortages;
+        if (shortages.IsEmpty || shortages.Any(shortage => shortage.Free <= 0)) return "";
+        var suggestions = shortages.Select(
+            shortage => $"{shortage.Resource} {Format(shortage.Resource, shortage.Free)}");
+        var facts = shortages.Select(shortage => $"requests {Format(shortage.Resource, shortage.Requested)}, "
+            + $"the largest node has {Format(shortage.Resource, shortage.Largest)}");
+        return $"It would run on {nearest.NodeName} with {string.Join(" and ", suggestions)} ({string.Join("; ", facts)}).";
+    }
+
+    // Converts the "node(s)" wording of Kubernetes to the singular.
+    private static string ToSingular(string rejection) => rejection
+        .Replace("node(s) ", "", StringComparison.Ordinal).Replace("were ", "was ", StringComparison.Ordinal);
+
+    private static string Format(string resource, Int128 amount) => PodDemand.QuantityOf(resource, amount).ToString();
+}

@@ -1,0 +1,143 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Errors;
+using ControlPlane.Client.Informers;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.Scheduling.Constraints;
+using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Scheduler.Columns;
+using ControlPlane.Scheduler.Queues;
+using Amounts = System.Collections.Generic.Dictionary<int, System.Int128>;
+
+namespace ControlPlane.Controllers.Scheduling.Status;
+
+/// <summary>Writes each Queue's usage, entitlement and pending demand to its status.</summary>
+internal sealed class QueueStatusWriter(ControllerContext context, Informer queues)
+{
+    /// <summary>
+    /// The minimum interval between updates. Each write is a Raft entry, and the status is only for display.
+    /// </summary>
+    public static readonly TimeSpan Interval = TimeSpan.FromSeconds(1);
+
+    private long? _writtenAt;
+    private long _writtenVersion;
+
+    // One background writer at a time, so that a thousand queues do not delay scheduling.
+    private Task<bool> _writing = Task.FromResult(true);
+
+    /// <summary>Starts writing the changed statuses, unless the last write was too recent.</summary>
+    public void Write(ClusterState state, CancellationToken cancellationToken)
+    {
+        if (!_writing.IsCompleted || queues.Cache.Count == 0) return;
+        if (_writing.Result && _writtenVersion == state.Version) return;
+        if (_writtenAt is { } at && context.Time.GetElapsedTime(at) < Interval) return;
+        (_writtenAt, _writtenVersion) = (context.Time.GetTimestamp(), state.Version);
+        _writing = WriteAsync(Of(state), cancellationToken);
+    }
+
+    /// <summary>Completes when no write is in progress.</summary>
+    public Task WhenIdle() => _writing;
+
+    /// <returns>Whether every status was written.</returns>
+    private async Task<bool> WriteAsync(Dictionary<string, JsonObject> statuses, CancellationToken cancellationToken)
+    {
+        var isComplete = true;
+        foreach (var queue in queues.Cache.All())
+        {
+            if (!statuses.TryGetValue(queue.Name, out var status)) continue;
+            var document = queue.ToDocument();
+            if (JsonNode.DeepEquals(status, document["status"])) continue;
+            document["status"] = status;
+            try
+            {
+                await context.Client.UpdateAsync(queue.Key, "status", PlanExecutor.Encode(document),
+                    new(FieldManager: ClusterState.SchedulerName), cancellationToken);
+            }
+            catch (ApiException rejection)
+            {
+                // The queue was modified or deleted. The next pass writes the current status.
+                isComplete = false;
+                if (rejection.Status.Reason is "NotFound" or "Conflict") continue;
+                context.Logger.Rejected(
+                    ClusterState.SchedulerName, $"the status of {queue.Key}", rejection.Status.Message);
+            }
+            catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+            {
+                return false;
+            }
+        }
+
+        return isComplete;
+    }
+
+    /// <summary>Returns the status of each queue in the tree, by name.</summary>
+    internal static Dictionary<string, JsonObject> Of(ClusterState state)
+    {
+        var tree = state.Queues.Tree;
+        var shares = new QueueShares(state);
+        var waiting = new Dictionary<QueueNode, Amounts>();
+        var entitled = new Dictionary<QueueNode, Amounts>();
+        var heldBack = new Dictionary<QueueNode, Amounts>();
+        foreach (var queue in state.Queues.All)
+        {
+            if (queue.Node is not { } node) continue;
+            AddUp(waiting, node, queue.Requested());
+            foreach (var (wanted, count) in queue.Classes)
+            {
+                if (tree.FindExceededLimit(node, wanted.Requests) is not var (limited, _)) continue;
+                if (!heldBack.TryGetValue(limited, out var sum)) heldBack.Add(limited, sum = []);
+                Add(sum, wanted.Requests.Select(request =>
+                    new KeyValuePair<int, Int128>(request.Resource, count * (Int128)request.Amount)));
+            }
+        }
+
+        foreach (var (node, (part, _)) in shares.Entitled)
+        {
+            AddUp(entitled, node, shares.Demands[node].Select(amount =>
+                new KeyValuePair<int, Int128>(amount.Key, (Int128)((double)amount.Value * part))));
+        }
+
+        return tree.All.ToDictionary(node => node.Name, StatusOf);
+
+        JsonObject StatusOf(QueueNode node)
+        {
+            var status = new JsonObject
+            {
+                ["used"] = Quantities(state.Nodes, tree.UsageOf(node)),
+                ["waiting"] = Quantities(state.Nodes, waiting.GetValueOrDefault(node, [])),
+                ["share"] = QueueShares.Percent(tree.DominantShareOf(tree.UsageOf(node))),
+                ["entitlement"] = QueueShares.Percent(tree.DominantShareOf(entitled.GetValueOrDefault(node, []))),
+            };
+            if (heldBack.TryGetValue(node, out var amounts)) status["heldBack"] = Quantities(state.Nodes, amounts);
+            return status;
+        }
+    }
+
+    // Adds to the queue and all its ancestors.
+    private static void AddUp(
+        Dictionary<QueueNode, Amounts> sums, QueueNode queue, IEnumerable<KeyValuePair<int, Int128>> more)
+    {
+        for (var node = queue; node is not null; node = node.Parent)
+        {
+            if (!sums.TryGetValue(node, out var sum)) sums.Add(node, sum = []);
+            Add(sum, more);
+        }
+    }
+
+    private static void Add(Amounts sum, IEnumerable<KeyValuePair<int, Int128>> more)
+    {
+        foreach (var (resource, amount) in more) sum[resource] = sum.GetValueOrDefault(resource) + amount;
+    }
+
+    private static JsonObject Quantities(NodeTable nodes, Amounts amounts)
+    {
+        var byName = new SortedDictionary<string, JsonNode?>(StringComparer.Ordinal);
+        foreach (var (resource, amount) in amounts)
+        {
+            if (amount == 0 || nodes.IsHostPort(resource)) continue;
+            var name = nodes.ResourceName(resource);
+            byName.Add(name, PodDemand.QuantityOf(name, amount).ToString());
+        }
+
+        return new(byName);
+    }
+}

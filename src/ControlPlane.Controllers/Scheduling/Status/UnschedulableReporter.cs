@@ -1,0 +1,92 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Control;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Errors;
+using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Patches;
+using ControlPlane.Api.Views;
+using ControlPlane.Controllers.Runtime;
+using ControlPlane.Controllers.Scheduling.State;
+using ControlPlane.Scheduler.Rounds;
+
+namespace ControlPlane.Controllers.Scheduling.Status;
+
+/// <summary>Reports why pods are pending, in their PodScheduled condition and in an event.</summary>
+internal sealed class UnschedulableReporter(ControllerContext context)
+{
+    // Reasons change whenever a node fills up, so rate-limit the updates per pod.
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
+    private const int ReportsMax = 100;
+    private const int ConcurrencyMax = 8;
+
+    /// <summary>Writes the reasons that have changed.</summary>
+    /// <returns>Whether more remain to be written.</returns>
+    public async Task<bool> WriteAsync(ClusterState state, CancellationToken cancellationToken)
+    {
+        var now = context.Time.GetUtcNow();
+        var explanations = new Dictionary<PodClass, FitDiagnosis>();
+        var due = new List<(ScheduledPod Pod, string Message)>();
+        QueueShares? shares = null;
+        foreach (var pod in state.Waiting.Concat(state.Gangs.All.SelectMany(gang => gang.Reserved)))
+        {
+            if (due.Count == ReportsMax) break;
+            if (pod.Reported is not null && now - pod.ReportedAt < Interval) continue;
+            // Its namespace is not in the cache yet.
+            if (pod.Queue.Name.Length == 0) continue;
+            var reason = PendingReason.Of(state, pod, explanations, shares ??= new(state));
+            // A message written by a previous leader includes the advice, so compare by prefix.
+            var isNew = pod.Reported != reason.Text && (pod.ReportedAt != default
+                || pod.Reported?.StartsWith(reason.Text, StringComparison.Ordinal) != true);
+            (pod.Reported, pod.ReportedAt) = (reason.Text, now);
+            if (isNew) due.Add((pod, reason.ToString()));
+        }
+
+        var parallel = new ParallelOptions
+        {
+            MaxDegreeOfParallelism = ConcurrencyMax,
+            CancellationToken = cancellationToken,
+        };
+        await Parallel.ForEachAsync(due, parallel, async (report, stop) =>
+        {
+            await ReportAsync(report.Pod, report.Message, null, stop);
+        });
+        return due.Count == ReportsMax;
+    }
+
+    /// <summary>Reports why one pod is pending.</summary>
+    /// <param name="nominatedNode">The node on which it is preempting pods, or null.</param>
+    public async Task ReportAsync(
+        ScheduledPod pod, string message, string? nominatedNode, CancellationToken cancellationToken)
+    {
+        context.Events.Record(ClusterState.SchedulerName, new PlanStep.Event(
+            pod.Pod.Key, pod.Pod.Uid, pod.Pod.ResourceVersion.ToString(), "Warning", "FailedScheduling", message));
+        var condition = new JsonObject
+        {
+            ["type"] = "PodScheduled",
+            ["status"] = "False",
+            ["reason"] = "Unschedulable",
+            ["message"] = message,
+        };
+        if (pod.Pod.As<Pod>().Status.Conditions.Find("PodScheduled") is not { Status: "False" })
+        {
+            condition["lastTransitionTime"] = Timestamps.Format(context.Time.GetUtcNow());
+        }
+
+        var status = new JsonObject { ["conditions"] = new JsonArray(condition) };
+        if (nominatedNode is not null) status["nominatedNodeName"] = nominatedNode;
+        var patch = new JsonObject { ["status"] = status };
+        try
+        {
+            await context.Client.PatchAsync(
+                pod.Pod.Key, "status", PatchKind.StrategicMerge, PlanExecutor.Encode(patch),
+                new(FieldManager: ClusterState.SchedulerName), cancellationToken);
+        }
+        catch (ApiException rejection)
+        {
+            // The pod was probably deleted. Otherwise the write is retried when the reason changes.
+            if (rejection.IsNotFound) return;
+            context.Logger.Rejected(
+                ClusterState.SchedulerName, $"the condition of {pod.Pod.Key}", rejection.Status.Message);
+        }
+    }
+}

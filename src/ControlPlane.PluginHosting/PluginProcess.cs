@@ -1,0 +1,147 @@
+using System.ComponentModel;
+using System.Diagnostics;
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Client;
+using ControlPlane.Plugin;
+using Microsoft.Extensions.Logging;
+
+namespace ControlPlane.PluginHosting;
+
+/// <summary>
+/// Supervises one version of a plug-in in a child process, and restarts it with exponential backoff when it exits.
+/// </summary>
+/// <param name="file">The unpacked assembly.</param>
+/// <param name="kubeconfig">The kubeconfig with which it reaches the server.</param>
+/// <param name="onStateChanged">Called on each state change.</param>
+internal sealed class PluginProcess(
+    string name, string file, string kubeconfig, Action<PluginState> onStateChanged, TimeProvider time, ILogger logger)
+{
+    // Enough for the objects of a large cluster, and low enough to stop a leak long before it affects the host.
+    private const long HeapSizeMaxBytes = 256L << 20;
+
+    private const int SegmentationFault = 128 + 11;
+
+    // Keeps a noisy plug-in from flooding the server's log.
+    private const int LinesPerMinuteMax = 100;
+
+    private static readonly Backoff RestartBackoff = new(TimeSpan.FromSeconds(1), TimeSpan.FromMinutes(5), 0.1);
+
+    // A run of at least this long resets the backoff.
+    private static readonly TimeSpan BackoffResetTime = TimeSpan.FromMinutes(10);
+
+    private static readonly TimeSpan GracePeriod = TimeSpan.FromSeconds(5);
+
+    private PluginState _state = new("Starting", time.GetUtcNow());
+    private string _lastLine = "";
+    private long _minute;
+    private int _lines;
+
+    /// <summary>Runs until canceled, and completes after the process has exited.</summary>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        var failures = 0;
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            var started = time.GetTimestamp();
+            SetState(_state with { State = "Running", Starts = _state.Starts + 1, Errors = 0, Objects = 0 });
+            var exitCode = await RunOnceAsync(cancellationToken);
+            if (cancellationToken.IsCancellationRequested) return;
+
+            // At the heap limit, the .NET 10 GC segfaults without output about as often as it throws.
+            if (exitCode == SegmentationFault) _lastLine = "the plug-in crashed, possibly out of memory";
+            failures = time.GetElapsedTime(started) > BackoffResetTime ? 1 : failures + 1;
+            var pause = RestartBackoff.After(failures, Random.Shared.NextDouble());
+            logger.LogWarning("plug-in {Name} exited with {ExitCode}, restarting in {Seconds:0.#} s: {Line}",
+                name, exitCode, pause.TotalSeconds, _lastLine);
+            SetState(_state with { State = "Waiting", LastError = $"exit code {exitCode}: {_lastLine}" });
+            await Task.Delay(pause, time, cancellationToken).ContinueWith(static _ => { }, TaskScheduler.Default);
+        }
+    }
+
+    private async Task<int> RunOnceAsync(CancellationToken cancellationToken)
+    {
+        string[] arguments = ["plugin", "run", file, "--", "--kubeconfig", kubeconfig];
+        var start = new ProcessStartInfo(Environment.ProcessPath!, arguments)
+        {
+            RedirectStandardInput = true,
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+            WorkingDirectory = Path.GetDirectoryName(file),
+        };
+        start.Environment[PluginProtocol.HostVariable] = name;
+        start.Environment["DOTNET_GCHeapHardLimit"] = HeapSizeMaxBytes.ToString("x");
+        // Disable crash dumps of the plug-in's memory.
+        start.Environment["DOTNET_DbgEnableMiniDump"] = "0";
+        using var process = new Process { StartInfo = start };
+        process.OutputDataReceived += (_, line) => OnOutput(line.Data);
+        process.ErrorDataReceived += (_, line) => OnOutput(line.Data);
+        try
+        {
+            process.Start();
+        }
+        catch (Win32Exception rejected)
+        {
+            _lastLine = rejected.Message;
+            return -1;
+        }
+
+        process.BeginOutputReadLine();
+        process.BeginErrorReadLine();
+        try
+        {
+            await process.WaitForExitAsync(cancellationToken);
+            return process.ExitCode;
+        }
+        catch (OperationCanceledException)
+        {
+            await StopAsync(process);
+            return 0;
+        }
+    }
+
+    // A plug-in exits when its standard input is closed. Kill it if it hangs.
+    private static async Task StopAsync(Process process)
+    {
+        process.StandardInput.Close();
+        using var grace = new CancellationTokenSource(GracePeriod);
+        try
+        {
+            await process.WaitForExitAsync(grace.Token);
+        }
+        catch (OperationCanceledException)
+        {
+            process.Kill(entireProcessTree: true);
+            await process.WaitForExitAsync(CancellationToken.None);
+        }
+    }
+
+    private void OnOutput(string? line)
+    {
+        if (string.IsNullOrWhiteSpace(line)) return;
+        if (line.StartsWith(PluginProtocol.StateMark, StringComparison.Ordinal))
+        {
+            if (EmbeddedJson.Read(line[PluginProtocol.StateMark.Length..]) is not JsonObject metrics) return;
+            SetState(_state with
+            {
+                Objects = metrics.Number("objects") ?? 0,
+                Errors = metrics.Number("errors") ?? 0,
+                LastError = metrics.Text("lastError") is { Length: > 0 } error ? error : _state.LastError,
+            });
+            return;
+        }
+
+        // A crash message precedes its stack trace, whose lines are indented, are rules or read "Repeated 9000 times:".
+        if (char.IsLetter(line[0]) && !line.StartsWith("Repeat", StringComparison.Ordinal)) _lastLine = line;
+        var minute = time.GetTimestamp() / time.TimestampFrequency / 60;
+        if (Interlocked.Exchange(ref _minute, minute) != minute) Interlocked.Exchange(ref _lines, 0);
+        if (Interlocked.Increment(ref _lines) <= LinesPerMinuteMax) logger.LogInformation("{Name}: {Line}", name, line);
+    }
+
+    private void SetState(PluginState state)
+    {
+        if (state == _state) return;
+        _state = state.State == _state.State ? state : state with { Since = time.GetUtcNow() };
+        onStateChanged(_state);
+    }
+}

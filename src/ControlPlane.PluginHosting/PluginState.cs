@@ -1,0 +1,50 @@
+using System.Text.Json.Nodes;
+using ControlPlane.Api.Documents;
+using ControlPlane.Api.Resources;
+
+namespace ControlPlane.PluginHosting;
+
+/// <summary>The state of a plug-in, which the leader writes to an annotation on its head Secret.</summary>
+/// <param name="State"><c>Starting</c>, <c>Running</c>, or <c>Waiting</c> for a restart after a crash.</param>
+/// <param name="Since">The time of the last change of <paramref name="State"/>.</param>
+/// <param name="Starts">The number of times that this leader has started it.</param>
+/// <param name="Objects">The number of objects that it manages.</param>
+/// <param name="Errors">The number of errors since the last start.</param>
+/// <param name="LastError">The last error, or empty if there was none.</param>
+internal sealed record PluginState(
+    string State, DateTimeOffset Since, int Starts = 0, long Objects = 0, long Errors = 0, string LastError = "")
+{
+    public const string Annotation = "controlplane.dev/plugin-state";
+
+    // Keep it short: annotations are shown to users and copied into every cache.
+    private const int ErrorLengthMax = 500;
+
+    /// <summary>Reads a plug-in's state. Returns null if no leader has written it yet.</summary>
+    public static PluginState? Of(ResourceObject head)
+    {
+        var text = head.ToDocument().Text("metadata", "annotations", Annotation);
+        if (EmbeddedJson.Read(text) is not JsonObject state) return null;
+        Timestamps.TryParse(state.Text("since"), out var since);
+        return new(
+            state.Text("state"), since, (int)Math.Min(state.Number("starts") ?? 0, int.MaxValue),
+            state.Number("objects") ?? 0, state.Number("errors") ?? 0, state.Text("lastError"));
+    }
+
+    /// <summary>Returns the merge patch that writes the state.</summary>
+    public JsonObject ToPatch()
+    {
+        var state = new JsonObject
+        {
+            ["state"] = State,
+            ["since"] = Timestamps.Format(Since),
+            ["starts"] = Starts,
+            ["objects"] = Objects,
+            ["errors"] = Errors,
+            ["lastError"] = Excerpt.Of(LastError, ErrorLengthMax),
+        };
+        return new()
+        {
+            ["metadata"] = new JsonObject { ["annotations"] = new JsonObject { [Annotation] = state.ToJsonString() } },
+        };
+    }
+}

@@ -1,4 +1,0 @@
-namespace ControlPlane.Replica.Turns;
-
-/// <summary>A member's log indexes.</summary>
-internal sealed record MemberProgress(long LastIndex, long CommitIndex, long AppliedIndex, bool IsLearner);

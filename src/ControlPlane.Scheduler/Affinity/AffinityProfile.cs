@@ -1,0 +1,39 @@
+using System.Collections.Immutable;
+using ControlPlane.Scheduler.Columns;
+
+namespace ControlPlane.Scheduler.Affinity;
+
+/// <summary>A pod class's inter-pod affinity rules and scheduling preferences.</summary>
+public sealed record AffinityProfile
+{
+    public static readonly AffinityProfile None = new();
+
+    /// <summary>The pod sets that a pod of this class joins once it is placed.</summary>
+    public ImmutableArray<PodSet> Sets { get; init; } = [];
+
+    /// <summary>The required rules. The first one that excludes a node provides the reason.</summary>
+    public ImmutableArray<InterPodRule> Rules { get; init; } = [];
+
+    public ImmutableArray<NodePreference> NodePreferences { get; init; } = [];
+
+    public ImmutableArray<PodPreference> PodPreferences { get; init; } = [];
+
+    public ImmutableArray<SpreadPreference> SpreadPreferences { get; init; } = [];
+
+    /// <summary>Whether placing other pods cannot change which node is best, as long as it has capacity.</summary>
+    internal bool IsStatic => Rules.IsEmpty && PodPreferences.IsEmpty && SpreadPreferences.IsEmpty;
+
+    internal bool HasPreferences => !NodePreferences.IsEmpty || !PodPreferences.IsEmpty || !SpreadPreferences.IsEmpty;
+}
+
+/// <summary>Preferred node affinity.</summary>
+/// <param name="Weight">From 1 to 100.</param>
+public sealed record NodePreference(NodeFilter Nodes, int Weight);
+
+/// <summary>Preferred pod affinity or anti-affinity.</summary>
+/// <param name="Weight">The score per matching pod in a domain. Negative for anti-affinity.</param>
+public sealed record PodPreference(PodSet Pods, Topology Topology, int Weight);
+
+/// <summary>Soft topology spread, which prefers domains with fewer matching pods.</summary>
+/// <param name="Counted">The nodes whose pods are counted.</param>
+public sealed record SpreadPreference(PodSet Pods, Topology Topology, NodeFilter Counted);

@@ -1,0 +1,63 @@
+using System.Runtime.InteropServices;
+using ControlPlane.Scheduler.Columns;
+
+namespace ControlPlane.Scheduler.Affinity;
+
+/// <summary>The pods that match an affinity or spread selector, counted per row. Not thread-safe.</summary>
+public sealed class PodSet
+{
+    // Sparse, so that the size depends on the number of pods, not of nodes.
+    private readonly Dictionary<int, int> _countOn = [];
+
+    // The same rows as bit masks, keyed by 16-row block.
+    private readonly Dictionary<int, int> _rowsIn = [];
+
+    /// <summary>Incremented on every change.</summary>
+    internal long Version { get; private set; }
+
+    internal void Add(int row, int change)
+    {
+        Version++;
+        var count = _countOn.GetValueOrDefault(row) + change;
+        if (count == 0) _countOn.Remove(row);
+        else _countOn[row] = count;
+        ref var bits = ref CollectionsMarshal.GetValueRefOrAddDefault(_rowsIn, row / 16, out _);
+        bits = count == 0 ? bits & ~(1 << (row % 16)) : bits | (1 << (row % 16));
+        if (bits == 0) _rowsIn.Remove(row / 16);
+    }
+
+    /// <summary>Clears the bits of the rows that host any of these pods.</summary>
+    internal void ExcludeOccupiedRows(Span<byte> rows)
+    {
+        var blocks = MemoryMarshal.Cast<byte, ushort>(rows);
+        foreach (var (block, bits) in _rowsIn) blocks[block] &= (ushort)~bits;
+    }
+
+    /// <summary>
+    /// Returns the number of these pods in each domain. Valid until the topology's scratch buffer is reused.
+    /// </summary>
+    internal Span<int> CountIn(Topology topology)
+    {
+        var counts = topology.Zeros();
+        var domains = topology.DomainOfRows();
+        foreach (var (row, count) in _countOn)
+        {
+            if (domains[row] != Topology.None) counts[domains[row]] += count;
+        }
+
+        return counts;
+    }
+
+    /// <summary>Returns the number of these pods in each domain, counting only the given rows.</summary>
+    internal Span<int> CountIn(Topology topology, ReadOnlySpan<byte> rows)
+    {
+        var counts = topology.Zeros();
+        var domains = topology.DomainOfRows();
+        foreach (var (row, count) in _countOn)
+        {
+            if (domains[row] != Topology.None && RowBits.Has(rows, row)) counts[domains[row]] += count;
+        }
+
+        return counts;
+    }
+}

@@ -1,0 +1,60 @@
+namespace ControlPlane.Cli;
+
+/// <summary>
+/// A command's I/O: results go to <see cref="Out"/> and everything else to <see cref="Error"/>. Color is used only on a
+/// TTY.
+/// </summary>
+internal sealed class Terminal(TextWriter @out,
+    TextWriter error, TextReader @in, bool hasColor = false, bool isErrorInteractive = false, int width = 120)
+{
+    public TextWriter Out => @out;
+
+    public TextWriter Error => error;
+
+    public TextReader In => @in;
+
+    /// <summary>Whether <see cref="Out"/> is a terminal with color enabled.</summary>
+    public bool HasColor => hasColor;
+
+    /// <summary>Whether <see cref="Error"/> is a terminal, on which progress lines can be overwritten.</summary>
+    public bool IsErrorInteractive => isErrorInteractive;
+
+    /// <summary>The terminal's width in columns, or a default.</summary>
+    public int Width => width;
+
+    /// <summary>Returns the terminal of this process. Honors <c>NO_COLOR</c> and <c>TERM=dumb</c>.</summary>
+    public static Terminal OfProcess()
+    {
+        var isPlain = !string.IsNullOrEmpty(Environment.GetEnvironmentVariable("NO_COLOR"))
+            || Environment.GetEnvironmentVariable("TERM") == "dumb";
+        return new(
+            Console.Out,
+            Console.Error,
+            new StreamReader(Console.OpenStandardInput()),
+            !Console.IsOutputRedirected && !isPlain,
+            !Console.IsErrorRedirected && !isPlain,
+            Console.IsOutputRedirected ? 120 : Math.Max(40, Console.WindowWidth));
+    }
+
+    /// <summary>Colors the text if color is enabled.</summary>
+    public string Colorize(string text, Color color) => hasColor ? $"\e[{(int)color}m{text}\e[0m" : text;
+}
+
+/// <summary>Semantic colors. The text always conveys the same meaning without them.</summary>
+internal enum Color
+{
+    /// <summary>Failure.</summary>
+    Red = 31,
+
+    /// <summary>Success.</summary>
+    Green = 32,
+
+    /// <summary>A warning.</summary>
+    Yellow = 33,
+
+    /// <summary>Secondary information.</summary>
+    Gray = 90,
+
+    /// <summary>An object name.</summary>
+    Cyan = 36,
+}

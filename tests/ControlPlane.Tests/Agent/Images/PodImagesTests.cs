@@ -1,0 +1,101 @@
+using ControlPlane.Agent.Images;
+using ControlPlane.Agent.Images.Registries;
+using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Pods;
+using ControlPlane.Api.Kinds.Pods;
+using Microsoft.Extensions.Time.Testing;
+
+namespace ControlPlane.Tests.Agent.Images;
+
+/// <summary>
+/// Checks that pull policies, backoff and messages match the kubelet's. Time advances only when the test advances it.
+/// </summary>
+public sealed class PodImagesTests : IAsyncDisposable
+{
+    private const string Image = "registry.example/web:1";
+
+    private readonly string _data = Directory.CreateTempSubdirectory("images-").FullName;
+    private readonly FakeTimeProvider _time = new();
+    private readonly FakeRegistry _registry = new();
+    private readonly Journal _journal = new();
+    private readonly PodImages _images;
+
+    public PodImagesTests()
+    {
+        var store = new ImageStore(_data, _time);
+        var client = new RegistryClient(new HttpMessageInvoker(_registry), RegistryAddresses.Default, _time);
+        _images = new(new ImagePuller(store, client), null!, _journal, _time);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _images.DisposeAsync();
+        _registry.Dispose();
+        RecursiveDelete.Delete(_data);
+    }
+
+    [Fact]
+    public async Task A_failed_pull_is_retried_with_exponential_backoff()
+    {
+        var pod = Pod("IfNotPresent");
+        Assert.Equal("ErrImagePull", (await RejectionAsync(pod)).Reason);
+        for (var pause = PodImages.BackoffBase; pause < PodImages.BackoffMax; pause *= 2)
+        {
+            var waiting = await RejectionAsync(pod);
+            Assert.Equal(("ImagePullBackOff", pause), (waiting.Reason, waiting.RetryAfter));
+            Assert.StartsWith($"Back-off pulling image \"{Image}\": ", waiting.Message);
+            _time.Advance(pause);
+            Assert.Equal("ErrImagePull", (await RejectionAsync(pod)).Reason);
+        }
+
+        Assert.Equal(PodImages.BackoffMax, (await RejectionAsync(pod)).RetryAfter);
+        Assert.Equal(["Pulling", "Failed", "Failed", "BackOff", "Failed", "Pulling"], _journal.Reasons.Take(6));
+
+        _registry.Add("web:1", TestImage.Of([], [TestImage.Layer(TestImage.Text("a", ""))]));
+        _time.Advance(PodImages.BackoffMax);
+        Assert.Equal(Image, (await _images.FindAsync(pod, 0)).Name);
+        Assert.Equal("Pulled", _journal.Reasons.Last());
+    }
+
+    [Fact]
+    public async Task The_pull_policy_determines_when_the_registry_is_contacted()
+    {
+        Assert.Equal("ErrImageNeverPull", (await RejectionAsync(Pod("Never"))).Reason);
+        Assert.Empty(_registry.Requests);
+        _registry.Add("web:1", TestImage.Of([], [TestImage.Layer(TestImage.Text("a", "old"))]));
+        var old = await _images.FindAsync(Pod("IfNotPresent"), 0);
+        _registry.Add("web:1", TestImage.Of([], [TestImage.Layer(TestImage.Text("a", "new"))]));
+        Assert.Equal(old.Digest, (await _images.FindAsync(Pod("IfNotPresent"), 0)).Digest);
+        Assert.NotEqual(old.Digest, (await _images.FindAsync(Pod("Always"), 0)).Digest);
+        Assert.NotEqual(old.Digest, (await _images.FindAsync(Pod("Never"), 0)).Digest);
+    }
+
+    [Fact]
+    public async Task An_invalid_image_name_is_reported() =>
+        Assert.Equal("InvalidImageName", (await RejectionAsync(Pod("Always", "Not A Name"))).Reason);
+
+    private static Pod Pod(string policy, string image = Image) => new()
+    {
+        Metadata = new() { Name = "a", Uid = "u1" },
+        Spec = new() { Containers = [new() { Name = "main", Image = image, ImagePullPolicy = policy }] },
+    };
+
+    private Task<ImageMissingException> RejectionAsync(Pod pod) =>
+        Assert.ThrowsAsync<ImageMissingException>(() => _images.FindAsync(pod, 0));
+
+    private sealed class Journal : IPodEventRecorder
+    {
+        public List<string> Reasons { get; } = [];
+
+        public void RecordEvent(Pod pod, int container, string type, string reason, string message) =>
+            Reasons.Add(reason);
+
+        public void RecordInput(Pod pod, PodInput input) => Assert.Fail("pulls are no news of a container");
+
+        public void Failed(Pod pod, int container, int exitCode, string lastLine) => Assert.Fail("nothing runs");
+
+        public void Killing(Pod pod, string container) => Assert.Fail("nothing runs");
+
+        public void ImageIgnored(Pod pod, string why) => Assert.Fail("it is not ignored");
+    }
+}

@@ -1,0 +1,84 @@
+using System.Net;
+using System.Net.Sockets;
+using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Networking;
+using ControlPlane.Agent.Networking.Netlink;
+using ControlPlane.Agent.Networking.Nftables;
+using ControlPlane.Harness;
+
+namespace ControlPlane.Tests.Agent.Networking;
+
+/// <summary>Tests the agent's nftables rules against the kernel, in a network namespace with only loopback.</summary>
+public sealed class NftablesRulesTests
+{
+    private const int TimeoutMilliseconds = 30_000;
+
+    private static readonly IPNetwork Range = IPNetwork.Parse("10.244.0.0/24");
+    private static readonly IPAddress ClusterIp = IPAddress.Parse("127.96.0.7");
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_service_without_endpoints_rejects_new_connections(bool isClusterIp) => InOwnNetwork(rules =>
+    {
+        // Without the rule this listener would accept.
+        using var listener = new TcpListener(IPAddress.Any, 30_080);
+        listener.Start();
+
+        rules.Set("services", Range, [new(isClusterIp ? ClusterIp : null, DnatRule.Tcp, 30_080, [])]);
+
+        using var client = new TcpClient(AddressFamily.InterNetwork);
+        Assert.Equal(SocketError.ConnectionRefused,
+            Assert.ThrowsAny<SocketException>(() => client.Connect(ClusterIp, 30_080)).SocketErrorCode);
+    });
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_UDP_flow_leaves_an_endpoint_that_is_gone_and_stays_with_one_that_drains(bool isClusterIp) =>
+        InOwnNetwork(rules =>
+        {
+            using UdpClient first = Listen(), second = Listen(), client = Listen();
+            var forward = new DnatRule(isClusterIp ? ClusterIp : null, DnatRule.Udp, 8125, [AddressOf(first)]);
+            void AssertArrives(UdpClient backend, byte number)
+            {
+                client.Send([number], new IPEndPoint(ClusterIp, 8125));
+                IPEndPoint? sender = null;
+                Assert.Equal([number], backend.Receive(ref sender));
+            }
+
+            // This flow is tracked before the Service exists, so it is not translated.
+            rules.Set("other", Range, [new(null, DnatRule.Tcp, 1, [AddressOf(first)])]);
+            client.Send([0], new IPEndPoint(ClusterIp, 8125));
+
+            rules.Set("services", Range, [forward]);
+            AssertArrives(first, 1);
+            rules.Set("services", Range,
+                [forward with { Targets = [AddressOf(second)], Draining = [AddressOf(first)] }]);
+            AssertArrives(first, 2);
+            rules.Set("services", Range, [forward with { Targets = [AddressOf(second)] }]);
+            AssertArrives(second, 3);
+        });
+
+    private static UdpClient Listen() =>
+        new(new IPEndPoint(IPAddress.Loopback, 0)) { Client = { ReceiveTimeout = TimeoutMilliseconds } };
+
+    private static IPEndPoint AddressOf(UdpClient socket) => (IPEndPoint)socket.Client.LocalEndPoint!;
+
+    private static void InOwnNetwork(Action<NftablesRules> test) => NetworkThread.Run(() =>
+    {
+        Assert.SkipWhen(NetworkSyscalls.UnshareNetwork() < 0, "only root can make networks");
+        using var routes = NetlinkSocket.ForRoutes();
+        routes.SetUp(RouteMessages.LoopbackLink);
+
+        // Masquerading needs an address of global scope.
+        routes.AddAddress(RouteMessages.LoopbackLink, Range.BaseAddress);
+        routes.Send();
+        using var scratch = new Scratch();
+        var rules = new NftablesRules(scratch.DirectoryPath, TimeProvider.System);
+        rules.Set("probe", Range, []);
+        Assert.SkipUnless(rules.Warning is null, "this kernel has no nf_tables");
+        test(rules);
+        return 0;
+    });
+}

@@ -1,0 +1,25 @@
+using System.Net;
+using ControlPlane.Agent.Networking;
+using ControlPlane.Api.Kinds.Nodes;
+
+namespace ControlPlane.Tests.Agent.Networking;
+
+public sealed class NodeTunnelTests
+{
+    [Fact]
+    public void A_node_cannot_hijack_the_traffic_of_others()
+    {
+        string[] ranges = ["10.244.1.0/24", "10.244.1.0/24", "10.244.1.0/25", "192.168.0.0/24", "10.244.9.0/24"];
+        var nodes = ranges.Select((range, age) => new Node
+        {
+            Metadata = new() { CreationTimestamp = DateTimeOffset.FromUnixTimeSeconds(100 - age) },
+            Spec = new() { PodCIDR = range },
+            Status = new() { Addresses = [new("InternalIP", $"10.0.0.{age}")] },
+        });
+        var peers = NodeTunnel.PeersOf(
+            nodes, IPAddress.Parse("10.0.0.9"), IPNetwork.Parse("10.244.9.0/24"), ClusterRanges.Default);
+        Assert.Equal("[10.244.1.0/24, 10.0.0.1]", string.Concat(peers));
+        Assert.Equal(2, NodeTunnel.PeersOf(nodes, IPAddress.Parse("10.0.0.9"), IPNetwork.Parse("10.244.9.0/24"),
+            ClusterRanges.Default.With("10.244.0.0/16,192.168.0.0/20", null, null)).Count);
+    }
+}

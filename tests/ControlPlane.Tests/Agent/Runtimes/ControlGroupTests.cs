@@ -1,0 +1,89 @@
+using ControlPlane.Agent.Linux;
+using ControlPlane.Agent.Runtimes.Cri;
+
+namespace ControlPlane.Tests.Agent.Runtimes;
+
+/// <summary>Checks the files written for cgroup v1 and v2, using a plain directory instead of cgroupfs.</summary>
+public sealed class ControlGroupTests : IDisposable
+{
+    private static readonly CgroupLimits Limits = CgroupLimits.Of(64 << 20, cpuLimitMilli: 150, cpuRequestMilli: 100);
+
+    private readonly string _root = Directory.CreateTempSubdirectory("groups-").FullName;
+
+    public void Dispose() => RecursiveDelete.Delete(_root);
+
+    [Fact]
+    public void Limits_are_written_for_cgroup_v2_and_controllers_that_systemd_enabled_are_left_alone()
+    {
+        Put("cgroup.controllers", "cpuset cpu io memory pids\n");
+        Put("cgroup.subtree_control", "cpu memory pids\n");
+        Put("controlplane/a/memory.oom.group", "0");
+        var group = new ControlGroup("a", _root);
+        Assert.Equal([$"{_root}/controlplane/a/cgroup.procs"], group.Create(Limits));
+        Assert.Equal("cpu memory pids\n", Get("cgroup.subtree_control"));
+        Assert.Equal("+pids +cpu +memory", Get("controlplane/cgroup.subtree_control"));
+        Assert.Equal(["67108864", "1", "15000 100000", "4"],
+            ((string[])["memory.max", "memory.oom.group", "cpu.max", "cpu.weight"])
+                .Select(file => Get($"controlplane/a/{file}")));
+        Assert.False(group.WasOomKilled());
+        Put("controlplane/a/memory.events", "low 0\noom 1\noom_kill 1\noom_group_kill 0\n");
+        Assert.True(group.WasOomKilled());
+    }
+
+    [Fact]
+    public void On_cgroup_v2_a_memory_limit_is_not_lowered_below_the_usage()
+    {
+        Put("cgroup.controllers", "cpu memory\n");
+        var group = new ControlGroup("a", _root);
+        group.Create(Limits);
+        Assert.Equal("+cpu +memory", Get("cgroup.subtree_control"));
+        Put("controlplane/a/memory.current", "2000\n");
+        Assert.Throws<IOException>(() => group.Update(Limits with { MemoryBytes = 1000 }));
+        Assert.Equal("67108864", Get("controlplane/a/memory.max"));
+        group.Update(Limits with { MemoryBytes = 3000 });
+        Assert.Equal("3000", Get("controlplane/a/memory.max"));
+    }
+
+    [Fact]
+    public void Limits_are_written_for_cgroup_v1()
+    {
+        Put("cpu/cgroup.procs", "");
+        Put("memory/cgroup.procs", "");
+        var group = new ControlGroup("a", _root);
+        Assert.Equal([$"{_root}/cpu/controlplane/a/tasks", $"{_root}/memory/controlplane/a/tasks"],
+            group.Create(Limits));
+        Assert.Equal("67108864", Get("memory/controlplane/a/memory.limit_in_bytes"));
+        Assert.Equal("15000", Get("cpu/controlplane/a/cpu.cfs_quota_us"));
+        Assert.Equal("102", Get("cpu/controlplane/a/cpu.shares"));
+        Put("memory/controlplane/a/memory.oom_control", "under_oom 0\noom_kill 0\n");
+        Assert.False(group.WasOomKilled());
+        Put("memory/controlplane/a/memory.oom_control", "under_oom 0\noom_kill 2\n");
+        Assert.True(group.WasOomKilled());
+    }
+
+    [Fact]
+    public void Huge_and_absent_values_stay_in_the_ranges_of_the_kernel()
+    {
+        var (huge, none) = (CgroupLimits.Of(0, long.MaxValue, long.MaxValue), CgroupLimits.Of(0, 0, 0));
+        Assert.Equal((Environment.ProcessorCount * 100_000L, 262_144, 10_000),
+            (huge.CpuQuotaMicroseconds, huge.CpuShares, huge.CpuWeight));
+        Assert.Equal((0, 2, 1), (none.CpuQuotaMicroseconds, none.CpuShares, none.CpuWeight));
+    }
+
+    [Theory]
+    [InlineData("", "/controlplane.slice")]
+    [InlineData("plain", "")]
+    public void A_containerd_with_the_systemd_driver_gets_a_slice(string handler, string parent) =>
+        Assert.Equal(parent, CriConfigs.CgroupParentOf("""
+            {"containerd": {"defaultRuntimeName": "runc",
+              "runtimes": {"runc": {"options": {"SystemdCgroup": true}}, "plain": {"options": null}}}}
+            """, handler));
+
+    private string Get(string file) => File.ReadAllText($"{_root}/{file}");
+
+    private void Put(string file, string text)
+    {
+        Directory.CreateDirectory(Path.GetDirectoryName($"{_root}/{file}")!);
+        File.WriteAllText($"{_root}/{file}", text);
+    }
+}
