@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using ControlPlane.Api.Documents;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Kinds.Pods;
+using ControlPlane.Api.Resources;
 using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.States;
 
@@ -35,7 +36,7 @@ internal static class LegacyNodes
         foreach (var pod in view.Range(prefix, ObjectKeys.EndOf(prefix)))
         {
             if (StoredPods.NodeName(pod.Value.Span) != name) continue;
-            if (presented.Contains(StoredMetadata.Uid(pod.Value.Span))) return true;
+            if (presented.Contains(MetadataReader.Uid(pod.Value.Span))) return true;
             runsPods |= StoredObjects.ToDocument(pod).Text("status", "phase") == "Running";
         }
 

@@ -3,7 +3,6 @@ using System.Text.Json;
 using ControlPlane.Api.Kinds;
 using ControlPlane.Api.Resources;
 using ControlPlane.Api.Tables;
-using ControlPlane.ApiServer.Storage;
 
 namespace ControlPlane.ApiServer.Formats;
 
@@ -29,7 +28,7 @@ internal static class ObjectEncoder
         output.Write("{\"kind\":\"PartialObjectMetadata\",\"apiVersion\":\"meta.k8s.io/"u8);
         output.Write(metaVersion == "v1" ? "v1"u8 : "v1beta1"u8);
         output.Write("\",\"metadata\":"u8);
-        output.Write(StoredMetadata.Slice(source.Json.Span));
+        output.Write(MetadataReader.Slice(source.Json.Span));
         output.Write("}"u8);
     }
 

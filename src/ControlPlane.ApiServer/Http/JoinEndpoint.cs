@@ -3,6 +3,7 @@ using ControlPlane.Api.Documents;
 using ControlPlane.Api.Errors;
 using ControlPlane.Api.Kinds.Nodes;
 using ControlPlane.Api.Quantities;
+using ControlPlane.Api.Resources;
 using ControlPlane.Api.Schemas;
 using ControlPlane.Api.Views;
 using ControlPlane.ApiServer.Authentication;
@@ -117,7 +118,7 @@ internal sealed class JoinEndpoint(ApiPipeline pipeline, INodeAuthority authorit
         {
             var (_, name) = ObjectKeys.NameOf(Node.Resource, record.Key.Span);
             if (scope.Covers(name)
-                && StoredMetadata.Labels(record.Value.Span)?.GetValueOrDefault(Node.SimulatedLabel) != "true")
+                && MetadataReader.Labels(record.Value.Span)?.GetValueOrDefault(Node.SimulatedLabel) != "true")
             {
                 return name;
             }

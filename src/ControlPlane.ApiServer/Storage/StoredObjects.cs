@@ -13,7 +13,7 @@ public static class StoredObjects
     {
         var (@namespace, name) = ObjectKeys.NameOf(resource, record.Key.Span);
         return ResourceObject.FromStored(new(resource, @namespace, name),
-            StoredMetadata.Uid(record.Value.Span), record.Modified.Value, record.Value);
+            MetadataReader.Uid(record.Value.Span), record.Modified.Value, record.Value);
     }
 
     /// <summary>A mutable copy of the stored document, without resourceVersion.</summary>

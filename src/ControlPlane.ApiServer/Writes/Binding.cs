@@ -91,7 +91,7 @@ internal sealed class Binding(PipelineContext context, PodBinding binding, bool 
             && pod.IndexOf("nodeName\":"u8) < 0 && pod.IndexOf("conditions"u8) < 0
             && pod.IndexOf("deletionTimestamp"u8) < 0 && pod.IndexOf("persistentVolumeClaim"u8) < 0
             && pod.IndexOf("volumeClaimTemplate"u8) < 0;
-        if (!isPlain || StoredMetadata.Uid(pod) != binding.Uid) return null;
+        if (!isPlain || MetadataReader.Uid(pod) != binding.Uid) return null;
         var spec = JsonSearch.Find(pod, "spec"u8);
         var status = JsonSearch.FindBehind(pod, spec, "status"u8);
         if (!spec.StartsWith("{\""u8) || !status.StartsWith("{\""u8)) return null;

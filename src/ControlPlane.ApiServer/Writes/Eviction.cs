@@ -87,7 +87,7 @@ internal sealed class Eviction(
 
     private (Record Record, PodDisruptionBudget Budget)? BudgetOf(StoreView view, Record pod)
     {
-        var labels = StoredMetadata.Labels(pod.Value.Span);
+        var labels = MetadataReader.Labels(pod.Value.Span);
         var covering = Context.Values.All<PodDisruptionBudget>(view, Key.Namespace)
             .Where(found => found.Object.Covers(labels)).Take(2).ToList();
         if (covering.Count > 1) throw ApiErrors.SeveralBudgets();

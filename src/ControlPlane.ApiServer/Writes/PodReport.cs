@@ -9,7 +9,6 @@ using ControlPlane.Api.Schemas;
 using ControlPlane.ApiServer.Authentication;
 using ControlPlane.ApiServer.Authorization;
 using ControlPlane.ApiServer.Context;
-using ControlPlane.ApiServer.Storage;
 using ControlPlane.Store.Commands;
 using ControlPlane.Store.States;
 
@@ -51,7 +50,7 @@ internal sealed class PodReport(PipelineContext context, ResourceKey pod, JsonEl
     {
         var isPlain = patch.GetPropertyCount() == 2
             && patch.TryGetProperty("metadata"u8, out var metadata)
-            && metadata.TextOrNull("uid") == StoredMetadata.Uid(stored.Span) && metadata.GetPropertyCount() == 1;
+            && metadata.TextOrNull("uid") == MetadataReader.Uid(stored.Span) && metadata.GetPropertyCount() == 1;
         if (!isPlain || !patch.TryGetProperty("status"u8, out var status)) return null;
         var sent = JsonMarshal.GetRawUtf8Value(status);
         if (!PodStatusValidation.IsValidPatch(status)) return null;

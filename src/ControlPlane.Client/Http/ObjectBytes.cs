@@ -1,7 +1,6 @@
 using System.Buffers.Text;
 using System.Text;
 using System.Text.Json;
-using ControlPlane.Api.Documents;
 using ControlPlane.Api.Resources;
 
 namespace ControlPlane.Client.Http;
@@ -21,25 +20,18 @@ internal static class ObjectBytes
         }
 
         var (hasVersion, hasKind) = (false, false);
-        string? name = null, @namespace = null, uid = null;
-        long resourceVersion = 0;
-        while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
+        while (!(isChecked && hasVersion && hasKind) && reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {
             hasVersion |= reader.ValueTextEquals("apiVersion"u8);
             hasKind |= reader.ValueTextEquals("kind"u8);
-            var isMetadata = reader.ValueTextEquals("metadata"u8);
-            reader.Read();
-            if (isMetadata && reader.TokenType == JsonTokenType.StartObject)
-            {
-                Metadata(ref reader, ref name, ref @namespace, ref uid, ref resourceVersion);
-                if (isChecked && hasVersion && hasKind) break;
-            }
-            else reader.Skip();
+            reader.Skip();
         }
 
         // List items may omit apiVersion and kind.
         if (!hasVersion || !hasKind) json = WithKind(resource.Kind, json, hasVersion, hasKind);
-        return new(resource, resource.IsNamespaced ? @namespace : null, name ?? "", uid ?? "", resourceVersion, json);
+        var @namespace = resource.IsNamespaced && MetadataReader.Namespace(json) is { Length: > 0 } ns ? ns : null;
+        return new(resource, @namespace, MetadataReader.Name(json), MetadataReader.Uid(json),
+            MetadataReader.ResourceVersion(json), json);
     }
 
     /// <summary>
@@ -47,32 +39,6 @@ internal static class ObjectBytes
     /// </summary>
     public static long Revision(ReadOnlySpan<byte> text) =>
         Utf8Parser.TryParse(text, out long revision, out var length) && length == text.Length ? revision : 0;
-
-    private static void Metadata(
-        ref Utf8JsonReader reader, ref string? name, ref string? @namespace, ref string? uid, ref long resourceVersion)
-    {
-        while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
-        {
-            if (reader.ValueTextEquals("name"u8)) name = Text(ref reader);
-            else if (reader.ValueTextEquals("namespace"u8)) @namespace = Text(ref reader);
-            else if (reader.ValueTextEquals("uid"u8)) uid = Text(ref reader);
-            else if (reader.ValueTextEquals("resourceVersion"u8))
-            {
-                reader.Read();
-                if (reader.TokenType == JsonTokenType.String) resourceVersion = Revision(reader.ValueSpan);
-            }
-            else
-            {
-                reader.Skip();
-            }
-        }
-    }
-
-    private static string? Text(ref Utf8JsonReader reader)
-    {
-        reader.Read();
-        return reader.TokenType == JsonTokenType.String ? SharedTexts.Read(ref reader) : null;
-    }
 
     private static byte[] WithKind(GroupVersionKind kind, byte[] json, bool hasVersion, bool hasKind)
     {

@@ -163,7 +163,7 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
     }
 
     private async Task<OwnerState> StateOfAsync(
-        Lineage.Owner owner, ResourceObject dependent, CancellationToken cancellationToken)
+        OwnerReference owner, ResourceObject dependent, CancellationToken cancellationToken)
     {
         var kindName = GroupVersionKind.From(owner.ApiVersion, owner.Kind);
         if (!_informers.ContainsKey(kindName))
@@ -207,7 +207,7 @@ internal sealed class GarbageCollector : KeyedController<ResourceKey>
     private static OwnerState StateOf(ResourceObject owner) => Lineage.Read(owner.Content.Span).WaitsForDependents
         ? OwnerState.Waiting : OwnerState.Present;
 
-    private ResourceObject? OwnerInCache(Lineage.Owner owner, ResourceObject dependent)
+    private ResourceObject? OwnerInCache(OwnerReference owner, ResourceObject dependent)
     {
         if (InformerOf(GroupVersionKind.From(owner.ApiVersion, owner.Kind)) is not { } informer) return null;
         var found = informer.Cache.Get(informer.Resource.IsNamespaced ? dependent.Namespace : null, owner.Name);

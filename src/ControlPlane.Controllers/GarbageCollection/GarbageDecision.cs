@@ -38,7 +38,7 @@ internal static class GarbageDecision
     /// </summary>
     /// <param name="findOwner">Resolves an object's owner reference, or returns null.</param>
     public static HashSet<string> WaitingOwners(
-        ResourceObject item, Func<Lineage.Owner, ResourceObject, ResourceObject?> findOwner)
+        ResourceObject item, Func<OwnerReference, ResourceObject, ResourceObject?> findOwner)
     {
         var waiting = new HashSet<string>();
         var open = new Stack<ResourceObject>([item]);
@@ -46,7 +46,7 @@ internal static class GarbageDecision
         {
             foreach (var reference in Lineage.Read(dependent.Content.Span).Owners)
             {
-                if (!reference.BlocksDeletion || findOwner(reference, dependent) is not { } owner) continue;
+                if (reference.BlockOwnerDeletion != true || findOwner(reference, dependent) is not { } owner) continue;
                 if (Lineage.Read(owner.Content.Span).WaitsForDependents && waiting.Add(owner.Uid)) open.Push(owner);
             }
         }
@@ -70,7 +70,8 @@ internal static class GarbageDecision
         ResourceObject item, Lineage lineage, IReadOnlyList<ResourceObject> dependents)
     {
         var isBlocked = dependents.Any(dependent =>
-            Lineage.Read(dependent.Content.Span).Owners.Any(owner => owner.Uid == item.Uid && owner.BlocksDeletion));
+            Lineage.Read(dependent.Content.Span).Owners.Any(
+                owner => owner.Uid == item.Uid && owner.BlockOwnerDeletion == true));
         // The same change requeues the dependents, which then see that their owner is waiting.
         return isBlocked ? new() : RemoveFinalizer(new(), item, lineage, Lineage.ForegroundFinalizer);
     }
@@ -106,7 +107,7 @@ internal static class GarbageDecision
     }
 
     private static void RemoveOwnerReferences(
-        Plan plan, ResourceObject item, Lineage lineage, Func<Lineage.Owner, bool> shouldRemove)
+        Plan plan, ResourceObject item, Lineage lineage, Func<OwnerReference, bool> shouldRemove)
     {
         if (!lineage.Owners.Any(shouldRemove)) return;
         var kept = new JsonArray();

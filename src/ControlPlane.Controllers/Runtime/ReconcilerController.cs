@@ -148,7 +148,7 @@ internal sealed class ReconcilerController<T, TReconciler> : KeyedController<Obj
         if (owned is not { MayHaveOwners: true } || owned.Content.Span.IndexOf(KindName) < 0) return;
         foreach (var owner in Lineage.Read(owned.Content.Span).Owners)
         {
-            if (!owner.IsController || owner.Kind != T.Resource.Kind.Kind
+            if (owner.Controller != true || owner.Kind != T.Resource.Kind.Kind
                 || owner.ApiVersion != T.Resource.Kind.ApiVersion)
             {
                 continue;

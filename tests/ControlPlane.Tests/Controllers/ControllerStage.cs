@@ -207,7 +207,7 @@ internal sealed class ControllerStage : IScenarioTarget
         }
     }
 
-    private OwnerState StateOf(Lineage.Owner owner) =>
+    private OwnerState StateOf(OwnerReference owner) =>
         _api.All().FirstOrDefault(item => item.Uid == owner.Uid) is not { } found ? OwnerState.Absent
         : Lineage.Read(found.Json.Span).WaitsForDependents ? OwnerState.Waiting
         : OwnerState.Present;

@@ -5,26 +5,8 @@ using ControlPlane.ApiServer.Storage;
 
 namespace ControlPlane.Tests.ApiServer.Storage;
 
-public sealed class StoredMetadataTests
+public sealed class ObjectKeysTests
 {
-    [Fact]
-    public void Metadata_is_found_at_any_position()
-    {
-        var json = """{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"a","labels":{"}":"{","b":"c"},"uid":"u"},"data":{"metadata":"x"}}"""u8;
-        Assert.Equal("""{"name":"a","labels":{"}":"{","b":"c"},"uid":"u"}""",
-            Encoding.UTF8.GetString(StoredMetadata.Slice(json)));
-        Assert.Equal("u", StoredMetadata.Uid(json));
-        Assert.Equal(new Dictionary<string, string> { ["}"] = "{", ["b"] = "c" }, StoredMetadata.Labels(json));
-    }
-
-    [Fact]
-    public void Missing_fields_read_as_empty()
-    {
-        Assert.True(StoredMetadata.Slice("""{"data":{"metadata":{}}}"""u8).IsEmpty);
-        Assert.Equal("", StoredMetadata.Uid("""{"metadata":{}}"""u8));
-        Assert.Null(StoredMetadata.Labels("""{"metadata":{"name":"a"}}"""u8));
-    }
-
     [Fact]
     public void Keys_of_a_kind_and_of_a_namespace_are_ranges()
     {
