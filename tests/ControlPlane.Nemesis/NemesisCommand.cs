@@ -5,7 +5,9 @@ using ControlPlane.Nemesis.Workloads;
 
 namespace ControlPlane.Nemesis;
 
-/// <summary>Runs real servers under injected faults and checks their clients' histories. See docs/nemesis.md.</summary>
+/// <summary>
+/// Runs real servers under injected faults and checks their clients' histories. See docs/internals/nemesis.md.
+/// </summary>
 /// <remarks>
 /// <c>dotnet run -c Release --project tests/ControlPlane.Nemesis -- [--members 3] [--minutes 1 | --seconds 30] [--seed
 /// 1] [--against controlplane|replica|etcd|dotnext] [--writers 64] [--readers 16] [--case NAME]</c>

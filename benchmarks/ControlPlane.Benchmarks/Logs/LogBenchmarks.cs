@@ -4,7 +4,9 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Benchmarks.Logs;
 
-/// <summary>Benchmarks the WAL on the host's real disk, with one fsync per group. See benchmarks/sketches.md.</summary>
+/// <summary>
+/// Benchmarks the WAL on the host's real disk, with one fsync per group. See docs/internals/performance.md.
+/// </summary>
 [MemoryDiagnoser]
 public class LogBenchmarks
 {

@@ -10,7 +10,7 @@ namespace ControlPlane.Benchmarks.Schedulers;
 
 /// <summary>
 /// Benchmarks steady-state scheduling on 10,000 nearly full nodes with 64 CPUs and 256 GiB. Before each placement the
-/// oldest pod exits, anywhere in the cluster. One operation is one pod. See benchmarks/sketches.md.
+/// oldest pod exits, anywhere in the cluster. One operation is one pod. See docs/internals/performance.md.
 /// </summary>
 [MemoryDiagnoser]
 public class DecisionBenchmarks

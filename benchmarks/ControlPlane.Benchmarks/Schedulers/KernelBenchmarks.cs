@@ -6,7 +6,7 @@ namespace ControlPlane.Benchmarks.Schedulers;
 
 /// <summary>
 /// Benchmarks one pod's scan of all nodes: three resources, all rows eligible, and half with enough capacity. See
-/// benchmarks/sketches.md.
+/// docs/internals/performance.md.
 /// </summary>
 [MemoryDiagnoser]
 public class KernelBenchmarks

@@ -10,7 +10,7 @@ namespace ControlPlane.Benchmarks.Schedulers;
 
 /// <summary>
 /// Benchmarks 5,000 pods with inter-pod constraints on 5,000 nodes in five zones. Each pod scans every node. See
-/// benchmarks/sketches.md.
+/// docs/internals/performance.md.
 /// </summary>
 [MemoryDiagnoser]
 public class NeighborBenchmarks

@@ -10,7 +10,7 @@ namespace ControlPlane.Benchmarks.Schedulers;
 /// <summary>
 /// Benchmarks a full scheduling round of 30,000 pods on 10,000 nodes, with three node sizes and 16 pod classes, a
 /// quarter with a node selector. Placements are undone afterward, so that each call starts with empty nodes. See
-/// benchmarks/sketches.md.
+/// docs/internals/performance.md.
 /// </summary>
 [MemoryDiagnoser]
 public class RoundBenchmarks

@@ -9,7 +9,7 @@ using ControlPlane.Store.Watches;
 namespace ControlPlane.Benchmarks.Stores;
 
 /// <summary>
-/// Benchmarks the state machine alone, with 256-byte values and pod-like keys. See benchmarks/sketches.md.
+/// Benchmarks the state machine alone, with 256-byte values and pod-like keys. See docs/internals/performance.md.
 /// </summary>
 [MemoryDiagnoser]
 public class StoreBenchmarks

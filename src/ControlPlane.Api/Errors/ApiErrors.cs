@@ -4,8 +4,8 @@ using ControlPlane.Api.Resources;
 namespace ControlPlane.Api.Errors;
 
 /// <summary>
-/// Creates every error that the API returns. A test checks this class against <c>docs/errors.md</c>. Messages, codes
-/// and details match those of kube-apiserver.
+/// Creates every error that the API returns. A test checks this class against <c>docs/reference/errors.md</c>.
+/// Messages, codes and details match those of kube-apiserver.
 /// </summary>
 public static class ApiErrors
 {

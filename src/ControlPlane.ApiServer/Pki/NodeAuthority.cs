@@ -4,7 +4,7 @@ using ControlPlane.ApiServer.Authentication;
 
 namespace ControlPlane.ApiServer.Pki;
 
-/// <summary>Issues join tokens and node certificates with the CA's key (docs/adr/0019).</summary>
+/// <summary>Issues join tokens and node certificates with the CA's key (ADR 19).</summary>
 public sealed class NodeAuthority(CertificateAuthority authority, TimeProvider time) : INodeAuthority
 {
     private readonly SignedTickets _tokens = new(authority.DeriveKey("controlplane join tokens"), time);

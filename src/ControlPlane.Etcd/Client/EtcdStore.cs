@@ -12,7 +12,7 @@ namespace ControlPlane.Etcd.Client;
 /// </summary>
 /// <remarks>
 /// Revisions, versions and leases are etcd's. Thread-safe. Canceling a call only stops the wait: a submitted proposal
-/// may still be committed. See docs/adr/0018 for the differences from the embedded store.
+/// may still be committed. See ADR 18 for the differences from the embedded store.
 /// </remarks>
 public sealed class EtcdStore : IReplicatedStore, IAsyncDisposable
 {

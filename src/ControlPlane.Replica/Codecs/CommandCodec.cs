@@ -5,7 +5,7 @@ using MessagePack;
 
 namespace ControlPlane.Replica.Codecs;
 
-/// <summary>Encodes store commands as MessagePack. See docs/formats/commands.md.</summary>
+/// <summary>Encodes store commands as MessagePack. See docs/internals/formats/commands.md.</summary>
 internal static class CommandCodec
 {
     public static byte[] Encode(Command command) => Pack.Write(command, Write);

@@ -4,7 +4,9 @@ using MessagePack;
 
 namespace ControlPlane.Replica.Codecs;
 
-/// <summary>Encodes membership requests and their outcomes within peer messages. See docs/formats/peers.md.</summary>
+/// <summary>
+/// Encodes membership requests and their outcomes within peer messages. See docs/internals/formats/peers.md.
+/// </summary>
 internal static class MembershipCodec
 {
     public static void Write(ref MessagePackWriter writer, MembershipRequest request)

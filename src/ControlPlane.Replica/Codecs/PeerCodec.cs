@@ -5,7 +5,7 @@ using MessagePack;
 
 namespace ControlPlane.Replica.Codecs;
 
-/// <summary>Encodes peer messages as <c>[tag, from, to, …]</c>. See docs/formats/peers.md.</summary>
+/// <summary>Encodes peer messages as <c>[tag, from, to, …]</c>. See docs/internals/formats/peers.md.</summary>
 internal static class PeerCodec
 {
     public static byte[] Encode(PeerMessage message) => Pack.Write(message, Write);

@@ -7,7 +7,7 @@ namespace ControlPlane.Replica.Codecs;
 /// <summary>
 /// Encodes the payload of a command entry: a batch of one member's proposals, each with its sequence number. The layout
 /// is <c>[origin, incarnation, oldest open, [sequence, command, sequence, command, …]]</c>. See
-/// docs/formats/commands.md.
+/// docs/internals/formats/commands.md.
 /// </summary>
 /// <remarks>
 /// Also decodes the single-proposal form that predates ADR 0016, <c>[origin, incarnation, sequence, oldest open,

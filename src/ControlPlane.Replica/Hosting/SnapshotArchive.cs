@@ -7,7 +7,8 @@ using ControlPlane.Wal.Snapshots;
 namespace ControlPlane.Replica.Hosting;
 
 /// <summary>
-/// Writes a snapshot for export: a snapshot file whose header also contains the cluster ID (docs/formats/snapshot.md).
+/// Writes a snapshot for export: a snapshot file whose header also contains the cluster ID
+/// (docs/internals/formats/snapshot.md).
 /// </summary>
 internal static class SnapshotArchive
 {

@@ -12,7 +12,7 @@ namespace ControlPlane.Replica.Snapshots;
 
 /// <summary>
 /// Encodes the state in a snapshot as parts, each a length (4 bytes, little-endian) followed by MessagePack. See
-/// docs/formats/snapshot-content.md.
+/// docs/internals/formats/snapshot-content.md.
 /// </summary>
 /// <remarks>
 /// Parts are a few tens of kilobytes and are streamed, so a snapshot of any size needs no second copy in memory. The

@@ -10,7 +10,7 @@ namespace ControlPlane.Scheduler.Packing;
 /// it, grows the least. Ties go to the fullest node.
 /// </summary>
 /// <remarks>
-/// Best fit is used until enough pods have arrived to learn the mix. See docs/figures.md for results.
+/// Best fit is used until enough pods have arrived to learn the mix. See docs/benchmarks.md for results.
 /// </remarks>
 internal sealed class CpuPacking
 {

@@ -14,7 +14,7 @@ namespace ControlPlane.Scheduler.Packing;
 ///         + 0.3 · GPUs stranded without CPU
 ///         + 0.2 · fragmentation (preserves whole nodes for multi-GPU pods)
 /// </code>
-/// The lowest cost wins, then the lowest row, which keeps other nodes empty. See docs/figures.md for results on
+/// The lowest cost wins, then the lowest row, which keeps other nodes empty. See docs/benchmarks.md for results on
 /// recorded cluster traces.
 /// </remarks>
 internal sealed class GpuPacking(NodeTable table)

@@ -3,7 +3,7 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Logs;
 
-/// <summary>The fixed-size header of a WAL record. See docs/formats/wal.md for a worked example.</summary>
+/// <summary>The fixed-size header of a WAL record. See docs/internals/formats/wal.md for a worked example.</summary>
 /// <remarks>
 /// <code>
 /// 0  u32  checksum   CRC-32C of everything after it, including padding

@@ -4,7 +4,7 @@ using ControlPlane.Wal.Storage;
 
 namespace ControlPlane.Wal.Snapshots;
 
-/// <summary>The snapshot file format. See docs/formats/snapshot.md for a worked example.</summary>
+/// <summary>The snapshot file format. See docs/internals/formats/snapshot.md for a worked example.</summary>
 /// <remarks>
 /// <code>
 /// header   u64 magic "CPSNAPSH" | u32 version 1 | u32 configuration length | u64 index | u64 term |

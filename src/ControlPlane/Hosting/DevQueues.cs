@@ -41,7 +41,7 @@ internal static class DevQueues
             // Another server that shares the same etcd created them first.
             if (rejection.IsAlreadyExists) return;
             log.LogWarning("failed to create the default queues: {Reason} "
-                + "\"kubectl get queues\" lists the existing ones; see docs/queues.md to add one.",
+                + "\"kubectl get queues\" lists the existing ones; see docs/guides/queues.md to add one.",
                 rejection.Status.Message);
         }
     }

@@ -5,7 +5,7 @@ using ControlPlane.Client.Yaml;
 
 namespace ControlPlane.Hosting;
 
-/// <summary>Adapts the client library's YAML support for the API server (docs/adr/0005).</summary>
+/// <summary>Adapts the client library's YAML support for the API server (ADR 5).</summary>
 internal sealed class YamlCodec : IYamlCodec
 {
     public JsonNode? Decode(ReadOnlySpan<byte> utf8)

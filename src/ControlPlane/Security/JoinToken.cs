@@ -7,7 +7,7 @@ namespace ControlPlane.Security;
 
 /// <summary>
 /// A token of the form <c>fingerprint.secret</c>. The fingerprint verifies the cluster before the secret is sent
-/// (docs/adr/0006).
+/// (ADR 6).
 /// </summary>
 internal sealed record JoinToken(string Fingerprint, string Secret)
 {

@@ -24,7 +24,7 @@ os.execv(sys.argv[1], sys.argv[1:])'
 case $kind in
 usual) ;;
 firewall)
-  # The policies of Docker and ufw, and the one port that docs/containers.md asks to open.
+  # The policies of Docker and ufw, and the one port that docs/guides/networking.md asks to open.
   iptables-nft -P FORWARD DROP
   iptables-nft -P INPUT DROP
   for open in '-i lo' '-m conntrack --ctstate RELATED,ESTABLISHED' '-p udp --dport 4789'; do

@@ -18,7 +18,7 @@ namespace ControlPlane.Simulation.Mutants;
 /// For a bug that random seeds rarely reach, <c>scenario NAME.txt</c> replaces <c>seeds</c>.
 /// </remarks>
 /// <param name="Name">The file name without its extension.</param>
-/// <param name="Class">The bug's class number in docs/simulation.md.</param>
+/// <param name="Class">The bug's class number in docs/internals/simulation.md.</param>
 /// <param name="Description">The description.</param>
 /// <param name="SourcePath">The patched file, relative to the repository root.</param>
 /// <param name="SeedCountMax">The number of seeds within which it must be found.</param>

@@ -3,13 +3,13 @@ using System.Xml.Linq;
 
 namespace ControlPlane.Tests.Architecture;
 
-/// <summary>The picture in docs/ARCHITECTURE.md is the truth about which project knows which.</summary>
+/// <summary>The picture in docs/internals/architecture.md is the truth about which project knows which.</summary>
 public sealed partial class PictureTests
 {
     [Fact]
     public void The_picture_and_the_project_references_are_equal()
     {
-        var drawn = Arrow().Matches(Repository.Read("docs/ARCHITECTURE.md"))
+        var drawn = Arrow().Matches(Repository.Read("docs/internals/architecture.md"))
             .Select(match => $"{match.Groups["from"].Value} --> {match.Groups["to"].Value}")
             .Order(StringComparer.Ordinal);
         var built = Repository.Files("src", ".csproj")

@@ -91,7 +91,7 @@ public sealed partial class TidyTests
     [Fact]
     public void Every_decision_has_a_number_of_its_own()
     {
-        var numbers = Repository.Files("docs/adr", ".md").Select(path => Path.GetFileName(path)[..4]).ToList();
+        var numbers = Repository.Files("docs/internals/adr", ".md").Select(path => Path.GetFileName(path)[..4]).ToList();
         Assert.Equal(numbers.Distinct(), numbers);
     }
 

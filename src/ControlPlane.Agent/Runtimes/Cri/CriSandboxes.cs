@@ -42,7 +42,7 @@ internal sealed class CriSandboxes(CriClient cri, CriConfigs configs, string dat
         {
             await RemoveAsync(id, cancellationToken);
             throw new IOException($"containerd gave the pod the address \"{text}\", which is not in the node's "
-                + $"spec.podCIDR \"{range}\": configure CNI as described in docs/containerd.md");
+                + $"spec.podCIDR \"{range}\": configure CNI as described in docs/operations/containerd.md");
         }
 
         var network = JsonNode.Parse(response.Info.GetValueOrDefault("info", "{}"))

@@ -36,7 +36,7 @@ public sealed class RuntimeComparisonTests
         Assert.True(ours.Intersect(theirs).Count() > 100, string.Join('\n', ours));
 
         // The first column of the table in the docs lists the prefixes of the lines that may differ.
-        var documented = Repository.Read("docs/containerd.md").Split("## Differences")[1].Split('\n')
+        var documented = Repository.Read("docs/operations/containerd.md").Split("## Differences")[1].Split('\n')
             .Where(line => line.StartsWith("| `")).SelectMany(line => line.Split('|')[1].Split('`').Where(
                 (_, index) => index % 2 == 1)).ToList();
         var unexpected = ours.Except(theirs).Select(line => (Runtime: "built-in", Line: line))

@@ -109,7 +109,7 @@ public sealed partial class ApiErrorsTests
     [GeneratedRegex(@"new ApiStatus\(|new ApiException\(\s*new\b|Status with \{ (Code|Reason)")]
     private static partial Regex MadeByHand();
 
-    private static List<string[]> Rows() => [.. Repository.Read("docs/errors.md").Split('\n')
+    private static List<string[]> Rows() => [.. Repository.Read("docs/reference/errors.md").Split('\n')
         .Where(line => line.StartsWith("| `", StringComparison.Ordinal))
         .Select(line => line.Split('|', StringSplitOptions.TrimEntries)[1..^1])];
 }

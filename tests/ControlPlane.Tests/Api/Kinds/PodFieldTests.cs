@@ -17,7 +17,7 @@ public sealed class PodFieldTests
     [Fact]
     public void Each_pod_field_is_supported_or_produces_a_documented_warning()
     {
-        var manual = Repository.Read("docs/pod-fields.md");
+        var manual = Repository.Read("docs/reference/pod-fields.md");
         var unseen = Supported.Select(row => row.Field).ToHashSet();
         List<string> failures = [];
         Walk(SchemaCatalog.BuiltIn.Get("io.k8s.api.core.v1.PodSpec"), "spec", spec => spec);

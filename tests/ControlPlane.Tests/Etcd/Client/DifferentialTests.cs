@@ -10,7 +10,7 @@ namespace ControlPlane.Tests.Etcd.Client;
 
 /// <summary>Runs the same commands on the store and on a real etcd, and compares the results.</summary>
 /// <remarks>
-/// Set <c>ETCD_DIFFERENTIAL_STEPS=20000 ETCD_DIFFERENTIAL_SEED=7</c> for a longer or different run. docs/adr/0018 lists
+/// Set <c>ETCD_DIFFERENTIAL_STEPS=20000 ETCD_DIFFERENTIAL_SEED=7</c> for a longer or different run. ADR 18 lists
 /// the intended differences.
 /// </remarks>
 public sealed class DifferentialTests

@@ -9,7 +9,7 @@ using CsCheck;
 
 namespace ControlPlane.Tests.Replica.Codecs;
 
-/// <summary>Tests the command encoding against docs/formats/commands.md.</summary>
+/// <summary>Tests the command encoding against docs/internals/formats/commands.md.</summary>
 public sealed class CommandCodecTests
 {
     private static readonly Gen<ReadOnlyMemory<byte>> Bytes = Gen.Byte.Array[0, 20]

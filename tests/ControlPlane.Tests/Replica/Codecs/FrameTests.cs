@@ -2,7 +2,7 @@ using ControlPlane.Replica.Codecs;
 
 namespace ControlPlane.Tests.Replica.Codecs;
 
-/// <summary>Tests frames against docs/formats/peers.md.</summary>
+/// <summary>Tests frames against docs/internals/formats/peers.md.</summary>
 public sealed class FrameTests
 {
     [Fact]

@@ -8,7 +8,7 @@ using ControlPlane.Replica.Messages;
 
 namespace ControlPlane.Tests.Replica.Codecs;
 
-/// <summary>Tests the peer message encoding against docs/formats/peers.md.</summary>
+/// <summary>Tests the peer message encoding against docs/internals/formats/peers.md.</summary>
 public sealed class PeerCodecTests
 {
     private static readonly ReplicaId From = new(2);

@@ -13,7 +13,7 @@ using ControlPlane.Store.States;
 
 namespace ControlPlane.Tests.Replica.Snapshots;
 
-/// <summary>Tests the snapshot content encoding against docs/formats/snapshot-content.md.</summary>
+/// <summary>Tests the snapshot content encoding against docs/internals/formats/snapshot-content.md.</summary>
 public sealed class SnapshotCodecTests
 {
     private static readonly SnapshotMetadata Mark = new(

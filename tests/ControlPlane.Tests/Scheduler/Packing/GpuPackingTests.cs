@@ -12,7 +12,8 @@ namespace ControlPlane.Tests.Scheduler.Packing;
 
 public sealed class GpuPackingTests
 {
-    // The best published policy reaches 95.23 and 95.39, averaged over ten orderings. See docs/figures.md for all ten.
+    // The best published policy reaches 95.23 and 95.39, averaged over ten orderings. See docs/benchmarks.md for all
+    // ten.
     [Fact]
     public void A_recorded_cluster_is_filled_better_than_by_the_best_published_rule()
     {

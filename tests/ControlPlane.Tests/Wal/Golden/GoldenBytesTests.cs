@@ -12,8 +12,8 @@ using static ControlPlane.Tests.Wal.Logs.LogHelpers;
 namespace ControlPlane.Tests.Wal.Golden;
 
 /// <summary>
-/// Pins format version 1, as documented in docs/formats and as found on users' disks. It must be written this way and
-/// remain readable. <c>UPDATE_GOLDEN=1</c> rewrites the golden files, but never the documents.
+/// Pins format version 1, as documented in docs/internals/formats and as found on users' disks. It must be written this
+/// way and remain readable. <c>UPDATE_GOLDEN=1</c> rewrites the golden files, but never the documents.
 /// </summary>
 public sealed class GoldenBytesTests
 {
@@ -69,10 +69,10 @@ public sealed class GoldenBytesTests
     }
 
     [Theory]
-    [InlineData("docs/formats/wal.md", "wal-v1.txt")]
-    [InlineData("docs/formats/wal.md", "mark-v1.txt")]
-    [InlineData("docs/formats/wal.md", "identity-v1.txt")]
-    [InlineData("docs/formats/snapshot.md", "snapshot-v1.txt")]
+    [InlineData("docs/internals/formats/wal.md", "wal-v1.txt")]
+    [InlineData("docs/internals/formats/wal.md", "mark-v1.txt")]
+    [InlineData("docs/internals/formats/wal.md", "identity-v1.txt")]
+    [InlineData("docs/internals/formats/snapshot.md", "snapshot-v1.txt")]
     public void The_worked_example_of_the_document_is_these_bytes(string document, string golden)
     {
         var text = Repository.Read(document);
